@@ -116,8 +116,11 @@ impl Strandline {
         Self { binary, name: "other build" }
     }
 
-    /// Builds the binary with the cargo that runs us.
+    /// Builds the binary with the cargo that runs us, unless `STRANDLINE_BROKER` names one.
     pub(crate) fn build() -> Result<Self> {
+        if let Some(binary) = std::env::var_os("STRANDLINE_BROKER") {
+            return Ok(Self { binary: std::path::absolute(binary)?, name: "Strandline" });
+        }
         let status = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".into()))
             .args(["build", "--profile", "dist", "-p", "strandline", "--bin", "strandline"])
             .status()
