@@ -83,7 +83,10 @@ fn episode(run: &Run, stage: &mut Stage, faults: Vec<Fault>, random: &mut SmallR
     run.note(format_args!("{} for {millis} ms", names.join(", ")));
     faults.iter().try_for_each(|fault| fault.begin(stage))?;
     pause(millis);
-    faults.iter().rev().try_for_each(|fault| fault.end(stage))
+    // A broker that cannot hear the metadata's leader does not get ready.
+    let (cuts, others): (Vec<_>, Vec<_>) =
+        faults.iter().rev().partition(|fault| matches!(fault, Fault::Cut { .. }));
+    cuts.into_iter().chain(others).try_for_each(|fault: &Fault| fault.end(stage))
 }
 
 /// The same witnesses find nothing wrong with Apache Kafka when its brokers are killed.
