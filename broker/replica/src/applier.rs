@@ -329,7 +329,8 @@ impl Applier {
             let end = log.log_end_offset();
             if end < known {
                 // (I2) New records would reuse offsets.
-                let is_new = end == 0 && registration.unclean_epoch == registration.leader_epoch;
+                // A topic that was made of objects may change its leader before the first one has begun its log.
+                let is_new = end == 0 && registration.unclean_epoch >= 0;
                 if !allows_loss(registration, config, log.latest_leader_epoch()) {
                     tracing::error!(partition = %tp, topic = &*partition.topic().name, end, known,
                         "the log ends below offsets that were deleted or uploaded: the journal was lost or \
