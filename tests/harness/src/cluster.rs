@@ -187,11 +187,13 @@ impl Cluster {
     /// When it is dead.
     pub fn freeze(&self, node: i32, frozen: bool) -> Result<()> {
         let signal = if frozen { Signal::STOP } else { Signal::CONT };
-        if let Some(process) = self.again.get(&node) {
-            return process.signal(signal);
-        }
-        let pid = self.pids.get(&node).copied().and_then(Pid::from_raw).context("it is dead")?;
-        Ok(rustix::process::kill_process(pid, signal)?)
+        Ok(rustix::process::kill_process(self.pid(node)?, signal)?)
+    }
+
+    pub(crate) fn pid(&self, node: i32) -> Result<Pid> {
+        let again = self.again.get(&node).map(|process| process.pid().cast_signed());
+        let pid = again.or_else(|| self.pids.get(&node).copied());
+        pid.and_then(Pid::from_raw).context("it is dead")
     }
 
     /// Starts brokers with another build from now on.

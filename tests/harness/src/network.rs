@@ -1,10 +1,12 @@
-//! Cuts between the brokers of a [`Cluster`]: rules of the packet filter for their UDP ports on loopback.
+//! Faults between the brokers of a [`Cluster`]: rules of the packet filter for their ports on loopback.
 
 use std::collections::BTreeMap;
+use std::net::{Shutdown, TcpStream};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context, Result};
+use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use crate::cluster::{Cluster, NODES};
 use crate::command::Cmd;
@@ -58,16 +60,59 @@ impl Network {
     /// # Errors
     /// When the rule is refused.
     pub fn cut(&self, from: i32, to: i32, lanes: Lanes) -> Result<()> {
-        let port = |node| self.ports.get(&node).copied().context("a broker of the cluster");
-        let (from, to) = (port(from)?, port(to)?);
+        let (from, to) = (self.port(from)?, self.port(to)?);
         let first = u16::from(lanes == Lanes::Bulk);
-        for lane in first..2 {
-            let (from, to) = ((from + lane).to_string(), (to + lane).to_string());
-            let rule = ["udp", "sport", &from, "udp", "dport", &to, "drop"];
-            let chain = ["add", "rule", "inet", &self.table, "cuts"];
-            self.nft(&[&chain[..], &rule].concat())?;
+        (first..2).try_for_each(|lane| {
+            self.add_rule(&format!("udp sport {} udp dport {} drop", from + lane, to + lane))
+        })
+    }
+
+    /// Answers all datagrams to a broker as if its process had ended, as a firewall with `reject` does.
+    ///
+    /// # Errors
+    /// When the rule is refused.
+    pub fn reject(&self, node: i32) -> Result<()> {
+        let port = self.port(node)?;
+        self.add_rule(&format!("udp dport {port}-{} reject", port + 1))
+    }
+
+    /// Drops the segments that would tell others that the process of a broker has ended.
+    ///
+    /// # Errors
+    /// When the rule is refused.
+    pub fn block_process_watch(&self, node: i32) -> Result<()> {
+        self.add_rule(&format!("tcp sport {} drop", self.port(node)?))
+    }
+
+    /// Closes the connections by which others watch a broker, as a proxy may, while its process goes on.
+    ///
+    /// # Errors
+    /// When it is dead.
+    pub fn close_process_watch(&self, cluster: &Cluster, node: i32) -> Result<()> {
+        let (pid, port) = (cluster.pid(node)?, self.port(node)?);
+        let process = pidfd_open(pid, PidfdFlags::empty())?;
+        for entry in std::fs::read_dir(format!("/proc/{pid}/fd"))?.flatten() {
+            let is_socket = std::fs::read_link(entry.path())
+                .is_ok_and(|target| target.to_string_lossy().starts_with("socket:"));
+            let number = entry.file_name().to_string_lossy().parse()?;
+            // It may have been closed meanwhile.
+            let copy = is_socket.then(|| pidfd_getfd(&process, number, PidfdGetfdFlags::empty()));
+            let Some(Ok(socket)) = copy.map(|copy| copy.map(TcpStream::from)) else {
+                continue;
+            };
+            if socket.peer_addr().is_ok() && socket.local_addr().is_ok_and(|at| at.port() == port) {
+                let _ = socket.shutdown(Shutdown::Write);
+            }
         }
         Ok(())
+    }
+
+    fn port(&self, node: i32) -> Result<u16> {
+        self.ports.get(&node).copied().context("a broker of the cluster")
+    }
+
+    fn add_rule(&self, rule: &str) -> Result<()> {
+        self.nft(&["add", "rule", "inet", &self.table, "cuts", rule])
     }
 
     /// Ends all cuts.

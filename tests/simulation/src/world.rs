@@ -211,8 +211,14 @@ impl World {
         let is_alive = self.nodes[node].is_alive;
         // Faults are rare enough for some records to be committed between them.
         match self.random.random_range(0..1_000) {
-            0..3 => self.crash(node),
-            3..9 => self.fence(node),
+            // A death without its signal, with it, and the signal without a death.
+            0..2 => self.crash(node),
+            2 => {
+                self.crash(node);
+                self.fence(node);
+            }
+            3..8 => self.fence(node),
+            8 => self.reject(node),
             9..30 if !is_alive => self.start(node),
             9..30 => self.come_back(node),
             30..33 => {
@@ -332,6 +338,13 @@ impl World {
         let fence = FenceBroker { broker_id, incarnation };
         // It may be fenced already.
         let _ = self.propose(node, fence.into());
+    }
+
+    /// A firewall rejects what others send to a broker: they take it for dead, and it goes on without hearing of that.
+    fn reject(&mut self, node: usize) {
+        let id = self.nodes[node].id;
+        self.stalled.extend((1..=3).filter(|other| *other != id).map(|other| (other, id)));
+        self.fence(node);
     }
 
     /// A controller that elects another leader from all replicas, in sync or not.

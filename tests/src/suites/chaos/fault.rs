@@ -16,6 +16,11 @@ use super::stage::Stage;
 pub(super) enum Fault {
     /// The process ends with SIGKILL and is started again.
     Killed(i32),
+    /// The same, and its kernel cannot tell the others.
+    KilledUnnoticed(i32),
+    /// The others hear what they would at the end of the process, which goes on: its connections are closed, a firewall
+    /// rejects datagrams to it, or both.
+    FalseAlarm { broker: i32, closes: bool, rejects: bool },
     /// The process is told to stop, and is started again.
     Stopped(i32),
     /// Several brokers lose power at the same moment, and with it what their disks had not written.
@@ -37,7 +42,7 @@ impl Fault {
         let from = random.random_range(0..NODES.len());
         let to = (from + random.random_range(1..NODES.len())) % NODES.len();
         let (from, to) = (NODES[from], NODES[to]);
-        match random.random_range(0..12) {
+        match random.random_range(0..16) {
             0..3 => Self::Killed(from),
             3 => Self::Stopped(from),
             4..6 => Self::Frozen(from),
@@ -48,7 +53,9 @@ impl Fault {
             }
             9 => Self::FullDisk(from),
             10 => Self::StoreGone,
-            _ => Self::StoreSilent,
+            11 => Self::StoreSilent,
+            12 => Self::KilledUnnoticed(from),
+            kind => Self::FalseAlarm { broker: from, closes: kind != 13, rejects: kind != 14 },
         }
     }
 
@@ -60,7 +67,11 @@ impl Fault {
     /// Whether both can happen at the same time.
     pub(super) fn goes_with(self, other: Self) -> bool {
         let process = |fault| match fault {
-            Self::Killed(broker) | Self::Stopped(broker) | Self::Frozen(broker) => Some(broker),
+            Self::Killed(broker)
+            | Self::KilledUnnoticed(broker)
+            | Self::FalseAlarm { broker, .. }
+            | Self::Stopped(broker)
+            | Self::Frozen(broker) => Some(broker),
             _ => None,
         };
         let is_store = |fault| matches!(fault, Self::StoreGone | Self::StoreSilent);
@@ -73,6 +84,19 @@ impl Fault {
     pub(super) fn begin(self, stage: &mut Stage) -> Result<()> {
         match self {
             Self::Killed(broker) => stage.cluster.kill(broker),
+            Self::KilledUnnoticed(broker) => {
+                stage.network.block_process_watch(broker)?;
+                stage.cluster.kill(broker)
+            }
+            Self::FalseAlarm { broker, closes, rejects } => {
+                if rejects {
+                    stage.network.reject(broker)?;
+                }
+                if closes {
+                    stage.network.close_process_watch(&stage.cluster, broker)?;
+                }
+                Ok(())
+            }
             Self::PowerCut { first, count } => stage.cut_power(&victims(first, count)),
             Self::Stopped(broker) => stage.cluster.stop_one(broker),
             Self::Frozen(broker) => stage.cluster.freeze(broker, true),
@@ -86,12 +110,15 @@ impl Fault {
         }
     }
 
+    /// Ends it, once the network is healed.
     pub(super) fn end(self, stage: &mut Stage) -> Result<()> {
         match self {
-            Self::Killed(broker) | Self::Stopped(broker) => stage.cluster.start_again(broker),
+            Self::Killed(broker) | Self::KilledUnnoticed(broker) | Self::Stopped(broker) => {
+                stage.cluster.start_again(broker)
+            }
             Self::PowerCut { first, count } => stage.cluster.start_together(&victims(first, count)),
             Self::Frozen(broker) => stage.cluster.freeze(broker, false),
-            Self::Cut { .. } => stage.network.heal(),
+            Self::Cut { .. } | Self::FalseAlarm { .. } => Ok(()),
             Self::FullDisk(broker) => stage.empty(broker),
             Self::StoreGone => stage.store.start_again(),
             Self::StoreSilent => stage.store.resume(),
@@ -108,6 +135,12 @@ impl Display for Fault {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Killed(broker) => write!(f, "broker {broker} is killed"),
+            Self::KilledUnnoticed(broker) => write!(f, "broker {broker} is killed unnoticed"),
+            Self::FalseAlarm { broker, closes, rejects } => {
+                let signs = [(closes, "closed connections"), (rejects, "rejected datagrams")];
+                let signs: Vec<_> = signs.iter().filter(|(is, _)| **is).map(|s| s.1).collect();
+                write!(f, "broker {broker} seems dead by {}", signs.join(" and "))
+            }
             Self::PowerCut { first, count } => {
                 write!(f, "brokers {:?} lose power", victims(*first, *count))
             }

@@ -1,6 +1,6 @@
 //! `chaos`: three brokers with replicated partitions on small disks and a MinIO. They are killed, frozen, cut off from
-//! each other, run out of space and lose their store, two faults at a time now and then, and several lose power at once,
-//! while Java and librdkafka write and read: nothing that was acknowledged is lost, doubled or out of order.
+//! each other, taken for dead, run out of space and lose their store, two faults at a time now and then, and several lose
+//! power at once, while Java and librdkafka write and read: nothing that was acknowledged is lost, doubled or out of order.
 
 mod fault;
 mod stage;
@@ -83,10 +83,9 @@ fn episode(run: &Run, stage: &mut Stage, faults: Vec<Fault>, random: &mut SmallR
     run.note(format_args!("{} for {millis} ms", names.join(", ")));
     faults.iter().try_for_each(|fault| fault.begin(stage))?;
     pause(millis);
-    // A broker that cannot hear the metadata's leader does not get ready.
-    let (cuts, others): (Vec<_>, Vec<_>) =
-        faults.iter().rev().partition(|fault| matches!(fault, Fault::Cut { .. }));
-    cuts.into_iter().chain(others).try_for_each(|fault: &Fault| fault.end(stage))
+    // First: a broker that cannot hear the metadata's leader does not get ready.
+    stage.network.heal()?;
+    faults.iter().rev().try_for_each(|fault| fault.end(stage))
 }
 
 /// The same witnesses find nothing wrong with Apache Kafka when its brokers are killed.
