@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
+use strandline_protocol::messages::update_features_request::FeatureUpdateKey;
 use strandline_protocol::messages::update_features_response::UpdatableFeatureResult;
 use strandline_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use strandline_security::{Operation, Resource};
@@ -15,8 +16,7 @@ use super::{Broker, RequestContext, authorization};
 const REFUSAL: &str = "The features of Strandline change together. To use those of a new version: strandline cluster \
                        upgrade --finalize";
 
-/// From this version on a refusal of one feature is that of the request.
-const ONE_ERROR: i16 = 2;
+const NO_RESULTS_FROM: i16 = 2;
 
 pub async fn handle(
     broker: &Arc<Broker>,
@@ -33,25 +33,13 @@ pub async fn handle(
         return answer(code, None);
     }
     let levels: HashMap<_, _> = finalized_levels(&broker.metadata.topology()).collect();
-    let results: Vec<_> = request
-        .feature_updates
-        .into_iter()
-        .map(|update| {
-            let is_there = levels.get(&update.feature) == Some(&update.max_version_level);
-            let code = if is_there { ErrorCode::None } else { ErrorCode::InvalidUpdateVersion };
-            let error_message = (!is_there).then(|| StrBytes::from_static(REFUSAL));
-            UpdatableFeatureResult {
-                feature: update.feature,
-                error_code: code.code(),
-                error_message,
-            }
-        })
-        .collect();
-    if context.api_version >= ONE_ERROR {
-        return match results.iter().any(|result| result.error_code != 0) {
-            true => answer(ErrorCode::InvalidUpdateVersion, Some(REFUSAL)),
-            false => answer(ErrorCode::None, None),
-        };
+    let is_there = |u: &FeatureUpdateKey| levels.get(&u.feature) == Some(&u.max_version_level);
+    if !request.feature_updates.iter().all(is_there) {
+        return answer(ErrorCode::InvalidUpdateVersion, Some(REFUSAL));
     }
-    UpdateFeaturesResponse { results, ..answer(ErrorCode::None, None) }
+    let updates = request.feature_updates.into_iter();
+    let results = updates.filter(|_| context.api_version < NO_RESULTS_FROM).map(|update| {
+        UpdatableFeatureResult { feature: update.feature, error_code: 0, error_message: None }
+    });
+    UpdateFeaturesResponse { results: results.collect(), ..answer(ErrorCode::None, None) }
 }
