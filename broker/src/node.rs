@@ -516,6 +516,7 @@ impl Parts {
         let reserve = u64::try_from(settings.get(&METADATA_RESERVE)).unwrap_or(0);
         let metadata_options = MetadataOptions {
             cluster_id,
+            initial_level: cluster::initial_level(settings),
             snapshot_log_bytes: (reserve / 4).min(SNAPSHOT_LOG_BYTES_MAX),
             reset_time: settings.get(&TIME_RESET),
             written_ms: last_write_ms(&dir),

@@ -544,7 +544,8 @@ impl Metadata {
         let found = self.topology().cluster_id;
         let expected = options.cluster_id.unwrap_or(options.incarnation);
         if found == Uuid::ZERO {
-            let init = InitCluster { cluster_id: expected, level: level::MAX };
+            level::check(options.initial_level)?;
+            let init = InitCluster { cluster_id: expected, level: options.initial_level };
             self.propose(init).await.map_err(MetadataError::Init)?;
         } else if options.cluster_id.is_some_and(|expected| expected != found) {
             self.shutdown().await;

@@ -26,6 +26,8 @@ pub struct MetadataOptions {
     /// Cluster that the directory has to belong to. `None` takes any, and makes a new cluster,
     /// named after the first incarnation, in an empty directory.
     pub cluster_id: Option<Uuid>,
+    /// The level of a new cluster.
+    pub initial_level: i32,
     /// A snapshot is taken when the log is longer than this and than twice the last snapshot.
     pub snapshot_log_bytes: u64,
     /// Bytes of commands that may wait for an entry.
@@ -115,6 +117,7 @@ impl MetadataOptions {
             broker_id,
             incarnation,
             cluster_id: None,
+            initial_level: crate::level::MAX,
             snapshot_log_bytes: 64 << 20,
             queue_bytes: 16 << 20,
             available: AvailableSpace::default(),

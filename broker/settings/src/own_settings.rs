@@ -166,6 +166,11 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(64 << 20),
         };
+    METADATA_INITIAL_LEVEL: Option<i32> = BrokerStatic "metadata.initial.level",
+        "The level of the metadata in a new cluster; without it, the highest that this version knows. At a lower one \
+         brokers of an older version can take part, until `strandline cluster upgrade --finalize`." {
+            validator: Validator::AtLeast(1),
+        };
     METADATA_RESERVE: i64 = BrokerStatic "metadata.reserve",
         "Bytes of disk kept for the Raft log, its snapshot and the next one, whatever the data takes. \
          Without space for them, offset commits, new groups and new topics are refused." {

@@ -16,7 +16,8 @@ use strandline_settings::broker_settings::{
     BROKER_HEARTBEAT_INTERVAL_MS, BROKER_SESSION_TIMEOUT_MS, NODE_ID,
 };
 use strandline_settings::own_settings::{
-    CLUSTER_ADVERTISED, CLUSTER_CERTIFICATES, CLUSTER_LISTENER, METADATA_VOTERS,
+    CLUSTER_ADVERTISED, CLUSTER_CERTIFICATES, CLUSTER_LISTENER, METADATA_INITIAL_LEVEL,
+    METADATA_VOTERS,
 };
 use strandline_settings::{Settings, split_host_port};
 use strandline_transport::{
@@ -66,6 +67,10 @@ pub async fn init(
     Ok(cluster_id)
 }
 
+pub(super) fn initial_level(settings: &Settings) -> i32 {
+    settings.get(&METADATA_INITIAL_LEVEL).unwrap_or(level::MAX)
+}
+
 /// Starts and stops the metadata of this broker alone, which makes a cluster of an empty data directory. Returns the id
 /// of the cluster: `wanted`, or a random one.
 pub(super) async fn bootstrap(
@@ -76,6 +81,7 @@ pub(super) async fn bootstrap(
     let dir = settings.data_dir().join("metadata");
     let options = MetadataOptions {
         cluster_id: wanted,
+        initial_level: initial_level(settings),
         ..MetadataOptions::new(dir, settings.get(&NODE_ID), random_id())
     };
     let metadata = Metadata::start(options, Arc::new(SystemClock::default())).await?;

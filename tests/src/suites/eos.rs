@@ -19,7 +19,7 @@ use crate::suite::{Run, Suite};
 pub(crate) const SUITE: Suite = Suite {
     name: "eos",
     about: "topics copied through transactions while copiers and brokers are killed: exactly once",
-    in_ci: false,
+    in_ci: true,
     inputs: &[],
     run,
 };

@@ -1,5 +1,6 @@
 //! `upgrade`: the brokers of a cluster get the current version one by one under load, the former one again, and the current
-//! one for good: no client gets an error, nothing is lost.
+//! one for good: no client gets an error, nothing is lost. The former version takes minutes to build, so the short form
+//! begins with the current one at the former level.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use crate::suite::{Run, Suite};
 pub(crate) const SUITE: Suite = Suite {
     name: "upgrade",
     about: "three brokers of the previous level, replaced one by one under load, back, forward and finalized",
-    in_ci: false,
+    in_ci: true,
     inputs: &[],
     run,
 };
@@ -30,10 +31,17 @@ fn run(run: &mut Run) -> Result<()> {
     for client in [Client::Java, Client::Confluent] {
         client.install()?;
     }
-    let (previous, current) = (tools::previous_program()?, workspace::broker_program()?);
-    let mut cluster = Cluster::start_with(&previous, &run.dir().join("cluster"), &[])?;
+    let (data, current) = (run.dir().join("cluster"), workspace::broker_program()?);
+    let previous = run.is_full().then(tools::previous_program).transpose()?;
+    let mut to_all = vec![("upgraded", &current)];
+    let mut cluster = match &previous {
+        Some(previous) => {
+            to_all.extend([("taken back", previous), ("upgraded again", &current)]);
+            Cluster::start_with(previous, &data, &[])?
+        }
+        None => Cluster::start(&data, &[("metadata.initial.level", &(LEVEL - 1).to_string())])?,
+    };
     let witnesses = Witnesses::start(cluster.bootstrap(), TOPIC, &[("retention.ms", "-1")])?;
-    let to_all = [("upgraded", &current), ("taken back", &previous), ("upgraded again", &current)];
     for (name, program) in to_all {
         let outcome = restart_all(&mut cluster, program);
         run.note(format_args!("after {:.0?}: {name}", run.elapsed()));
@@ -41,7 +49,10 @@ fn run(run: &mut Run) -> Result<()> {
             break;
         }
     }
-    run.check("the upgrade is finalized", finalize(&mut cluster, &previous, &current));
+    run.check("the upgrade is finalized", finalize(&cluster));
+    if let Some(previous) = &previous {
+        run.check("there is no way back", refuse_previous(&mut cluster, previous, &current));
+    }
     witnesses.judge(run)?;
     run.check("clean stop", cluster.stop());
     Ok(())
@@ -58,13 +69,15 @@ fn restart_all(cluster: &mut Cluster, program: &Path) -> Result<()> {
     Ok(())
 }
 
-/// After it there is no way back.
-fn finalize(cluster: &mut Cluster, previous: &Path, current: &Path) -> Result<()> {
+fn finalize(cluster: &Cluster) -> Result<()> {
     let shown = upgrade(cluster, &[])?;
     ensure!(shown.contains(&format!("Every broker supports level {LEVEL}")), "{shown}");
     let finalized = upgrade(cluster, &["--finalize"])?;
     ensure!(finalized.contains(&format!("is at level {LEVEL}")), "{finalized}");
+    Ok(())
+}
 
+fn refuse_previous(cluster: &mut Cluster, previous: &Path, current: &Path) -> Result<()> {
     cluster.stop_one(NODES[0])?;
     cluster.use_program(previous);
     refuses(

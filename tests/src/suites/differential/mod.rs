@@ -17,8 +17,9 @@
 //! A new API gets random requests at once. To cover its states and errors: sequences in `sequences/`, and rows in
 //! `values.txt` for its fields.
 //!
-//! With `STRANDLINE_TEST_KAFKA=HOST:PORT` a running Kafka broker is used, with `STRANDLINE_TEST_SEQUENCES=NAME` only the
-//! written sequences of the files with such a name.
+//! The short form plays the written sequences about transactions. `STRANDLINE_TEST_SEQUENCES=NAME` chooses the files with
+//! such a name instead; if it is empty, all are played, and random requests for half a minute. With
+//! `STRANDLINE_TEST_KAFKA=HOST:PORT` a running Kafka broker is used.
 
 mod batches;
 mod compare;
@@ -59,7 +60,7 @@ use crate::suite::{Run, Suite};
 pub(crate) const SUITE: Suite = Suite {
     name: "differential",
     about: "the same requests to Apache Kafka and the broker, all answers compared",
-    in_ci: false,
+    in_ci: true,
     inputs: &["docs/compatibility.md"],
     run,
 };
@@ -114,16 +115,18 @@ fn run(run: &mut Run) -> Result<()> {
     player.warm_up()?;
     let served = player.served()?;
     let sequences = written::load(&schema, &served)?;
-    let only = std::env::var(SEQUENCES).unwrap_or_default();
+    let only = std::env::var(SEQUENCES).unwrap_or_else(|_| run.amount("transactions", "").into());
     for sequence in sequences.iter().filter(|sequence| sequence.file.contains(&only)) {
         let is_equal = play(run, &mut player, sequence)?;
         run.add_passed(is_equal.into());
     }
-    for row in player.known().unused().filter(|_| only.is_empty()).collect::<Vec<_>>() {
-        run.fail(format!("no sequence shows the listed difference {row}"));
+    if only.is_empty() {
+        for row in player.known().unused().collect::<Vec<_>>() {
+            run.fail(format!("no sequence shows the listed difference {row}"));
+        }
+        random(run, &schema, &mut player, (&sequences, &served))?;
+        run.check("coverage", covers(&schema, &player, &served));
     }
-    random(run, &schema, &mut player, (&sequences, &served))?;
-    run.check("coverage", covers(&schema, &player, &served));
     summary(run, &player);
     run.check("diagnostics", broker.check_diagnostics());
     run.check("clean stop", Broker::stop(&mut broker));

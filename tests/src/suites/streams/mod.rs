@@ -20,7 +20,7 @@ use crate::suite::{Run, Suite};
 pub(crate) const SUITE: Suite = Suite {
     name: "streams",
     about: "Kafka Streams, exactly once: windows, joins, state restored after a death",
-    in_ci: false,
+    in_ci: true,
     inputs: &[],
     run,
 };
