@@ -1,9 +1,12 @@
 //! Frames: an int32 length, big endian, followed by that many bytes.
 //!
 //! **Memory.** An idle connection holds only [`READ_BUFFER_BYTES`]. A frame reserves memory while its bytes
-//! arrive: at most eight times what the client has sent, or 16 KiB. Frames up to that size have their own
-//! pool, so that they do not wait behind large ones; if it is full, they use free memory of the large pool.
-//! A complete frame is contiguous, so that batches are slices of it.
+//! arrive: at most eight times what the client has sent of it, twice its last frame, or 16 KiB. Frames up to
+//! that size have their own pool, so that they do not wait behind large ones; if it is full, they use free
+//! memory of the large pool. A complete frame is contiguous, so that batches are slices of it.
+//!
+//! **System calls.** The read that completes a frame also takes the length of the next one. So a producer's
+//! frames take one read each, and are never moved.
 
 use std::io;
 use std::time::Duration;
@@ -17,10 +20,13 @@ use super::send_buffer::{EVICTION_INTERVAL, STALL_TIMEOUT, STALL_TIMEOUT_CONTEND
 
 /// Bytes read before the length of the next frame is known. Small requests arrive in one system call, often
 /// several at once.
-pub const READ_BUFFER_BYTES: usize = 512;
+pub const READ_BUFFER_BYTES: usize = 2048;
 
 /// The first buffer of a frame that is larger than the read buffer. Frames up to this size are small.
 const FIRST_BYTES: usize = 16 * 1024;
+
+/// The length in front of a frame.
+const LENGTH_BYTES: usize = size_of::<i32>();
 
 /// Growth factor of a frame's buffer.
 const GROWTH: usize = 8;
@@ -80,12 +86,14 @@ pub struct FrameReader {
     start: usize,
     end: usize,
     partial: Option<Partial>,
+    last_length: usize,
 }
 
 impl FrameReader {
     /// Reads frames up to `limit` bytes, with memory from `budget`.
     pub fn new(limit: usize, budget: MemoryBudget) -> Self {
-        Self { limit, budget, buffer: [0; READ_BUFFER_BYTES], start: 0, end: 0, partial: None }
+        let buffer = [0; READ_BUFFER_BYTES];
+        Self { limit, budget, buffer, start: 0, end: 0, partial: None, last_length: 0 }
     }
 
     /// Sets the size of the largest frame from the next one on; gives the former.
@@ -109,14 +117,15 @@ impl FrameReader {
         }
         loop {
             let partial = self.partial.as_mut().expect("set above");
-            let missing = partial.length - partial.bytes.len();
-            if missing == 0 {
+            if partial.bytes.len() >= partial.length {
                 return Ok(self.complete());
             }
             if partial.bytes.capacity() == partial.bytes.len() {
-                partial.grow(&self.budget).await?;
+                let expected = (2 * self.last_length).min(LARGE_BYTES);
+                partial.grow(&self.budget, expected).await?;
             }
-            let room = missing.min(partial.bytes.capacity() - partial.bytes.len());
+            let wanted = partial.length + LENGTH_BYTES;
+            let room = wanted.min(partial.bytes.capacity()) - partial.bytes.len();
             let turn = partial.bytes_before_yield();
             let mut target = (&mut partial.bytes).limit(room.min(turn));
             let read = receive(stream, &mut target, &partial.memory).await?;
@@ -158,7 +167,7 @@ impl FrameReader {
         memory.try_grow(taken);
         let mut bytes = BytesMut::with_capacity(taken);
         bytes.put_slice(&rest[..taken]);
-        self.start += 4 + taken;
+        self.start += LENGTH_BYTES + taken;
         self.partial = Some(Partial { length: size, bytes, larger: None, memory });
         Ok(true)
     }
@@ -182,8 +191,16 @@ impl FrameReader {
     }
 
     fn complete(&mut self) -> Frame {
-        let partial = self.partial.take().expect("called with a whole frame");
-        Frame { bytes: partial.bytes.freeze(), memory: partial.memory }
+        let Partial { length, mut bytes, memory, .. } =
+            self.partial.take().expect("called with a whole frame");
+        if let next @ [_, ..] = &bytes[length..] {
+            // The read buffer is empty: this frame has taken all of it.
+            self.buffer[..next.len()].copy_from_slice(next);
+            (self.start, self.end) = (0, next.len());
+        }
+        bytes.truncate(length);
+        self.last_length = length;
+        Frame { bytes: bytes.freeze(), memory }
     }
 }
 
@@ -222,9 +239,9 @@ impl Partial {
         }
     }
 
-    /// Moves a full buffer to one that is [`GROWTH`] times larger. Cancel safe.
-    async fn grow(&mut self, budget: &MemoryBudget) -> Result<(), MemoryError> {
-        let capacity = (self.bytes.len() * GROWTH).max(FIRST_BYTES).min(self.length);
+    /// Moves a full buffer to one that is [`GROWTH`] times larger, or has the `expected` size. Cancel safe.
+    async fn grow(&mut self, budget: &MemoryBudget, expected: usize) -> Result<(), MemoryError> {
+        let capacity = (self.bytes.len() * GROWTH).max(FIRST_BYTES.max(expected)).min(self.length);
         let more = capacity.saturating_sub(self.memory.bytes());
         if !self.memory.try_grow(more) {
             match budget.requests().try_reserve(capacity) {
@@ -234,6 +251,7 @@ impl Partial {
         }
         // `BytesMut::reserve` would round up beyond the reservation.
         let turn = self.bytes_before_yield();
+        let capacity = capacity + if capacity == self.length { LENGTH_BYTES } else { 0 };
         let larger = self.larger.get_or_insert_with(|| BytesMut::with_capacity(capacity));
         while larger.len() < self.bytes.len() {
             let rest = &self.bytes[larger.len()..];

@@ -9,13 +9,14 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::connection::CloseReason;
+use super::read_ahead::ReadAhead;
 
 /// Accepts a client with the current certificates.
 pub(super) async fn accept(
     tls: &ServerTls,
     stream: TcpStream,
-) -> Result<TlsStream<TcpStream>, CloseReason> {
-    let accepted = TlsAcceptor::from(tls.current()).accept(stream).await;
+) -> Result<TlsStream<ReadAhead<TcpStream>>, CloseReason> {
+    let accepted = TlsAcceptor::from(tls.current()).accept(ReadAhead::new(stream)).await;
     accepted.map_err(|error| match (tls_refusal(&error), error.kind()) {
         (Some(reason), _) => CloseReason::Handshake(reason),
         // Load balancers look whether the port is open.
@@ -25,6 +26,6 @@ pub(super) async fn accept(
 }
 
 /// The certificates that the client has shown, its own first.
-pub(super) fn certificates(stream: &TlsStream<TcpStream>) -> Option<&[CertificateDer<'static>]> {
+pub(super) fn certificates<S>(stream: &TlsStream<S>) -> Option<&[CertificateDer<'static>]> {
     stream.get_ref().1.peer_certificates()
 }

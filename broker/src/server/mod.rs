@@ -9,6 +9,7 @@ mod acceptor;
 mod connection;
 pub mod frame;
 mod handshake;
+mod read_ahead;
 mod send_buffer;
 mod unauthenticated;
 
