@@ -151,6 +151,12 @@ impl Partition {
         (epoch != NOT_LEADING).then_some(epoch)
     }
 
+    /// Whether this broker leads it, and does not hand it over.
+    pub fn takes_appends(&self) -> bool {
+        self.leader_epoch.load(Ordering::Acquire)
+            > self.appends_stopped_epoch.load(Ordering::Acquire)
+    }
+
     /// The broker that this one follows.
     pub fn followed_leader(&self) -> Option<i32> {
         self.state.lock().replica.follower().map(Follower::leader)

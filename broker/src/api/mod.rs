@@ -69,6 +69,7 @@ pub mod heartbeat;
 pub mod incremental_alter_configs;
 pub mod init_producer_id;
 pub mod join_group;
+mod leader_change;
 mod leader_hints;
 pub mod leave_group;
 pub mod list_config_resources;

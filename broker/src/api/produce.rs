@@ -72,6 +72,7 @@ pub async fn append(
         slot: 0,
         record_errors_left: RECORD_ERRORS_MAX,
         leaders: LeaderHints::default(),
+        has_waited: false,
     };
     let mut responses = Vec::with_capacity(request.topic_data.len());
     for topic in request.topic_data {
@@ -126,6 +127,8 @@ struct Append<'a> {
     /// Limits the size of the response to a request with many invalid batches.
     record_errors_left: usize,
     leaders: LeaderHints,
+    /// A request waits for one change of a leader at most.
+    has_waited: bool,
 }
 
 impl Append<'_> {
@@ -168,7 +171,13 @@ impl Append<'_> {
         data: PartitionProduceData,
     ) -> Result<PartitionProduceResponse, Rejected> {
         let of_code = |code| Rejected::new(code, "");
-        let partition = self.broker.leading(&tp).map_err(of_code)?;
+        let mut partition = self.broker.leading(&tp);
+        let takes_appends = partition.as_ref().is_ok_and(|partition| partition.takes_appends());
+        if !takes_appends && !std::mem::replace(&mut self.has_waited, true) {
+            Box::pin(self.broker.wait_for_leader(self.context, &tp)).await;
+            partition = self.broker.leading(&tp);
+        }
+        let partition = partition.map_err(of_code)?;
         let config = partition.topic().config();
         if let Some(link) = config.active_link() {
             let text = format!(
