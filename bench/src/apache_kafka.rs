@@ -77,6 +77,10 @@ impl System for ApacheKafka {
         "Apache Kafka"
     }
 
+    fn is_kafka(&self) -> bool {
+        true
+    }
+
     fn prepare(&self, dir: &Path) -> Result<()> {
         let (port, controller) = (free_port()?, free_port()?);
         std::fs::write(dir.join("ports"), format!("{port} {controller}"))?;

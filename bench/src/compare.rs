@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use crate::apache_kafka::ApacheKafka;
+use crate::chart;
 use crate::machine::Prepared;
 use crate::metrics::{
-    applications, backlog, cluster, consume, failover, idle, partitions, produce, rebalance,
+    backlog, cluster, connections, consume, failover, growth, idle, partitions, produce, rebalance,
     recovery, replication, start, tls, transactions,
 };
 use crate::row::{Row, table};
@@ -16,14 +17,16 @@ use crate::system::{Strandline, System};
 /// What to compare and how long.
 #[derive(Debug)]
 pub(crate) struct Options {
-    /// Only metrics whose group has this name.
-    pub(crate) only: Option<String>,
+    /// Only these groups of metrics; all if there are none.
+    pub(crate) only: Vec<String>,
     /// Less data and fewer pairs; for a first look, not for the record.
     pub(crate) quick: bool,
     /// Another build of Strandline in the place of Apache Kafka.
     pub(crate) against: Option<PathBuf>,
     /// Rows as JSON.
     pub(crate) json: Option<PathBuf>,
+    /// A folder for charts.
+    pub(crate) charts: Option<PathBuf>,
     /// Where brokers keep their data; wants 40 GB.
     pub(crate) dir: PathBuf,
 }
@@ -111,19 +114,20 @@ impl Run {
 type Metric = fn(&Run) -> Result<Vec<Row>>;
 
 /// Groups of metrics in the order of the table.
-const METRICS: [(&str, Metric); 14] = [
+const METRICS: &[(&str, Metric)] = &[
     ("produce", produce::rows),
     ("consume", consume::rows),
     ("backlog", backlog::rows),
     ("tls", tls::rows),
+    ("connections", connections::rows),
     ("start", start::rows),
     ("idle", idle::rows),
     ("recovery", recovery::rows),
     ("partitions", partitions::rows),
+    ("growth", growth::rows),
     ("cluster", cluster::rows),
     ("replication", replication::rows),
     ("failover", failover::rows),
-    ("applications", applications::rows),
     ("transactions", transactions::rows),
     ("rebalance", rebalance::rows),
 ];
@@ -146,13 +150,17 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         quick: options.quick,
     };
     let _prepared = Prepared::new()?;
-    let mut rows = Vec::new();
+    let (mut rows, mut failed) = (Vec::new(), Vec::new());
     for (name, metric) in METRICS {
-        if options.only.as_deref().is_some_and(|only| only != name) {
+        if !options.only.is_empty() && options.only.iter().all(|only| only != name) {
             continue;
         }
         eprintln!("{name}");
-        rows.extend(metric(&run).with_context(|| format!("metric `{name}`"))?);
+        match metric(&run) {
+            Ok(measured) => rows.extend(measured),
+            // A run takes an hour: what can be measured is.
+            Err(error) => failed.push(format!("metric `{name}`: {error:#}")),
+        }
         // After every metric, so that an interrupted run leaves what it measured.
         if let Some(path) = &options.json {
             let lines: Vec<String> =
@@ -160,7 +168,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             std::fs::write(path, lines.join("\n") + "\n")?;
         }
     }
+    if let Some(dir) = &options.charts {
+        chart::write_all(dir, &rows, run.other.name())?;
+    }
     print(&table(&rows, run.other.name()));
+    ensure!(failed.is_empty(), "{}", failed.join("\n"));
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 
 use std::io::{BufReader, IoSlice, Read as _, Write as _};
 use std::net::TcpStream;
+use std::os::fd::{AsRawFd, RawFd};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -58,7 +59,14 @@ impl Frame {
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: BufReader<Stream>,
+    descriptor: RawFd,
     next_correlation_id: i32,
+}
+
+impl AsRawFd for Connection {
+    fn as_raw_fd(&self) -> RawFd {
+        self.descriptor
+    }
 }
 
 impl Connection {
@@ -69,12 +77,13 @@ impl Connection {
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(ANSWER_TIMEOUT))?;
         socket.set_write_timeout(Some(ANSWER_TIMEOUT))?;
+        let descriptor = socket.as_raw_fd();
         let mut stream = Stream::Plain(socket);
         if let Some(config) = tls {
             stream = stream.encrypted(address, config)?;
         }
         let stream = BufReader::with_capacity(64 << 10, stream);
-        Ok(Self { stream, next_correlation_id: 0 })
+        Ok(Self { stream, descriptor, next_correlation_id: 0 })
     }
 
     /// Sends a frame and returns its correlation id.

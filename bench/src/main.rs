@@ -7,6 +7,7 @@
 
 mod address;
 mod apache_kafka;
+mod chart;
 mod compare;
 mod connection;
 mod load;
@@ -34,9 +35,9 @@ struct Arguments {
 enum Command {
     /// Runs both systems in alternating pairs and prints a table.
     Compare {
-        /// Only this group of metrics.
-        #[arg(long, value_parser = PossibleValuesParser::new(compare::names()))]
-        only: Option<String>,
+        /// Only these groups of metrics, separated by commas.
+        #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(compare::names()))]
+        only: Vec<String>,
         /// One pair with less data.
         #[arg(long)]
         quick: bool,
@@ -46,6 +47,9 @@ enum Command {
         /// Write the rows to this file as JSON, one a line.
         #[arg(long)]
         json: Option<PathBuf>,
+        /// Write charts as SVG into this folder.
+        #[arg(long, value_name = "FOLDER")]
+        charts: Option<PathBuf>,
         /// Where the brokers keep their data while measured.
         #[arg(long, default_value = "target/bench")]
         dir: PathBuf,
@@ -53,6 +57,6 @@ enum Command {
 }
 
 fn main() -> Result<()> {
-    let Command::Compare { only, quick, against, json, dir } = Arguments::parse().command;
-    compare::run(&compare::Options { only, quick, against, json, dir })
+    let Command::Compare { only, quick, against, json, charts, dir } = Arguments::parse().command;
+    compare::run(&compare::Options { only, quick, against, json, charts, dir })
 }

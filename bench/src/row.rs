@@ -54,6 +54,9 @@ pub(crate) struct Row {
     pub(crate) raw_limit: Option<f64>,
     pub(crate) target: String,
     pub(crate) met: bool,
+    pub(crate) is_more_better: bool,
+    /// The chart that it is a point of, and its place on the horizontal axis.
+    pub(crate) curve: Option<(String, usize)>,
 }
 
 impl Row {
@@ -83,6 +86,8 @@ impl Row {
             raw_limit: None,
             target: target.text(),
             met: target.is_met(value, ratio),
+            is_more_better: matches!(target, Target::RatioAtLeast(_) | Target::AtLeast(_)),
+            curve: None,
         }
     }
 
@@ -91,11 +96,17 @@ impl Row {
         metric: impl Into<String>,
         unit: &'static str,
         (ours, theirs): &(Vec<T>, Vec<T>),
-        figure: fn(&T) -> f64,
+        figure: impl Fn(&T) -> f64,
         target: Target,
     ) -> Self {
-        let column = |all: &[T]| all.iter().map(figure).collect::<Vec<_>>();
+        let column = |all: &[T]| all.iter().map(&figure).collect::<Vec<_>>();
         Self::new(metric, unit, &column(ours), &column(theirs), target)
+    }
+
+    /// The same row as a point of a curve.
+    pub(crate) fn on_curve(mut self, name: impl Into<String>, x: usize) -> Self {
+        self.curve = Some((name.into(), x));
+        self
     }
 
     /// The same row with the physical limit beside it.
@@ -144,7 +155,7 @@ pub(crate) fn table(rows: &[Row], other: &str) -> String {
     text
 }
 
-fn number(value: f64) -> String {
+pub(crate) fn number(value: f64) -> String {
     match value.abs() {
         large if large >= 100.0 => format!("{value:.0}"),
         middle if middle >= 10.0 => format!("{value:.1}"),

@@ -18,6 +18,10 @@ pub(crate) trait System {
     /// Name in tables.
     fn name(&self) -> &'static str;
 
+    fn is_kafka(&self) -> bool {
+        false
+    }
+
     /// Prepares `dir` for a first start (formatting and the like), outside of any measurement.
     fn prepare(&self, dir: &Path) -> Result<()>;
 

@@ -1,17 +1,19 @@
 //! The load generator: the same light client for both systems.
 
 mod consumer;
+mod crowd;
 mod fetch;
+mod leader;
 mod producer;
 mod topic;
 mod transaction;
-mod writer;
 
 pub(crate) use consumer::{Consumed, consume};
+pub(crate) use crowd::{Answered, Crowd};
 pub(crate) use fetch::{FETCH_VERSION, FETCH_WAIT_MS, fetch_request};
+pub(crate) use leader::Leader;
 pub(crate) use producer::{ProduceLoad, Produced, produce, produce_one};
 pub(crate) use topic::{
     create_led_topic, create_replicated_topic, create_topic, end_offsets, wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;
-pub(crate) use writer::Writer;

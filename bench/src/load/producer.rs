@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use bytes::Bytes;
 use rand::rngs::SmallRng;
 use rand::{RngCore as _, SeedableRng as _};
 use strandline_protocol::clock::{Clock as _, SystemClock};
@@ -107,7 +108,7 @@ pub(crate) fn produce<'a>(
 /// Produces one small record and waits for its acknowledgement; an error while the broker is not
 /// ready for it.
 pub(crate) fn produce_one(bootstrap: &str, topic: &str, partition: i32) -> Result<()> {
-    let mut frame = frame(topic, partition, 100, 1)?.0;
+    let mut frame = frame(topic, partition, &batch(100, 1)?)?;
     let mut connection = Connection::open(bootstrap)?;
     let id = connection.send(&mut frame)?;
     check(&mut connection, id, &frame)
@@ -119,57 +120,54 @@ fn run(
     partitions: &[i32],
     total_bytes: u64,
 ) -> Result<Produced> {
-    let mut frames = partitions
-        .iter()
-        .map(|partition| frame(load.topic, *partition, load.record_bytes, load.records_per_batch))
-        .collect::<Result<Vec<_>>>()?;
+    let batch = batch(load.record_bytes, load.records_per_batch)?;
+    let batch_bytes = batch.len() as u64;
+    let frames = partitions.iter().map(|partition| frame(load.topic, *partition, &batch));
+    let mut frames = frames.collect::<Result<Vec<_>>>()?;
     let mut connection = Connection::open(bootstrap)?;
     let mut in_flight: VecDeque<(i32, usize, Instant)> = VecDeque::with_capacity(load.in_flight);
     let (mut sent_bytes, mut produced) = (0, Produced::default());
     let mut next = 0;
     while sent_bytes < total_bytes || !in_flight.is_empty() {
         while sent_bytes < total_bytes && in_flight.len() < load.in_flight {
-            let (frame, batch_bytes) = &mut frames[next];
             let sent = Instant::now();
-            in_flight.push_back((connection.send(frame)?, next, sent));
-            sent_bytes += *batch_bytes;
+            in_flight.push_back((connection.send(&mut frames[next])?, next, sent));
+            sent_bytes += batch_bytes;
             next = (next + 1) % frames.len();
         }
         let Some((id, index, sent)) = in_flight.pop_front() else {
             break;
         };
-        check(&mut connection, id, &frames[index].0)?;
+        check(&mut connection, id, &frames[index])?;
         produced.latencies.push(sent.elapsed().as_secs_f64() * 1e3);
-        produced.bytes += frames[index].1;
+        produced.bytes += batch_bytes;
     }
-    produced.records = produced.bytes / frames[0].1 * load.records_per_batch as u64;
+    produced.records = produced.bytes / batch_bytes * load.records_per_batch as u64;
     Ok(produced)
 }
 
-pub(super) fn check(connection: &mut Connection, id: i32, frame: &Frame) -> Result<()> {
+pub(crate) fn check(connection: &mut Connection, id: i32, frame: &Frame) -> Result<()> {
     let answer = connection.receive::<ProduceRequest>(id, frame)?;
     let partition = &answer.responses[0].partition_responses[0];
     ensure!(partition.error_code == 0, "produce failed: {partition:?}");
     Ok(())
 }
 
-/// A request with one batch of incompressible values, and the bytes of the batch.
-pub(super) fn frame(
-    topic: &str,
-    partition: i32,
-    record_bytes: usize,
-    records_per_batch: usize,
-) -> Result<(Frame, u64)> {
-    let mut rng = SmallRng::seed_from_u64(u64::from(partition.unsigned_abs()));
+/// A batch of incompressible values.
+pub(crate) fn batch(record_bytes: usize, records: usize) -> Result<Bytes> {
+    let mut rng = SmallRng::seed_from_u64(0);
     let mut value = vec![0; record_bytes];
     let mut builder = RecordBatchBuilder::new(Codec::None);
     let clock = SystemClock::default();
-    for _ in 0..records_per_batch {
+    for _ in 0..records {
         rng.fill_bytes(&mut value);
         builder.append(clock.unix_millis(), None, Some(&value), &[])?;
     }
-    let batch = builder.build()?;
-    let batch_bytes = batch.len() as u64;
+    Ok(builder.build()?)
+}
+
+/// A request with one batch.
+pub(crate) fn frame(topic: &str, partition: i32, batch: &Bytes) -> Result<Frame> {
     let request = ProduceRequest {
         acks: ACKS_ALL,
         timeout_ms: 30_000,
@@ -177,11 +175,11 @@ pub(super) fn frame(
             name: topic.into(),
             partition_data: vec![PartitionProduceData {
                 index: partition,
-                records: Some(Records::from(batch)),
+                records: Some(Records::from(batch.clone())),
             }],
             ..Default::default()
         }],
         ..Default::default()
     };
-    Ok((Frame::new(&request, PRODUCE_VERSION)?, batch_bytes))
+    Frame::new(&request, PRODUCE_VERSION)
 }

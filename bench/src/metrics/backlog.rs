@@ -31,7 +31,9 @@ struct Measured {
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let backlog = if run.quick { 2 << 30 } else { 5 << 30 };
     let measured = run.alternate(|system, dir| measure(system, dir, backlog))?;
-    let row = |metric: &str, unit, of, target| Row::of(metric, unit, &measured, of, target);
+    let row = |metric: &str, unit, of: fn(&Measured) -> f64, target| {
+        Row::of(metric, unit, &measured, of, target)
+    };
     Ok(vec![
         row("consume a backlog", "MB/s", |m| m.megabytes_per_second, Target::RatioAtLeast(1.2)),
         row(
@@ -50,9 +52,9 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             "produce while a backlog is read, against alone",
             "ratio",
             |m| m.produce_rate,
-            Target::AtLeast(0.8),
+            Target::AtLeast(0.85),
         ),
-        row("the same, p99 of an acknowledgement", "ratio", |m| m.produce_p99, Target::AtMost(2.0)),
+        row("the same, p99 of an acknowledgement", "ratio", |m| m.produce_p99, Target::AtMost(1.5)),
     ])
 }
 

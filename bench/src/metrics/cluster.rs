@@ -4,10 +4,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use strandline_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use strandline_protocol::messages::{FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest};
+use strandline_protocol::messages::{
+    DescribeQuorumRequest, FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest,
+};
 
 use super::TOPIC;
 use crate::compare::Run;
@@ -19,6 +22,7 @@ use crate::system::{Broker, System};
 
 pub(super) const NODES: usize = 3;
 
+const DESCRIBE_QUORUM_VERSION: i16 = 0;
 const FIND_COORDINATOR_VERSION: i16 = 2;
 const OFFSET_COMMIT_VERSION: i16 = 7;
 const METADATA_VERSION: i16 = 8;
@@ -103,7 +107,7 @@ fn measure(system: &dyn System, dir: &Path, quick: bool) -> Result<Measured> {
     }
     measured.commits_per_second =
         commits(&brokers, Duration::from_secs(if quick { 3 } else { 10 }))?;
-    for round in 0..if quick { 8 } else { 20 } {
+    for round in 0..if quick { 4 } else { 8 } {
         let controller = controller(&brokers)?;
         // Every second round kills the broker that leads the metadata, if it coordinates a group: in Kafka a
         // broker that was restarted does not for a while.
@@ -125,12 +129,15 @@ fn measure(system: &dyn System, dir: &Path, quick: bool) -> Result<Measured> {
     Ok(measured)
 }
 
-/// The broker that the cluster names as its controller, by its place in the list.
-fn controller(brokers: &[Broker]) -> Result<usize> {
+/// The broker that leads the metadata, by its place in the list.
+pub(super) fn controller(brokers: &[Broker]) -> Result<usize> {
+    // Kafka's answer to Metadata names any broker as the controller.
+    let partitions = vec![PartitionData::default()];
+    let topics = vec![TopicData { topic_name: "__cluster_metadata".into(), partitions }];
     let mut connection = Connection::open(&brokers[0].bootstrap)?;
-    let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
-    let answer = connection.call(&request, METADATA_VERSION)?;
-    usize::try_from(answer.controller_id - 1).context("no controller")
+    let answer = connection.call(&DescribeQuorumRequest { topics }, DESCRIBE_QUORUM_VERSION)?;
+    let quorum = answer.topics.first().and_then(|topic| topic.partitions.first());
+    usize::try_from(quorum.context("no quorum")?.leader_id - 1).context("no controller")
 }
 
 fn wait_for_brokers(brokers: &[Broker], count: usize) -> Result<()> {

@@ -24,7 +24,9 @@ struct Measured {
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let (tail, history) = if run.quick { (48 << 20, 512 << 20) } else { (48 << 20, 2 << 30) };
     let measured = run.alternate(|system, dir| measure(system, dir, tail, history))?;
-    let row = |metric: &str, unit, of, target| Row::of(metric, unit, &measured, of, target);
+    let row = |metric: &str, unit, of: fn(&Measured) -> f64, target| {
+        Row::of(metric, unit, &measured, of, target)
+    };
     Ok(vec![
         row("consume, just written", "MB/s", |m| m.tail, Target::RatioAtLeast(1.0))
             .with_raw_limit(loopback(2 << 30)?),

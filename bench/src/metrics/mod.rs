@@ -1,10 +1,11 @@
 //! One file per group of metrics.
 
-pub(crate) mod applications;
 pub(crate) mod backlog;
 pub(crate) mod cluster;
+pub(crate) mod connections;
 pub(crate) mod consume;
 pub(crate) mod failover;
+pub(crate) mod growth;
 pub(crate) mod idle;
 pub(crate) mod partitions;
 pub(crate) mod produce;
@@ -17,6 +18,14 @@ pub(crate) mod transactions;
 
 /// The topic that most metrics use.
 pub(crate) const TOPIC: &str = "bench";
+
+/// A number with commas between thousands.
+pub(crate) fn grouped(count: usize) -> String {
+    match count {
+        ..1_000 => count.to_string(),
+        _ => format!("{},{:03}", grouped(count / 1_000), count % 1_000),
+    }
+}
 
 /// The value that `share` of all do not exceed.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share of a count")]

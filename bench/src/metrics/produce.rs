@@ -30,20 +30,22 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let total = if run.quick { 1 << 30 } else { 2 << 30 };
     let measured = run.alternate(|system, dir| measure(system, dir, total))?;
     let raw = durable_append(&run.dir, 256 << 10, 1 << 30)?;
-    let row = |metric: &str, unit, of, target| Row::of(metric, unit, &measured, of, target);
+    let row = |metric: &str, unit, of: fn(&Measured) -> f64, target| {
+        Row::of(metric, unit, &measured, of, target)
+    };
     Ok(vec![
         row(
             "produce, 1 KiB records, 64 KiB batches, 12 partitions",
             "MB/s",
             |m| m.megabytes_per_second,
-            Target::RatioAtLeast(1.0),
+            Target::RatioAtLeast(2.5),
         )
         .with_raw_limit(raw),
         row(
             "produce, broker CPU",
             "CPU-s/GB",
             |m| m.broker_cpu_seconds_per_gigabyte,
-            Target::RatioAtMost(1.0 / 3.0),
+            Target::RatioAtMost(0.25),
         ),
         row(
             "produce, whole machine CPU",

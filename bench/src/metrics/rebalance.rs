@@ -79,7 +79,9 @@ impl Member {
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let measured = run.alternate(measure)?;
-    let row = |metric: &str, of| Row::of(metric, "ms", &measured, of, Target::RatioAtMost(0.5));
+    let row = |metric: &str, of: fn(&Measured) -> f64| {
+        Row::of(metric, "ms", &measured, of, Target::RatioAtMost(0.5))
+    };
     Ok(vec![
         row("100 members join, 1,000 partitions", |m| m.all_join),
         row("one more joins", |m| m.one_joins),

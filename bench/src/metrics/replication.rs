@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::cluster;
 use super::produce::{PARTITIONS, load};
+use super::{cluster, share_of};
 use crate::compare::Run;
-use crate::load::{ProduceLoad, create_replicated_topic, produce};
+use crate::load::{Crowd, ProduceLoad, create_replicated_topic, produce};
 use crate::machine::prefault;
 use crate::process::cpu_time;
 use crate::row::{Row, Target};
@@ -17,27 +17,39 @@ use crate::system::{Broker, System};
 /// Connections to each leader.
 const CONNECTIONS: usize = 2;
 
+/// For one record after the other: once to warm up, and once to measure.
+const SINGLE_TIME: Duration = Duration::from_secs(5);
+
 struct Measured {
     megabytes_per_second: f64,
     cpu_seconds_per_gigabyte: f64,
+    single_p99: f64,
 }
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let total = if run.quick { 512 << 20 } else { 2 << 30 };
     let measured = run.alternate_clusters(|system, dir| measure(system, dir, total))?;
-    let row = |metric: &str, unit, of, target| Row::of(metric, unit, &measured, of, target);
+    let row = |metric: &str, unit, of: fn(&Measured) -> f64, target| {
+        Row::of(metric, unit, &measured, of, target)
+    };
     Ok(vec![
         row(
             "produce, three replicas, acks=all",
             "MB/s",
             |m| m.megabytes_per_second,
-            Target::RatioAtLeast(2.5),
+            Target::RatioAtLeast(4.0),
         ),
         row(
             "the same, CPU of all brokers",
             "CPU-s/GB",
             |m| m.cpu_seconds_per_gigabyte,
-            Target::RatioAtMost(1.0 / 3.0),
+            Target::RatioAtMost(1.0 / 6.0),
+        ),
+        row(
+            "single records, three replicas, p99",
+            "ms",
+            |m| m.single_p99,
+            Target::RatioAtMost(0.5),
         ),
     ])
 }
@@ -52,10 +64,13 @@ fn measure(system: &dyn System, dir: &Path, total_bytes: u64) -> Result<Measured
     let before = cpu()?;
     let started = Instant::now();
     let bytes = produce_to_leaders(&brokers, total_bytes)? as f64;
-    Ok(Measured {
-        megabytes_per_second: bytes / 1e6 / started.elapsed().as_secs_f64(),
-        cpu_seconds_per_gigabyte: (cpu()? - before).as_secs_f64() / (bytes / 1e9),
-    })
+    let megabytes_per_second = bytes / 1e6 / started.elapsed().as_secs_f64();
+    let cpu_seconds_per_gigabyte = (cpu()? - before).as_secs_f64() / (bytes / 1e9);
+    let mut writer = Crowd::connect(&brokers[0].bootstrap, 1)?;
+    writer.produce((super::TOPIC, 1), None, SINGLE_TIME)?;
+    let single = writer.produce((super::TOPIC, 1), None, SINGLE_TIME)?;
+    let single_p99 = share_of(&single.latencies, 0.99);
+    Ok(Measured { megabytes_per_second, cpu_seconds_per_gigabyte, single_p99 })
 }
 
 /// Produces to all partitions at once, each at its leader; returns the bytes.

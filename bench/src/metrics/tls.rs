@@ -28,7 +28,9 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let certificates = tempfile::tempdir_in(&run.dir)?;
     run.strandline.create_certificates(certificates.path())?;
     let measured = run.alternate(|system, dir| measure(system, dir, certificates.path(), total))?;
-    let row = |metric: &str, of| Row::of(metric, "MB/s", &measured, of, Target::RatioAtLeast(1.5));
+    let row = |metric: &str, of: fn(&Measured) -> f64| {
+        Row::of(metric, "MB/s", &measured, of, Target::RatioAtLeast(2.0))
+    };
     Ok(vec![
         row("produce over TLS", |measured| measured.produce),
         row("consume over TLS, just written", |measured| measured.consume),

@@ -29,7 +29,9 @@ struct Measured {
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let time = Duration::from_secs(if run.quick { 4 } else { 15 });
     let measured = run.alternate(|system, dir| measure(system, dir, time))?;
-    let row = |metric: &str, unit, of, target| Row::of(metric, unit, &measured, of, target);
+    let row = |metric: &str, unit, of: fn(&Measured) -> f64, target| {
+        Row::of(metric, unit, &measured, of, target)
+    };
     Ok(vec![
         row("transactions, 8 producers", "1/s", |m| m.per_second, Target::RatioAtLeast(2.0)),
         row("commit, one producer, p99", "ms", |m| m.commit_p99, Target::RatioAtMost(0.5)),
