@@ -19,6 +19,7 @@ mod computing_time;
 mod decompression;
 mod gate;
 mod log_rate_limit;
+mod machine_memory;
 mod memory;
 mod panics;
 mod process_memory;

@@ -1,23 +1,34 @@
-//! The tail cache of the journal uses memory that other pools leave free.
+//! The tail cache of the journal uses memory that other pools and other programs leave free.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_log::Journal;
 
-use super::memory::MemoryBudget;
+use super::machine_memory::MachineMemory;
+use super::memory::{MemoryBudget, PoolName};
 use super::process_memory::ProcessMemory;
 
-/// Time between two adjustments. Other pools grow by less than an eighth of the unused memory in it.
-const INTERVAL: Duration = Duration::from_millis(100);
+/// Time between two adjustments of a cache that has more than its share. Other pools grow by less than an eighth of the
+/// unused memory in it.
+const BORROWING_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Changes the limit of the cache as other pools grow and shrink; never ends.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Changes the limit of the cache as other pools and programs grow and shrink; never ends.
 pub async fn limit_tail_cache(journal: Arc<Journal>, memory: MemoryBudget) {
+    let share = memory.pool(PoolName::TailCache).limit();
     loop {
-        let anonymous = ProcessMemory::read().map_or(0, |memory| memory.anonymous);
-        let others = anonymous.saturating_sub(journal.tail_cache_bytes() as u64);
-        let limit = memory.tail_cache_bytes(others);
-        journal.limit_tail_cache(usize::try_from(limit).unwrap_or(usize::MAX));
-        tokio::time::sleep(INTERVAL).await;
+        let cached = journal.tail_cache_bytes() as u64;
+        // Half of the share is there for the time until the next look.
+        let borrows = cached > share / 2;
+        let mut limit = share;
+        if borrows {
+            let anonymous = ProcessMemory::read().map_or(0, |memory| memory.anonymous);
+            limit = memory.tail_cache_bytes(anonymous.saturating_sub(cached));
+        }
+        let spared = MachineMemory::read().map_or(u64::MAX, |machine| machine.spares(cached));
+        journal.limit_tail_cache(usize::try_from(limit.min(spared)).unwrap_or(usize::MAX));
+        tokio::time::sleep(if borrows { BORROWING_INTERVAL } else { INTERVAL }).await;
     }
 }

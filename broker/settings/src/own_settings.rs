@@ -158,9 +158,10 @@ settings! {
         };
     MEMORY: i64 = BrokerStatic "memory",
         "Maximum memory for requests, responses, caches, read-ahead, replication and coordinators \
-         together. Divided into named pools; the newest records use memory that no other pool needs." {
+         together. Divided into named pools; the newest records use memory that no other pool or program \
+         needs." {
             default: Fallback::Derived(
-                "a quarter of the machine's or control group's memory, 128 MiB to 8 GiB",
+                "a quarter of the machine's or control group's memory, 128 MiB to 8 GiB (1 GiB in `dev`)",
                 memory,
             ),
             unit: Unit::Bytes,

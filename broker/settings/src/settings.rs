@@ -90,7 +90,11 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub(super) fn new(profile: Profile, machine: Machine, given: AllGiven) -> Self {
+    pub(super) fn new(profile: Profile, mut machine: Machine, given: AllGiven) -> Self {
+        if profile == Profile::Dev {
+            // A developer's machine is there for other programs.
+            machine.memory_bytes = machine.memory_bytes.min(4 << 30);
+        }
         Self { profile, machine, given, dynamic: ArcSwap::default() }
     }
 

@@ -73,7 +73,7 @@ impl Store {
             direct: AtomicBool::new(options.direct_io),
             files: Files::default(),
             space: Space::new(file_size),
-            tail: TailCache::new(options.tail_cache_bytes),
+            tail: TailCache::new(options.tail_cache_bytes, file_size),
             footers: FooterCache::new(options.footer_cache_bytes),
             pool: BufferPool::new(IDLE_BUFFERS_MAX),
             counters: Counters::default(),

@@ -4,8 +4,9 @@
 //! is written; beyond that it keeps what fits in its budget, newest last. It is counted by
 //! what a slice keeps alive; one that somebody still sends does so outside of the budget.
 //!
-//! The budget grows up to a limit, which changes while the journal is open. Memory comes first, from a thread of
-//! its own ([`crate::journal`]): new pages are cleared, and the writer must not wait for that.
+//! The budget begins with one file, so that the writer reuses its buffers soon. It grows up to a limit, which changes
+//! while the journal is open. Memory comes first, from a thread of its own ([`crate::journal`]): new pages are cleared,
+//! and the writer must not wait for that.
 
 use std::collections::VecDeque;
 
@@ -59,8 +60,9 @@ pub(crate) struct TailCache {
 }
 
 impl TailCache {
-    pub(crate) fn new(budget: usize) -> Self {
-        let ring = Ring { budget, limit: budget, ..Ring::default() };
+    pub(crate) fn new(limit: usize, file_size: u64) -> Self {
+        let budget = limit.min(usize::try_from(file_size).unwrap_or(usize::MAX));
+        let ring = Ring { budget, limit, ..Ring::default() };
         Self { ring: RwLock::new(ring), full: Signal::default() }
     }
 
@@ -124,7 +126,7 @@ mod tests {
     #[test]
     fn the_open_file_stays_and_older_ones_fit_the_budget() {
         let group = 4096 + size_of::<TailGroup>();
-        let tail = TailCache::new(2 * group);
+        let tail = TailCache::new(2 * group, 1 << 20);
         for i in 0..4u64 {
             tail.push(1, 4096 * (i + 1), Bytes::from(vec![1; 4096]), 4096);
         }
@@ -142,7 +144,7 @@ mod tests {
 
     #[test]
     fn the_budget_grows_when_it_is_full_and_up_to_the_limit() {
-        let tail = TailCache::new(SLAB_BYTES);
+        let tail = TailCache::new(SLAB_BYTES, 1 << 30);
         tail.set_limit(2 * SLAB_BYTES);
         assert!(!tail.grows_by(SLAB_BYTES));
         tail.push(1, 4096, Bytes::from(vec![1; 4096]), 4096);
