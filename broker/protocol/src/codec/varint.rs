@@ -47,6 +47,7 @@ pub fn write_signed_varlong(out: &mut impl BufMut, value: i64) {
 
 /// Reads an unsigned varint from the front of `bytes`: the value and its length, or `None` when it
 /// does not end within five bytes or the input. Bits beyond 32 are dropped, as in Kafka.
+#[inline]
 pub(crate) fn parse_unsigned_varint(bytes: &[u8]) -> Option<(u32, usize)> {
     let mut value = 0u32;
     for (index, byte) in bytes.iter().take(5).enumerate() {
@@ -59,12 +60,14 @@ pub(crate) fn parse_unsigned_varint(bytes: &[u8]) -> Option<(u32, usize)> {
 }
 
 /// Reads a zigzag varint from the front of `bytes`.
+#[inline]
 pub(crate) fn parse_signed_varint(bytes: &[u8]) -> Option<(i32, usize)> {
     let (zigzag, len) = parse_unsigned_varint(bytes)?;
     Some(((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed(), len))
 }
 
 /// Reads a zigzag varlong from the front of `bytes`.
+#[inline]
 pub(crate) fn parse_signed_varlong(bytes: &[u8]) -> Option<(i64, usize)> {
     let mut zigzag = 0u64;
     for (index, byte) in bytes.iter().take(10).enumerate() {

@@ -88,6 +88,7 @@ impl RecordReader<'_> {
     /// # Errors
     /// [`BatchError::Compression`] when the records take more than `max_bytes` or do not decompress,
     /// [`BatchError::InvalidRecord`], and [`BatchError::InvalidHeader`] for bytes behind the last one.
+    #[inline]
     pub fn next_record(&mut self) -> Result<Option<RecordHead>, BatchError> {
         self.take(self.left, &mut |_| ())?;
         if self.begun >= usize::try_from(self.header.records_count).unwrap_or(0) {
@@ -131,6 +132,7 @@ impl RecordReader<'_> {
     ///
     /// # Errors
     /// As [`next_record`](Self::next_record).
+    #[inline]
     pub fn fields(&mut self, mut key: impl FnMut(&[u8])) -> Result<RecordFields, BatchError> {
         let has_key = self.nullable(&mut key)?;
         let has_value = self.nullable(&mut |_| ())?;
@@ -170,7 +172,13 @@ impl RecordReader<'_> {
     }
 
     /// Makes sure that a number is whole in the piece, if there is so much.
+    #[inline]
     fn fill(&mut self) -> Result<(), CompressionError> {
+        if self.piece.len() - self.read >= VARLONG_LEN_MAX { Ok(()) } else { self.decompress() }
+    }
+
+    #[cold]
+    fn decompress(&mut self) -> Result<(), CompressionError> {
         let Some(pieces) = &mut self.pieces else {
             return Ok(());
         };
@@ -189,12 +197,14 @@ impl RecordReader<'_> {
         Ok(())
     }
 
+    #[inline]
     fn advance(&mut self, len: usize) -> Result<(), BatchError> {
         self.left = self.left.checked_sub(len).ok_or_else(|| self.invalid("truncated"))?;
         self.read += len;
         Ok(())
     }
 
+    #[inline]
     fn varint(&mut self) -> Result<i32, BatchError> {
         self.fill()?;
         let number = parse_signed_varint(&self.piece[self.read..]);
@@ -204,6 +214,7 @@ impl RecordReader<'_> {
     }
 
     /// Reads bytes behind their length. False if they are null.
+    #[inline]
     fn nullable(&mut self, take: &mut impl FnMut(&[u8])) -> Result<bool, BatchError> {
         let len = self.varint()?;
         if len == -1 {
@@ -215,6 +226,7 @@ impl RecordReader<'_> {
     }
 
     /// Hands the next `len` bytes of the record to `take`.
+    #[inline]
     fn take(&mut self, mut len: usize, take: &mut impl FnMut(&[u8])) -> Result<(), BatchError> {
         if len > self.left {
             return Err(self.invalid("truncated"));
