@@ -9,6 +9,7 @@ use parking_lot::RwLock;
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::Uuid;
+use strandline_settings::TopicConfig;
 use strandline_tiering::TierWaker;
 use tokio::sync::watch;
 
@@ -100,6 +101,20 @@ impl Partitions {
             all.extend(shard.read().values().flatten().flatten().cloned());
         }
         all
+    }
+
+    /// The partitions of the topics with such settings. Timers use this: the others may be 100,000, and idle.
+    pub fn with_config(&self, is_wanted: impl Fn(&TopicConfig) -> bool) -> Vec<Arc<Partition>> {
+        let mut wanted = Vec::new();
+        for shard in &self.shards {
+            for topic in shard.read().values() {
+                let mut partitions = topic.iter().flatten().peekable();
+                if partitions.peek().is_some_and(|first| is_wanted(&first.topic().config())) {
+                    wanted.extend(partitions.cloned());
+                }
+            }
+        }
+        wanted
     }
 
     pub fn len(&self) -> usize {

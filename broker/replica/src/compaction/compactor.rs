@@ -124,11 +124,8 @@ impl Compactor {
     fn next(&self, place: Place) -> Option<Arc<Partition>> {
         let now_ms = self.clock.unix_millis();
         let mut candidates = Vec::new();
-        for partition in self.partitions.all() {
+        for partition in self.partitions.with_config(|config| config.cleanup_compact) {
             let (tp, config) = (partition.topic_partition(), partition.topic().config());
-            if !config.cleanup_compact {
-                continue;
-            }
             let dirt = match place {
                 Place::Journal => Some(self.dirtiness(&partition)),
                 Place::Store => self.stored_dirtiness(&partition),
