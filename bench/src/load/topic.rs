@@ -3,21 +3,28 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use strandline_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
-use strandline_protocol::messages::{CreateTopicsRequest, ListOffsetsRequest, MetadataRequest};
+use strandline_protocol::messages::{
+    CreatePartitionsRequest, CreateTopicsRequest, ListOffsetsRequest, MetadataRequest,
+};
 
 use crate::address::Address;
 use crate::connection::Connection;
 use crate::system::Broker;
 
 const CREATE_TOPICS_VERSION: i16 = 5;
+const CREATE_PARTITIONS_VERSION: i16 = 2;
 const METADATA_VERSION: i16 = 8;
 const LIST_OFFSETS_VERSION: i16 = 5;
+
+/// Partitions that both systems create by one request.
+const CREATED_AT_ONCE: i32 = 10_000;
 
 /// `ListOffsets`: the end of the log.
 const LATEST: i64 = -1;
@@ -43,13 +50,22 @@ pub(crate) fn wait_until_served(bootstrap: &str, name: &str, partitions: Vec<i32
 
 /// Creates a topic and waits until every partition has a leader.
 pub(crate) fn create_led_topic(bootstrap: &str, name: &str, partitions: i32) -> Result<()> {
+    let num_partitions = partitions.min(CREATED_AT_ONCE);
     let topic = CreatableTopic {
         name: name.into(),
-        num_partitions: partitions,
+        num_partitions,
         replication_factor: 1,
         ..Default::default()
     };
-    create(bootstrap, topic, partitions, 1)
+    create(bootstrap, topic, num_partitions, 1)?;
+    for before in (num_partitions..partitions).step_by(CREATED_AT_ONCE.unsigned_abs() as usize) {
+        let count = partitions.min(before + CREATED_AT_ONCE);
+        let topics = vec![CreatePartitionsTopic { name: name.into(), count, assignments: None }];
+        let request = CreatePartitionsRequest { topics, timeout_ms: 60_000, validate_only: false };
+        let answer = Connection::open(bootstrap)?.call(&request, CREATE_PARTITIONS_VERSION)?;
+        ensure!(answer.results[0].error_code == 0, "grow {name}: {:?}", answer.results[0]);
+    }
+    Ok(())
 }
 
 /// Creates a topic that all brokers hold and lead in turn, and waits until all are in sync.

@@ -15,10 +15,15 @@ use crate::system::System;
 
 pub(crate) const PARTITIONS: i32 = 12;
 
+/// Enough to fill the caches of a broker on a machine with 24 GiB.
+const FIRST_BYTES: u64 = 6_000_000_000;
+
 struct Measured {
     megabytes_per_second: f64,
     broker_cpu_seconds_per_gigabyte: f64,
     machine_cpu_seconds_per_gigabyte: f64,
+    /// Of a new broker: it gets its memory and files, and Kafka compiles.
+    first_cpu_seconds_per_gigabyte: f64,
 }
 
 /// The load of this metric, `total_bytes` long.
@@ -48,6 +53,12 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             Target::RatioAtMost(0.25),
         ),
         row(
+            "the same, first 6 GB of a new broker",
+            "CPU-s/GB",
+            |m| m.first_cpu_seconds_per_gigabyte,
+            Target::RatioAtMost(0.5),
+        ),
+        row(
             "produce, whole machine CPU",
             "CPU-s/GB",
             |m| m.machine_cpu_seconds_per_gigabyte,
@@ -61,12 +72,13 @@ fn measure(system: &dyn System, dir: &Path, total_bytes: u64) -> Result<Measured
     let mut broker = system.spawn(dir, None)?;
     broker.wait_until_listening()?;
     create_topic(&broker.bootstrap, TOPIC, PARTITIONS)?;
-    // The first pass pays for Kafka's JIT compilation and for files that are not recycled yet.
-    produce(&broker.bootstrap, &load(total_bytes))?;
+    let started = cpu_time(broker.pid())?;
+    let first = produce(&broker.bootstrap, &load(FIRST_BYTES))?;
     let (cpu, machine_cpu) = (cpu_time(broker.pid())?, machine_cpu_time()?);
     let produced = produce(&broker.bootstrap, &load(total_bytes))?;
     let gigabytes = produced.bytes as f64 / 1e9;
     Ok(Measured {
+        first_cpu_seconds_per_gigabyte: (cpu - started).as_secs_f64() / (first.bytes as f64 / 1e9),
         megabytes_per_second: produced.megabytes_per_second(),
         broker_cpu_seconds_per_gigabyte: (cpu_time(broker.pid())? - cpu).as_secs_f64() / gigabytes,
         machine_cpu_seconds_per_gigabyte: (machine_cpu_time()? - machine_cpu).as_secs_f64()
