@@ -156,6 +156,7 @@ impl Metadata {
                 timeout: options.propose_timeout,
             },
             suspects: Arc::default(),
+            last_live: Arc::default(),
             contact: Arc::new(LeaderContact::new(
                 Arc::clone(&clock),
                 cluster.as_ref().map(LeaseTimes::new),
@@ -299,7 +300,17 @@ impl Metadata {
     /// Waits until it is decided whether brokers are gone that have just broken off, before somebody is sent to them.
     pub async fn wait_for_suspects(&self) {
         let SharedState { suspects, queue, contact, .. } = &self.inner.shared;
+        let closed = self.inner.options.cluster.iter().flat_map(|cluster| cluster.link.suspected());
+        for broker_id in closed.filter_map(|node| i32::try_from(node).ok()) {
+            suspects.add(broker_id, &self.topology(), contact.now());
+        }
         suspects.wait(&queue.published, contact).await;
+    }
+
+    /// Whether a broker counted as alive within this time.
+    pub fn was_live_within(&self, broker_id: i32, time: Duration) -> bool {
+        let SharedState { last_live, contact, .. } = &self.inner.shared;
+        last_live.lock().get(&broker_id).is_some_and(|last| contact.now() <= *last + time)
     }
 
     /// Whether a broker has just broken off, and it is not decided yet if it is gone.

@@ -105,6 +105,11 @@ pub trait Link: Debug + Send + Sync {
     /// Ends of other processes, from now on. Not every end is noticed.
     fn process_events(&self) -> broadcast::Receiver<ProcessEvent>;
 
+    /// Nodes whose connection the kernel knows to be closed at this moment. Their events may still be on the way.
+    fn suspected(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
+
     /// Counters of a lane.
     fn statistics(&self, lane: Lane) -> LaneStatistics;
 

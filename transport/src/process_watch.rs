@@ -5,15 +5,16 @@
 //! together are certain: a firewall that rejects packets closes no connection, and a proxy that closes one does not own the
 //! port. Where a firewall blocks the connection, the silence of the node tells the same later.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::mem::MaybeUninit;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
-use socket2::{SockRef, TcpKeepalive};
+use socket2::{SockRef, Socket, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::runtime::Handle;
@@ -51,6 +52,8 @@ pub(crate) struct ProcessWatch {
     shared: Arc<Shared>,
     runtime: Handle,
     watched: Mutex<BTreeSet<NodeId>>,
+    /// Second handles of the open connections, for other threads.
+    sockets: Mutex<BTreeMap<NodeId, Socket>>,
     events: broadcast::Sender<ProcessEvent>,
     is_closed: watch::Sender<bool>,
 }
@@ -62,6 +65,7 @@ impl ProcessWatch {
             shared,
             runtime,
             watched: Mutex::default(),
+            sockets: Mutex::default(),
             events: broadcast::channel(EVENTS_MAX).0,
             is_closed: watch::Sender::new(false),
         });
@@ -83,6 +87,14 @@ impl ProcessWatch {
         self.events.subscribe()
     }
 
+    /// Asks the kernel which connections are closed. A client that has heard of the same end may be faster than an event.
+    pub(crate) fn suspected(&self) -> Vec<NodeId> {
+        let is_closed =
+            |socket: &Socket| matches!(socket.peek(&mut [MaybeUninit::uninit()]), Ok(0));
+        let sockets = self.sockets.lock();
+        sockets.iter().filter(|(_, socket)| is_closed(socket)).map(|(node, _)| *node).collect()
+    }
+
     /// Watches over a node from now on.
     pub(crate) fn watch(self: &Arc<Self>, node: NodeId) {
         if node != self.shared.certificates.node() && self.watched.lock().insert(node) {
@@ -94,6 +106,7 @@ impl ProcessWatch {
     /// Closes all connections.
     pub(crate) fn close(&self) {
         self.is_closed.send_replace(true);
+        self.sockets.lock().clear();
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
@@ -139,9 +152,13 @@ impl ProcessWatch {
                 pause = PAUSE_MIN;
                 // Nobody listens: fine.
                 let _ = self.events.send(ProcessEvent::Alive(node));
+                if let Ok(socket) = SockRef::from(stream.get_ref().0).try_clone() {
+                    self.sockets.lock().insert(node, socket);
+                }
                 if wait_for_end(&mut stream).await {
                     self.decide(node, address).await;
                 }
+                self.sockets.lock().remove(&node);
             }
             sleep(pause).await;
             pause = (pause * 2).min(PAUSE_MAX);

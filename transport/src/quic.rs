@@ -174,6 +174,10 @@ impl Link for QuicLink {
         self.processes.events()
     }
 
+    fn suspected(&self) -> Vec<NodeId> {
+        self.processes.suspected()
+    }
+
     fn statistics(&self, lane: Lane) -> LaneStatistics {
         self.endpoint(lane).statistics()
     }

@@ -46,9 +46,11 @@ const ROWS: [(Fault, &str, f64, f64); 6] = [
 ];
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
-    let (kills, others) = if run.quick { (8, 2) } else { (50, 5) };
+    let (kills, restarts, freezes) = if run.quick { (8, 3, 1) } else { (50, 5, 2) };
     let mut faults = [Fault::Killed, Fault::ControllerKilled].repeat(kills / 2);
-    faults.extend([Fault::Restarted, Fault::Frozen].repeat(others));
+    faults.extend([Fault::Restarted].repeat(restarts));
+    // Each takes as long as the clients' time-outs: a minute.
+    faults.extend([Fault::Frozen].repeat(freezes));
     let mut measure = |system: &dyn System, dir: &Path| measure(system, dir, &faults);
     let ours = run.on_empty_cluster(&run.strandline, &mut measure)?;
     let theirs = run.on_empty_cluster(&*run.other, &mut measure)?;

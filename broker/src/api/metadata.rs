@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use strandline_metadata::{BrokerRegistration, Topic, Topology};
 use strandline_protocol::ErrorCode;
@@ -42,7 +43,7 @@ pub async fn handle(
         _ => OPERATIONS_OMITTED,
     };
     MetadataResponse {
-        brokers: brokers(broker, context, &topology),
+        brokers: brokers(broker, context, &topology, !answer.topics.is_empty()),
         cluster_id: Some(topology.cluster_id.to_string().into()),
         controller_id: broker.metadata.controller_id(),
         topics: answer.topics,
@@ -73,11 +74,16 @@ fn unsupported(topics: &[MetadataRequestTopic]) -> MetadataResponse {
     }
 }
 
+/// How long a fenced broker is still listed beside topics. If one answer moves a partition and drops its former leader,
+/// librdkafka forgets the new leader as well, and asks again up to a second later.
+const LISTED_AFTER_FENCING: Duration = Duration::from_secs(2);
+
 /// The brokers at their addresses for clients of the context's listener.
 fn brokers(
     broker: &Broker,
     context: &RequestContext,
     topology: &Topology,
+    has_topics: bool,
 ) -> Vec<MetadataResponseBroker> {
     let entry = |registration: &Arc<BrokerRegistration>| {
         let address = address(broker, context, registration)?;
@@ -88,7 +94,12 @@ fn brokers(
             rack: registration.rack.clone(),
         })
     };
-    topology.live_brokers().filter_map(entry).collect()
+    let is_listed = |registration: &&Arc<BrokerRegistration>| {
+        let id = registration.broker_id;
+        !registration.is_fenced
+            || (has_topics && broker.metadata.was_live_within(id, LISTED_AFTER_FENCING))
+    };
+    topology.brokers.values().filter(is_listed).filter_map(entry).collect()
 }
 
 /// The address of a broker for clients of the context's listener; `None` if that broker has no such

@@ -1,5 +1,6 @@
 //! Heartbeats of this broker to the leader of the metadata group.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
@@ -40,6 +41,8 @@ pub(super) struct Heartbeats {
     pub(super) session: Duration,
     /// The last registration of this broker; `None` before the first, and during a controlled shutdown.
     pub(super) registration: Arc<Mutex<Option<RegisterBroker>>>,
+    /// When this task last saw each broker alive.
+    pub(super) last_live: Arc<Mutex<BTreeMap<i32, Duration>>>,
     pub(super) deletion_clock: Arc<DeletionClock>,
     /// The last durable group of this broker's journal.
     pub(super) journal_sequence: Arc<AtomicI64>,
@@ -58,6 +61,7 @@ impl Heartbeats {
             panics::point("heartbeats");
             let membership = self.leadership.membership();
             self.check_group();
+            self.note_live_brokers();
             if !Arc::ptr_eq(&membership, &known) {
                 network::learn_addresses(&self.link, self.own, &membership);
                 known = membership;
@@ -83,6 +87,11 @@ impl Heartbeats {
                 () = self.leadership.changed(leader) => {}
             }
         }
+    }
+
+    fn note_live_brokers(&self) {
+        let (topology, now) = (self.queue.published.topology(), self.contact.now());
+        self.last_live.lock().extend(topology.live_brokers().map(|broker| (broker.broker_id, now)));
     }
 
     /// The group ends by itself only after an error. This node would still look alive, and follow nobody.

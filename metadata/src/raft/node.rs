@@ -1,6 +1,6 @@
 //! The Raft group's own thread: its runtime, and the tasks of this node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::path::Path;
@@ -98,6 +98,7 @@ pub(crate) struct SharedState {
     pub(crate) queue: ProposalQueue,
     pub(crate) contact: Arc<LeaderContact>,
     pub(crate) suspects: Arc<Suspects>,
+    pub(crate) last_live: Arc<Mutex<BTreeMap<i32, Duration>>>,
     pub(crate) registration: Arc<Mutex<Option<RegisterBroker>>>,
     /// The last durable group of this broker's journal, -1 before it has one.
     pub(crate) journal_sequence: Arc<AtomicI64>,
@@ -369,6 +370,7 @@ impl ClusterTasks {
             interval,
             session,
             registration: shared.registration,
+            last_live: shared.last_live,
             deletion_clock: shared.deletion_clock,
             journal_sequence: shared.journal_sequence,
             journal_writing: shared.journal_writing,
@@ -442,7 +444,7 @@ async fn join_or_initialize(
         return Ok(true);
     }
     if cluster.is_some_and(|cluster| known.address != cluster.address) {
-        let nodes = std::collections::BTreeMap::from([(node_id, member.clone())]);
+        let nodes = BTreeMap::from([(node_id, member.clone())]);
         bootstrap::elect_self(raft, node_id).await?;
         let change = openraft::ChangeMembers::SetNodes(nodes);
         raft.change_membership(change, true).await.map_err(|error| failed(&error))?;

@@ -29,8 +29,12 @@ impl Suspects {
     /// Returns the process that a broker had until now, if it counts as alive.
     pub(crate) fn add(&self, broker_id: i32, topology: &Topology, now: Duration) -> Option<Uuid> {
         let incarnation = topology.live_broker(broker_id)?.incarnation;
-        self.0.send_modify(|all| {
-            all.insert(broker_id, Suspect { incarnation, since: now });
+        self.0.send_if_modified(|all| {
+            let is_new = all.get(&broker_id).is_none_or(|known| known.incarnation != incarnation);
+            if is_new {
+                all.insert(broker_id, Suspect { incarnation, since: now });
+            }
+            is_new
         });
         Some(incarnation)
     }
@@ -93,7 +97,8 @@ mod tests {
         let (live, suspects) = (topology(registration(false, 1)), Suspects::default());
         assert_eq!(suspects.undecided(&live, ms(1_000)), None);
         assert_eq!(suspects.add(1, &live, ms(1_000)), Some(Uuid([1; 16])));
-        assert_eq!(suspects.undecided(&live, ms(1_100)), Some(ms(200)));
+        suspects.add(1, &live, ms(1_050));
+        assert_eq!(suspects.undecided(&live, ms(1_100)), Some(ms(200)), "from the first sign on");
         assert_eq!(suspects.undecided(&live, ms(1_300)), None);
         assert_eq!(suspects.undecided(&topology(registration(true, 1)), ms(1_100)), None, "fenced");
         assert_eq!(
