@@ -26,7 +26,7 @@ pub(crate) const SUITE: Suite = Suite {
 
 fn run(run: &mut Run) -> Result<()> {
     tools::packaging()?;
-    let packages = Packages::build(&run.dir().join("packages"))?;
+    let packages = Packages::build(&run.dir().join("packages"), run.is_full())?;
     run.check("container image", packages.check_image(&run.dir().join("image")));
     run.check("systemd unit", packages::check_unit());
     run.check("alert rules", monitoring::check_rules());

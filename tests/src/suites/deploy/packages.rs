@@ -1,4 +1,5 @@
-//! The Debian package and the container image, made of the program that the other suites test.
+//! The Debian package and the container image, made as for a release, or, which is quicker, of the program that the other
+//! suites test.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,6 +15,9 @@ const NEXT: &str = "9.0.0";
 /// The highest exposure that `systemd-analyze security` may find, in tenths.
 const EXPOSURE: &str = "20";
 
+/// Link-time optimization takes long.
+const BUILD_TIMEOUT: Duration = Duration::from_secs(3_600);
+
 /// The made packages.
 pub(super) struct Packages {
     pub(super) debian: PathBuf,
@@ -21,9 +25,12 @@ pub(super) struct Packages {
 }
 
 impl Packages {
-    pub(super) fn build(dir: &Path) -> Result<Self> {
-        let build = Cmd::new(workspace::root().join("packaging/build"));
-        build.arg("--program").arg(workspace::broker_program()?).arg(dir).output()?;
+    pub(super) fn build(dir: &Path, as_released: bool) -> Result<Self> {
+        let mut build = Cmd::new(workspace::root().join("packaging/build")).timeout(BUILD_TIMEOUT);
+        if !as_released {
+            build = build.arg("--program").arg(workspace::broker_program()?);
+        }
+        build.arg(dir).output()?;
         let made = |end: &str| {
             let entries = std::fs::read_dir(dir)?.filter_map(|entry| Some(entry.ok()?.path()));
             let mut found = entries.filter(|path| path.to_string_lossy().ends_with(end));
