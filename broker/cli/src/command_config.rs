@@ -1,7 +1,6 @@
 //! `--command-config`: a file with Kafka's client properties, for connections with TLS and SASL.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
@@ -68,8 +67,6 @@ impl Bootstrap {
 
 /// The properties in a file by name; the last value of a name counts.
 pub(super) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>> {
-    let text =
-        fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let parsed = parse_properties(text.strip_prefix('\u{feff}').unwrap_or(&text)).into_iter();
+    let parsed = parse_properties(&crate::text_file::read(path)?).into_iter();
     Ok(parsed.map(|(_, name, value)| (name, value)).collect())
 }

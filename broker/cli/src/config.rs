@@ -1,9 +1,8 @@
 //! `strandline config`.
 
-use std::fs;
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use clap::CommandFactory as _;
 use strandline_settings::translate::{toml_name, toml_value, translate};
 use strandline_settings::{ConfigError, ConfigSource, Loader, Machine, Profile, docs, registry};
@@ -26,9 +25,7 @@ pub(super) fn run(arguments: &Config) -> Result<()> {
     }
     match &arguments.from {
         Some(path) => {
-            let properties = fs::read_to_string(path)
-                .with_context(|| format!("cannot read {}", path.display()))?;
-            let translation = translate(&properties);
+            let translation = translate(&crate::text_file::read(path)?);
             text(&translation.toml)?;
             for left_out in &translation.left_out {
                 note(format!(

@@ -47,6 +47,7 @@ mod serve;
 mod server;
 mod service;
 mod status;
+mod text_file;
 mod tier;
 mod tier_cat;
 mod tier_cost;
@@ -54,14 +55,18 @@ mod timestamp;
 mod topic;
 mod user;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
+use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 
 use arguments::{Arguments, Command};
 
+const TOPIC: &str = "--topic";
+
 fn main() -> ExitCode {
-    let arguments = match Arguments::try_parse() {
+    let arguments = match parse(std::env::args_os().collect()) {
         Ok(arguments) => arguments,
         Err(error) => {
             // Help and version are not errors; clap selects the stream.
@@ -73,6 +78,26 @@ fn main() -> ExitCode {
     match execute(arguments) {
         Ok(code) => code,
         Err(error) => output::failure(&error),
+    }
+}
+
+/// Kafka's tools name a topic with `--topic`. Commands that have no such option take the name alone.
+fn parse(mut words: Vec<OsString>) -> Result<Arguments, clap::Error> {
+    loop {
+        let error = match Arguments::try_parse_from(&words) {
+            Ok(arguments) => return Ok(arguments),
+            Err(error) => error,
+        };
+        let is_unknown = error.kind() == ErrorKind::UnknownArgument
+            && error.get(ContextKind::InvalidArg).is_some_and(|word| word.to_string() == TOPIC);
+        let is_option = |word: &OsString| word.to_string_lossy().split('=').next() == Some(TOPIC);
+        let Some(at) = words.iter().position(is_option).filter(|_| is_unknown) else {
+            return Err(error);
+        };
+        let option = words.remove(at);
+        if let Some((_, name)) = option.to_string_lossy().split_once('=') {
+            words.insert(at, name.into());
+        }
     }
 }
 
@@ -110,4 +135,26 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
 fn client(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<ExitCode> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)?;
     Ok(ExitCode::SUCCESS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_may_be_named_as_in_the_tools_of_kafka() {
+        let parsed = |line: &str| {
+            let arguments = parse(line.split(' ').map(OsString::from).collect());
+            arguments.map(|arguments| format!("{arguments:?}")).map_err(|error| error.kind())
+        };
+        for (kafka, ours) in [
+            ("s consume --topic t --bootstrap-server b:1", "s consume t -b b:1"),
+            ("s produce --topic=t", "s produce t"),
+            ("s topic create --partitions 3 --topic t", "s topic create t -p 3"),
+        ] {
+            assert!(parsed(ours).is_ok());
+            assert_eq!(parsed(kafka), parsed(ours));
+        }
+        assert_eq!(parsed("s consume --topic"), Err(ErrorKind::MissingRequiredArgument));
+    }
 }

@@ -1,10 +1,9 @@
 //! `strandline server`.
 
-use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use strandline_settings::broker_settings::DATA_DIR;
 use strandline_settings::{Loader, Machine, Profile};
 
@@ -31,9 +30,7 @@ pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
 pub(super) fn loader(config: Option<&Path>) -> Result<Loader> {
     let mut loader = Loader::new(Profile::Server, Machine::detect());
     if let Some(path) = config {
-        let content =
-            fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-        loader.file(path, &content)?;
+        loader.file(path, &crate::text_file::read(path)?)?;
     }
     loader.environment(std::env::vars())?;
     Ok(loader)

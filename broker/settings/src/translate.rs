@@ -174,7 +174,11 @@ fn reason(name: &str) -> String {
     if topic_setting(name).is_some() {
         return suggestion(name).unwrap_or_default();
     }
-    reason_without_meaning(name).unwrap_or("has no counterpart").to_owned()
+    match (reason_without_meaning(name), suggestion(name)) {
+        (Some(reason), _) => reason.to_owned(),
+        (None, Some(suggestion)) => format!("has no counterpart; {suggestion}"),
+        (None, None) => "has no counterpart".to_owned(),
+    }
 }
 
 /// Spells a name as a TOML key.

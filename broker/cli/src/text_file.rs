@@ -1,0 +1,63 @@
+//! Reads a file of settings in the encodings in which editors save them.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+
+/// A thousand times the longest file of settings that people have.
+const BYTES_MAX: u64 = 16 << 20;
+
+/// The text of a file in UTF-8, UTF-16 with a byte order mark, or Latin-1, which Java's properties are in.
+pub(super) fn read(path: &Path) -> Result<String> {
+    let mut bytes = Vec::new();
+    let text = File::open(path)
+        .and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes))
+        .map_err(anyhow::Error::from)
+        .and_then(|_| decode(&bytes));
+    text.with_context(|| format!("cannot read {}", path.display()))
+}
+
+fn decode(bytes: &[u8]) -> Result<String> {
+    ensure!(bytes.len() as u64 <= BYTES_MAX, "it is larger than {} MiB", BYTES_MAX >> 20);
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16(&units).context("it begins as UTF-16, and is not")
+    };
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => match str::from_utf8(rest) {
+            Ok(text) => text.to_owned(),
+            Err(_) => rest.iter().copied().map(char::from).collect(),
+        },
+    };
+    ensure!(
+        !text.contains('\0'),
+        "it is no text, or UTF-16 without a byte order mark; save it as UTF-8"
+    );
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_encodings_give_the_same_text() {
+        let (text, marked) = ("a=grün\r\n", "\u{feff}a=grün\r\n");
+        let little: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let big: Vec<u8> = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        for bytes in [text.as_bytes(), marked.as_bytes(), b"a=gr\xfcn\r\n", &little, &big] {
+            assert_eq!(decode(bytes).unwrap(), text);
+        }
+        assert!(decode(&little[2..]).unwrap_err().to_string().contains("byte order mark"));
+    }
+
+    #[test]
+    fn an_endless_file_is_refused() {
+        let error = read(Path::new("/dev/zero")).unwrap_err();
+        assert_eq!(format!("{error:#}"), "cannot read /dev/zero: it is larger than 16 MiB");
+    }
+}
