@@ -353,7 +353,7 @@ impl Metrics {
         values
     }
 
-    /// The Prometheus text exposition.
+    /// All metrics in the OpenMetrics format.
     #[must_use]
     pub fn encode(&self) -> String {
         let mut text = String::with_capacity(64 * 1024);

@@ -107,7 +107,7 @@ impl AdminServer {
     /// Serves on a bound socket until `shutdown`.
     ///
     /// `/healthz` responds while the process runs, `/readyz` when clients are served, `/metrics` in the
-    /// Prometheus text format, `/status` with one screen for people, `/cluster` with the brokers, `/cluster/moves`
+    /// OpenMetrics format, `/status` with one screen for people, `/cluster` with the brokers, `/cluster/moves`
     /// with the replicas that move, `/cluster/level` with the level of the metadata, `/tenants` with the usage of each
     /// tenant, `/tenants/NAME` with its topics and groups, `/tier/objects?topic=NAME` with the objects in the store and
     /// their references (`&missing=true`: only missing ones), `/tier/verify?topic=NAME` with the result of reading them,

@@ -441,7 +441,7 @@ mod tests {
         let listener = Listener::new(&broker.settings, &address, bound).unwrap();
         let context = RequestContext::new(0, Arc::new(listener), bound, bound);
         let (near, mut far) = tokio::io::duplex(1 << 20);
-        let mut connection = Connection::new(broker, near, context);
+        let mut connection = Box::new(Connection::new(broker, near, context));
         let (durable, waiting) = tokio::sync::oneshot::channel::<()>();
         connection.pending.push_back(Box::pin(async move {
             waiting.await.unwrap();
