@@ -18,6 +18,9 @@ const CLIENTS: [Client; 3] = [Client::Confluent, Client::Java, Client::FranzGo];
 /// Records a second of each: fewer would hide short pauses.
 const RATE: u32 = 500;
 
+/// Between two faults. librdkafka remembers a failed connection for 10 s, and franz-go asks for metadata every 5 s at most.
+const CALM: Duration = Duration::from_secs(11);
+
 /// Longest wait for a client.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -89,8 +92,9 @@ fn measure(system: &dyn System, dir: &Path, faults: &[Fault]) -> Result<Pauses> 
     for fault in faults {
         leader.wait_for_sync(cluster::NODES)?;
         let victim = choose(&brokers, &leader, *fault)?;
-        // Clients have left their back-off behind, and what was before does not count.
-        go_on(RATE as usize)?;
+        std::thread::sleep(CALM);
+        go_on(100)?;
+        // What was before does not count.
         producers.iter().for_each(|producer| _ = producer.longest_pause());
         match fault {
             Fault::Killed | Fault::ControllerKilled => brokers[victim].kill()?,
