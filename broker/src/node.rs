@@ -75,9 +75,9 @@ use strandline_settings::own_settings::{
 
 use self::discovery_reconciler::DiscoveryReconciler;
 use crate::admin::{Access, AdminServer, AdminState, DiskWatch, Guard, Prices, Readiness};
-use crate::api::Broker;
 use crate::api::fetch::FetchSessions;
 use crate::api::init_producer_id::ProducerIds;
+use crate::api::{Broker, Forwarding};
 use crate::diagnostics::Warnings;
 use crate::server::{Acceptor, BoundListener, Connections, bind_error_reason};
 
@@ -95,6 +95,7 @@ const TASKS_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Node {
     broker: Arc<Broker>,
+    forwarding: Forwarding,
     listeners: Vec<(String, SocketAddr)>,
     admin: Option<SocketAddr>,
     /// The links to other brokers, `None` for a broker alone.
@@ -203,7 +204,9 @@ impl Node {
             broker.metrics.add_source(Box::new(LinkMetrics(Arc::clone(link))));
         }
         let acceptors = listen(bound)?;
+        let listener = Arc::clone(acceptors[0].listener());
         let node = Self {
+            forwarding: Forwarding { broker: Arc::clone(&broker), listener, link: link.clone() },
             listeners,
             admin,
             link,
@@ -278,6 +281,8 @@ impl Node {
             self.background.spawn(task.run(self.stop_tier.subscribe()));
         }
         self.link_topics(host);
+        let serving = self.forwarding.clone().serve();
+        self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(serving));
         let limiting = limit_tail_cache(Arc::clone(&broker.journal), broker.memory.clone());
         self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(limiting));
         let connections = Arc::new(Connections::default());

@@ -18,7 +18,7 @@ use strandline_protocol::messages::{
 use tokio::sync::Mutex;
 
 use crate::whole_batches::whole_batches;
-use crate::{ClientError, Connection, Security};
+use crate::{ClientError, Connection, Forwarder, Security};
 
 /// `ListOffsets`: the log start offset.
 pub const EARLIEST: i64 = -2;
@@ -87,6 +87,8 @@ pub struct Fetched {
 #[derive(Debug)]
 pub struct Client {
     bootstrap: Vec<String>,
+    /// Takes the place of all addresses.
+    forwarder: Option<Arc<dyn Forwarder>>,
     options: ClientOptions,
     state: Mutex<State>,
 }
@@ -114,9 +116,22 @@ impl Client {
                 return Err(ClientError::InvalidAddress(address.clone()));
             }
         }
-        let client = Self { bootstrap, options, state: Mutex::default() };
+        let client = Self { bootstrap, forwarder: None, options, state: Mutex::default() };
         client.any().await?;
         Ok(client)
+    }
+
+    /// A client whose requests `forwarder` carries.
+    ///
+    /// # Errors
+    /// If the first one is not answered.
+    pub async fn forwarded(
+        forwarder: Arc<dyn Forwarder>,
+        options: ClientOptions,
+    ) -> Result<Self, ClientError> {
+        let any = Connection::forwarded(Arc::clone(&forwarder), None, &options).await?;
+        let state = Mutex::new(State { any: Some(Arc::new(any)), ..State::default() });
+        Ok(Self { bootstrap: Vec::new(), forwarder: Some(forwarder), options, state })
     }
 
     /// A connection to any broker.
@@ -175,7 +190,12 @@ impl Client {
                     .ok_or_else(|| ClientError::Missing(format!("broker {node_id}")))?
             }
         };
-        let connection = self.open(&address).await?;
+        let connection = match self.forwarder.clone() {
+            Some(forwarder) => {
+                Arc::new(Connection::forwarded(forwarder, Some(node_id), &self.options).await?)
+            }
+            None => self.open(&address).await?,
+        };
         self.state.lock().await.connections.insert(node_id, Arc::clone(&connection));
         Ok(connection)
     }

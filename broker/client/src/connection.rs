@@ -11,7 +11,7 @@ use strandline_protocol::codec::{Message, Reader, Request, Writer};
 use strandline_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, RequestHeader, ResponseHeader,
 };
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, WriteHalf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::{Semaphore, oneshot};
@@ -20,7 +20,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::security::encrypt;
 use crate::versions::Versions;
-use crate::{ClientError, ClientOptions};
+use crate::{ClientError, ClientOptions, Forwarder};
 
 /// Requests in flight on one connection.
 const IN_FLIGHT_MAX: usize = 64;
@@ -65,22 +65,8 @@ struct Outgoing {
 enum Writing {
     Plain(OwnedWriteHalf),
     Encrypted(WriteHalf<TlsStream<TcpStream>>),
-}
-
-impl Writing {
-    async fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
-        match self {
-            Self::Plain(stream) => stream.write_all(bytes).await,
-            Self::Encrypted(stream) => stream.write_all(bytes).await,
-        }
-    }
-
-    async fn flush(&mut self) -> io::Result<()> {
-        match self {
-            Self::Plain(stream) => stream.flush().await,
-            Self::Encrypted(stream) => stream.flush().await,
-        }
-    }
+    /// To the broker with this id, or to any.
+    Forwarded(Arc<dyn Forwarder>, Option<i32>),
 }
 
 impl Connection {
@@ -127,13 +113,34 @@ impl Connection {
                 Writing::Encrypted(writer)
             }
         };
+        Self::negotiate(stream, waiting, expects_tls, options).await
+    }
+
+    pub(crate) async fn forwarded(
+        forwarder: Arc<dyn Forwarder>,
+        broker: Option<i32>,
+        options: &ClientOptions,
+    ) -> Result<Self, ClientError> {
+        let waiting = Arc::new(Mutex::new(Some(VecDeque::new())));
+        let stream = Writing::Forwarded(forwarder, broker);
+        let connection = Self::negotiate(stream, waiting, Arc::default(), options).await?;
+        connection.is_admitted.store(true, Ordering::Relaxed);
+        Ok(connection)
+    }
+
+    async fn negotiate(
+        stream: Writing,
+        waiting: Waiting,
+        expects_tls: Arc<AtomicBool>,
+        options: &ClientOptions,
+    ) -> Result<Self, ClientError> {
         let mut connection = Self {
             writer: tokio::sync::Mutex::new(Outgoing { stream, next_correlation_id: 0 }),
             waiting,
             in_flight: Semaphore::new(IN_FLIGHT_MAX),
             client_id: options.client_id.clone(),
             versions: Versions::default(),
-            timeout: limit,
+            timeout: options.timeout,
             expects_tls,
             // The first request tells the versions, with or without a login.
             is_admitted: AtomicBool::new(true),
@@ -238,16 +245,26 @@ impl Connection {
         let length = u32::try_from(writer.len())
             .map_err(|_| strandline_protocol::codec::CodecError::TooLong(writer.len()))?;
         let (answer, answered) = oneshot::channel();
+        let stream: &mut (dyn AsyncWrite + Send + Unpin) = match &mut outgoing.stream {
+            Writing::Plain(stream) => stream,
+            Writing::Encrypted(stream) => stream,
+            Writing::Forwarded(forwarder, broker) => {
+                let response = forwarder.forward(*broker, writer.into_bytes());
+                // As behind a socket, the broker finishes a request whose client has given up.
+                tokio::spawn(async move { response.await.map(|body| answer.send(body)) });
+                return Ok(answered);
+            }
+        };
         lock(&self.waiting)
             .as_mut()
             .ok_or(ClientError::Closed)?
             .push_back((correlation_id, answer));
         let sent = async {
-            outgoing.stream.write_all(&length.to_be_bytes()).await?;
+            stream.write_all(&length.to_be_bytes()).await?;
             for segment in writer.into_segments() {
-                outgoing.stream.write_all(&segment).await?;
+                stream.write_all(&segment).await?;
             }
-            outgoing.stream.flush().await
+            stream.flush().await
         };
         sent.await.map_err(|_| ClientError::Closed)?;
         Ok(answered)

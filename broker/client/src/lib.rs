@@ -8,6 +8,7 @@ mod client;
 mod client_properties;
 mod connection;
 mod error;
+mod forwarder;
 mod group_consumer;
 mod security;
 mod skip_hostname_check;
@@ -20,6 +21,7 @@ pub use client::{ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, Fetched
 pub use client_properties::ClientProperties;
 pub use connection::Connection;
 pub use error::ClientError;
+pub use forwarder::{ForwardedResponse, Forwarder};
 pub use group_consumer::{GroupConsumer, Polled};
 pub use security::{Login, Security, encrypt};
 pub use transactional_producer::{Offsets, TransactionalProducer};

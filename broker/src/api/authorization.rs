@@ -238,7 +238,8 @@ pub fn is_allowed(
 ) -> bool {
     let row = row_of(context, operation, resource.kind);
     let is_own = context.tenant.is_none() || row.is_some_and(|row| row.is_of_tenant);
-    let is_allowed = is_own && broker.authorizer.check(context.caller(), operation, resource);
+    let is_allowed = is_own
+        && (context.is_broker || broker.authorizer.check(context.caller(), operation, resource));
     if is_allowed
         && row.is_some_and(Access::is_change)
         && !AUDITED_BY_HANDLER.contains(&context.api_key)

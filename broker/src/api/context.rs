@@ -36,6 +36,8 @@ pub struct RequestContext {
     pub local: SocketAddr,
     pub principal: Principal,
     pub tenant: Tenant,
+    /// Whether a broker asks in its own name: neither access rules nor quotas apply.
+    pub(super) is_broker: bool,
     /// The counters of the tenant, from its first request on.
     pub usage: Option<TenantMetrics>,
     /// The client's logins, on a listener with SASL.
@@ -68,6 +70,7 @@ impl RequestContext {
             local,
             principal: Principal::anonymous(),
             tenant: Tenant::default(),
+            is_broker: false,
             usage: None,
             software: Arc::default(),
             client_id: None,

@@ -96,6 +96,7 @@ pub async fn begin(
     if incoming.api == ApiKey::Fetch {
         let request = incoming.decode::<FetchRequest>().await?;
         let limited = broker.quotas.charge(CONSUMER_BYTE_RATE, context.quota_client());
+        let limited = limited.filter(|_| !context.is_broker);
         let bytes_max = limited.map(|charge| broker.quotas.response_bytes_max(charge));
         let fetching = Box::pin(fetch::handle(broker, context, request, bytes_max));
         let (mut fetched, computed) = response.measure(fetching).await;
@@ -177,7 +178,7 @@ async fn begin_produce(
 ) -> StartedRequest {
     let silent = request.acks == 0;
     let limited = broker.quotas.charge(PRODUCER_BYTE_RATE, context.quota_client());
-    let received = limited.map(|charge| (charge, incoming.bytes));
+    let received = limited.filter(|_| !context.is_broker).map(|charge| (charge, incoming.bytes));
     let mut appending = pin!(produce::append(broker, context, request));
     let (produced, computed) = response.measure(appending.as_mut()).await;
     if silent {
@@ -220,8 +221,8 @@ impl ResponseTo {
         }
         let client = context.quota_client();
         // Clients without a login share a quota: it must not delay logins.
-        let computing =
-            (!incoming.is_login()).then(|| broker.quotas.charge(REQUEST_PERCENTAGE, client));
+        let computing = (!incoming.is_login() && !context.is_broker)
+            .then(|| broker.quotas.charge(REQUEST_PERCENTAGE, client));
         Self {
             broker: Arc::clone(broker),
             api: incoming.api,

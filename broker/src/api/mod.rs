@@ -65,6 +65,7 @@ pub mod find_coordinator;
 #[path = "../../tests/apis/fixture.rs"]
 #[allow(dead_code, reason = "the tests in tests/ need all of it")]
 pub(crate) mod fixture;
+mod forwarding;
 pub mod heartbeat;
 pub mod incremental_alter_configs;
 pub mod init_producer_id;
@@ -108,6 +109,7 @@ pub mod write_txn_markers;
 pub use broker::Broker;
 pub use context::{RequestContext, Software};
 use dispatch::{Reply, ResponseTo};
+pub use forwarding::{Forwarding, Identity};
 pub use listener::{AdvertisedAddress, Listener, SecurityProtocol};
 pub(crate) use listener::{secured, security_protocol};
 use request::{Incoming, RequestError};
