@@ -8,6 +8,7 @@
 
 mod apply_metadata;
 mod backup;
+mod broker;
 pub mod cluster;
 mod discovery;
 mod discovery_reconciler;
@@ -26,6 +27,7 @@ use strandline_metadata::records::BrokerListener;
 use strandline_metadata::{ClusterOptions, Metadata, MetadataOptions, Registration, Reply};
 use strandline_protocol::clock::{Clock, Stopwatch, SystemClock};
 use strandline_protocol::codec::{StrBytes, Uuid};
+use strandline_telemetry::Exporter;
 use strandline_tiering::{Scrubber, Tier, TierDriver, TierHost};
 use strandline_transport::Link;
 use tokio::net::TcpListener;
@@ -37,14 +39,11 @@ use self::apply_metadata::apply_metadata_changes;
 use self::discovery::{Discovery, own_address};
 use self::last_write::last_write_ms;
 use self::metrics::{
-    JournalMetrics, LinkMetrics, MemoryMetrics, MetadataMetrics, OfflinePartitionMetrics,
-    ProcessMetrics, TierMemoryReport,
+    JournalMetrics, LinkMetrics, MetadataMetrics, OfflinePartitionMetrics, ProcessMetrics,
+    TierMemoryReport,
 };
 pub use self::start_error::StartError;
 use strandline_backup::{RestorePoints, StoredTopics, UNFINISHED};
-use strandline_coordinator::share::{SharePartitions, ShareSessions};
-use strandline_coordinator::transaction::{TransactionCoordinator, TransactionOptions};
-use strandline_coordinator::{GroupCoordinator, GroupCoordinatorOptions};
 use strandline_link::Links;
 use strandline_metrics::Metrics;
 use strandline_replica::compaction::Compactor;
@@ -55,28 +54,20 @@ use strandline_replica::{
     Applier, AuditTopic, Balancer, BrokerLoads, HighWatermarks, Partitions, Replication,
     TransactionMarkers,
 };
-use strandline_resources::{
-    Blocking, Decompression, MemoryBudget, PoolName, limit_tail_cache, random_id,
-};
-use strandline_security::quota::Quotas;
-use strandline_security::{
-    AclAuthorizer, AllowAll, Audit, AuditLines, Authorizer, Namespace, Users, check_super_users,
-};
+use strandline_resources::{MemoryBudget, PoolName, limit_tail_cache, random_id};
+use strandline_security::{Audit, AuditLines, Authorizer, check_super_users};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{
-    BROKER_RACK, BROKER_SESSION_TIMEOUT_MS, GROUP_SHARE_MAX_SHARE_SESSIONS,
-    LISTENER_SECURITY_PROTOCOL_MAP, MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS, NODE_ID,
+    BROKER_RACK, BROKER_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP, NODE_ID,
 };
 use strandline_settings::own_settings::{
     ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, JOURNAL_DIRECT_IO,
-    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, THREADS,
-    TIER_SCRUB_INTERVAL, TIME_RESET,
+    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_SCRUB_INTERVAL,
+    TIME_RESET,
 };
 
 use self::discovery_reconciler::DiscoveryReconciler;
 use crate::admin::{Access, AdminServer, AdminState, DiskWatch, Guard, Prices, Readiness};
-use crate::api::fetch::FetchSessions;
-use crate::api::init_producer_id::ProducerIds;
 use crate::api::{Broker, Forwarding};
 use crate::diagnostics::Warnings;
 use crate::server::{Acceptor, BoundListener, Connections, bind_error_reason};
@@ -122,6 +113,7 @@ struct Parts {
     settings: Arc<Settings>,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
+    exporter: Option<Exporter>,
     memory: MemoryBudget,
     node_id: i32,
     warnings: Warnings,
@@ -165,7 +157,9 @@ impl Node {
             // Boxed: once in the life of a broker, and large.
             Box::pin(discovery.join_cluster(&mut settings)).await?;
         }
-        let parts = Parts::new(settings, clock, warnings);
+        let exporter =
+            Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
+        let parts = Parts { exporter, ..Parts::new(settings, clock, warnings) };
         let readiness = Readiness::default();
         let stop_background = CancellationToken::new();
         let admin = parts.start_admin(&readiness, &stop_background).await?;
@@ -281,6 +275,8 @@ impl Node {
             self.background.spawn(task.run(self.stop_tier.subscribe()));
         }
         self.link_topics(host);
+        self.write_dead_letters();
+        self.export_telemetry();
         let serving = self.forwarding.clone().serve();
         self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(serving));
         let limiting = limit_tail_cache(Arc::clone(&broker.journal), broker.memory.clone());
@@ -423,6 +419,7 @@ impl Parts {
             memory: MemoryBudget::new(settings.memory()),
             node_id: settings.get(&NODE_ID),
             metrics: Arc::new(Metrics::new(series_max)),
+            exporter: None,
             settings: Arc::new(settings),
             clock,
             warnings,
@@ -688,91 +685,5 @@ impl Parts {
             let _ = self.inventory.set(inventory);
         }
         Ok(tier)
-    }
-
-    fn broker(
-        self,
-        metadata: Metadata,
-        journal: Arc<Journal>,
-        (partitions, markers, high_watermarks): (
-            Arc<Partitions>,
-            TransactionMarkers,
-            HighWatermarks,
-        ),
-        tier: Option<Arc<Tier>>,
-        (authorizer, audit): (Option<Arc<dyn Authorizer>>, Arc<Audit>),
-    ) -> Arc<Broker> {
-        let slots = self.settings.get(&MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS);
-        let threads = usize::try_from(self.settings.get(&THREADS)).unwrap_or(1);
-        let stopping = CancellationToken::new();
-        let sessions = self.settings.get(&GROUP_SHARE_MAX_SHARE_SESSIONS);
-        let archived = self.metrics.share_archived_records.clone();
-        let shares = SharePartitions::new(metadata.clone(), Arc::clone(&self.clock), archived);
-        drop(tokio::spawn(
-            stopping.clone().run_until_cancelled_owned(high_watermarks.clone().serve()),
-        ));
-        let authorizer = authorizer.unwrap_or_else(|| {
-            let rules = AclAuthorizer::from_settings(&self.settings, &metadata);
-            rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
-        });
-        let groups = GroupCoordinator::start(
-            self.node_id,
-            GroupCoordinatorOptions::from_settings(&self.settings),
-            (metadata.clone(), Arc::clone(&authorizer)),
-            Arc::clone(&self.clock),
-            Arc::clone(self.memory.pool(PoolName::Coordinators)),
-            self.metrics.group_rebalances.clone(),
-            stopping.clone(),
-        );
-        self.metrics.add_source(Box::new(groups.clone()));
-        let transactions = TransactionCoordinator::start(
-            self.node_id,
-            TransactionOptions::from_settings(&self.settings),
-            metadata.clone(),
-            markers,
-            Arc::clone(&self.clock),
-            stopping.clone(),
-        );
-        let quotas = Quotas::new(&self.settings, metadata.clone(), Arc::clone(&self.clock));
-        let quotas = Arc::new(quotas);
-        self.metrics.add_source(Box::new(Arc::clone(&quotas)));
-        audit.metrics().into_iter().for_each(|metrics| self.metrics.add_source(metrics));
-        // After the sources that report to its pools.
-        self.metrics.add_source(Box::new(MemoryMetrics(self.memory.clone())));
-        let users = Users::new(metadata.clone());
-        let access = Access {
-            users: users.clone(),
-            authorizer: Arc::clone(&authorizer),
-            audit: Arc::clone(&audit),
-        };
-        // The broker is made once, so the cell is empty.
-        let _ = self.admin_access.set(access);
-        Arc::new(Broker {
-            node_id: self.node_id,
-            users,
-            settings: self.settings,
-            metadata,
-            journal,
-            partitions,
-            high_watermarks,
-            groups,
-            transactions,
-            shares: Arc::new(shares),
-            share_sessions: ShareSessions::new(usize::try_from(sessions).unwrap_or(1)),
-            tier,
-            fetch_sessions: FetchSessions::new(usize::try_from(slots).unwrap_or(0)),
-            producer_ids: ProducerIds::default(),
-            namespace: Namespace,
-            authorizer,
-            quotas,
-            audit,
-            blocking: Blocking::new((threads * 2).clamp(4, 16)),
-            decompression: Decompression::new(threads, &self.memory),
-            memory: self.memory,
-            metrics: self.metrics,
-            clock: self.clock,
-            stopping,
-            gate: Arc::default(),
-        })
     }
 }

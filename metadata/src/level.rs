@@ -66,6 +66,7 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         Command::SetConfigs(_) => MIN,
         Command::CommitTier(c) if c.leaving == 0 => MIN,
         Command::CommitTier(_) => THIRD,
+        Command::UpdateModernGroup(c) if c.group.is_streams() => THIRD,
         // An older broker takes a share group for a consumer group.
         Command::UpdateModernGroup(c) if !c.group.is_share() => MIN,
         Command::UpdateModernGroup(_)
@@ -141,6 +142,6 @@ mod tests {
             let group = ModernGroupRecord { kind, ..Default::default() };
             of_command(&UpdateModernGroup { group, ..Default::default() }.into())
         };
-        assert_eq!((of(0), of(1)), (1, 2));
+        assert_eq!((of(0), of(1), of(2)), (1, 2, 3));
     }
 }

@@ -1,25 +1,31 @@
-//! One group of either protocol, and the change from one to the other.
+//! One group of any protocol, and the change from one to another.
 
 use std::time::Duration;
 
 use strandline_metadata::records::{GroupRecord, ModernGroupRecord, PutGroup, UpdateModernGroup};
 use strandline_metadata::{Command, Tables, Topology};
 use strandline_protocol::codec::StrBytes;
+use strandline_protocol::messages::StreamsGroupTopologyDescriptionUpdateRequest;
 use strandline_protocol::{ErrorCode, subscription};
 
-use super::group::{Answer, ClassicGroup, Effect, Event, GroupState};
+use super::group::{
+    Answer, ClassicGroup, Effect, Event, GroupState, JoinAnswer, SyncAnswer, Token,
+};
 use super::group_coordinator::MemberIdentity;
 use super::modern::{
     GroupKind, HeartbeatAnswer, HeartbeatError, HeartbeatRequest, ModernChange, ModernGroup,
     ModernState, TenantTopics,
 };
 use super::options::GroupCoordinatorOptions;
+use super::streams::{StreamsAnswer, StreamsGroup, StreamsHeartbeat};
 
 #[derive(Debug)]
 pub(super) enum AnyGroup {
     Classic(ClassicGroup),
     /// Members have epochs (KIP-848).
     Modern(ModernGroup),
+    /// Members have tasks (KIP-1071).
+    Streams(Box<StreamsGroup>),
 }
 
 /// A request or timer of a group.
@@ -30,6 +36,8 @@ pub(super) enum Input {
     Event(Event),
     /// ConsumerGroupHeartbeat or ShareGroupHeartbeat.
     Heartbeat(GroupKind, Box<HeartbeatRequest>),
+    StreamsHeartbeat(Box<StreamsHeartbeat>),
+    StreamsDescription(Token, Box<StreamsGroupTopologyDescriptionUpdateRequest>),
 }
 
 /// What a group needs to handle an event.
@@ -72,6 +80,11 @@ impl AnyGroup {
             return Some(Self::Classic(ClassicGroup::from_record(&record, options, context.now)));
         }
         let stored = tables.modern_group(group_id)?;
+        if stored.record.is_streams() {
+            let options = context.options.streams.of_group(context.topology, group_id);
+            let group = StreamsGroup::from_stored(&stored, options, context.now, &context.topics);
+            return Some(Self::Streams(Box::new(group)));
+        }
         let kind = kind_of(&stored.record);
         let options = context.options.modern_of(context.topology, group_id, kind);
         Some(Self::Modern(ModernGroup::from_stored(&stored, options, context.now)))
@@ -87,6 +100,17 @@ impl AnyGroup {
             Input::Heartbeat(kind, request) => {
                 self.heartbeat_modern(context, kind, &request, effects);
             }
+            Input::StreamsHeartbeat(heartbeat) => {
+                self.heartbeat_streams(context, &heartbeat, effects)
+            }
+            Input::StreamsDescription(token, update) => {
+                let stored = match self {
+                    Self::Streams(group) => group.set_description(&update, effects),
+                    _ => Err(not_streams()),
+                };
+                let answer = stored.map_or_else(StreamsAnswer::from, |()| StreamsAnswer::default());
+                effects.push(Effect::Reply(token, Answer::Streams(Box::new(answer))));
+            }
             Input::Event(event) => self.handle_event(context, event, effects),
         }
         self.maybe_downgrade(context, effects);
@@ -95,15 +119,16 @@ impl AnyGroup {
     fn handle_event(&mut self, context: GroupContext<'_>, event: Event, effects: &mut Vec<Effect>) {
         let GroupContext { now, topics, options, .. } = context;
         let topics = &topics;
-        if let Self::Modern(group) = self
-            && group.is_empty()
-            && group.kind() == GroupKind::Consumer
-            && matches!(event, Event::Join(_))
-        {
+        let gives_way = match self {
+            Self::Classic(_) => false,
+            Self::Modern(group) => group.kind() == GroupKind::Consumer,
+            Self::Streams(_) => true,
+        };
+        if gives_way && self.is_empty() && matches!(event, Event::Join(_)) {
             // Generations go on (I13).
             let record = GroupRecord {
-                group_id: group.group_id().clone(),
-                generation: group.epoch(),
+                group_id: self.group_id().clone(),
+                generation: self.generation(),
                 ..GroupRecord::default()
             };
             *self = Self::Classic(ClassicGroup::from_record(&record, options.group, now));
@@ -111,6 +136,20 @@ impl AnyGroup {
         let group = match self {
             Self::Classic(group) => return group.handle(now, event, effects),
             Self::Modern(group) => group,
+            Self::Streams(group) => {
+                let unknown = ErrorCode::UnknownMemberId;
+                let (token, refusal) = match event {
+                    Event::Wake => return group.wake(now, topics, effects),
+                    Event::Close(_) => return,
+                    Event::Join(join) => {
+                        let error = ErrorCode::InconsistentGroupProtocol;
+                        (join.token, Answer::Join(JoinAnswer::refused(error, join.member_id)))
+                    }
+                    Event::Sync(sync) => (sync.token, Answer::Sync(SyncAnswer::refused(unknown))),
+                    Event::Leave(leave) => (leave.token, Answer::Leave(Err(unknown))),
+                };
+                return effects.push(Effect::Reply(token, refusal));
+            }
         };
         match event {
             Event::Join(request) => group.join(now, &request, topics, effects),
@@ -125,6 +164,36 @@ impl AnyGroup {
         }
     }
 
+    /// A classic group without members becomes a streams group, and keeps its offsets.
+    fn heartbeat_streams(
+        &mut self,
+        context: GroupContext<'_>,
+        heartbeat: &StreamsHeartbeat,
+        effects: &mut Vec<Effect>,
+    ) {
+        let options = context.options.streams.of_group(context.topology, self.group_id());
+        match self {
+            Self::Streams(group) => {
+                group.set_options(options);
+                group.heartbeat(context.now, heartbeat, &context.topics, effects);
+            }
+            Self::Classic(former)
+                if former.state() == GroupState::Empty && heartbeat.request.member_epoch == 0 =>
+            {
+                let epoch = former.generation().max(1);
+                let mut group = StreamsGroup::new(former.group_id().clone(), options, epoch);
+                group.heartbeat(context.now, heartbeat, &context.topics, effects);
+                if group.member_count() > 0 {
+                    *self = Self::Streams(Box::new(group));
+                }
+            }
+            _ => effects.push(Effect::Reply(
+                heartbeat.token,
+                Answer::Streams(Box::new(not_streams().into())),
+            )),
+        }
+    }
+
     fn heartbeat_modern(
         &mut self,
         context: GroupContext<'_>,
@@ -132,9 +201,12 @@ impl AnyGroup {
         request: &HeartbeatRequest,
         effects: &mut Vec<Effect>,
     ) {
-        if let Self::Modern(group) = self
-            && group.kind() != kind
-        {
+        let is_other = match self {
+            Self::Classic(_) => false,
+            Self::Modern(group) => group.kind() != kind,
+            Self::Streams(_) => true,
+        };
+        if is_other {
             let refused =
                 HeartbeatError::new(ErrorCode::GroupIdNotFound, "The group is of another type.");
             let answer = Answer::Heartbeat(HeartbeatAnswer::from(refused));
@@ -182,6 +254,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => Change::Classic(group.to_record(timestamp)),
             Self::Modern(group) => Change::Modern(group.take_change(timestamp)),
+            Self::Streams(group) => Change::Modern(group.take_change(timestamp)),
         }
     }
 
@@ -195,6 +268,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.heartbeat(now, member_id, instance, generation),
             Self::Modern(group) => group.classic_heartbeat(now, member_id, instance, generation),
+            Self::Streams(_) => Err(ErrorCode::UnknownMemberId),
         }
     }
 
@@ -207,13 +281,14 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.validate_commit(now, member_id, instance, generation),
             Self::Modern(group) => group.validate_epoch(member_id, generation),
+            Self::Streams(group) => group.validate_epoch(member_id, generation),
         }
     }
 
     pub(super) fn validate_offset_delete(&self) -> Result<(), ErrorCode> {
         match self {
             Self::Classic(group) => group.validate_offset_delete(),
-            Self::Modern(_) => Ok(()),
+            Self::Modern(_) | Self::Streams(_) => Ok(()),
         }
     }
 
@@ -225,6 +300,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.is_subscribed_to(topic),
             Self::Modern(group) => group.is_subscribed_to(topic, topic_id),
+            Self::Streams(group) => group.is_subscribed_to(topic),
         }
     }
 
@@ -232,6 +308,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.group_id(),
             Self::Modern(group) => group.group_id(),
+            Self::Streams(group) => group.group_id(),
         }
     }
 
@@ -240,6 +317,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.generation(),
             Self::Modern(group) => group.epoch(),
+            Self::Streams(group) => group.epoch(),
         }
     }
 
@@ -247,6 +325,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.member_count(),
             Self::Modern(group) => group.member_count(),
+            Self::Streams(group) => group.member_count(),
         }
     }
 
@@ -254,6 +333,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.protocol_type(),
             Self::Modern(group) => protocol_type(group.kind()),
+            Self::Streams(_) => STREAMS,
         }
     }
 
@@ -262,6 +342,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.state().name(),
             Self::Modern(group) => group.state().name(),
+            Self::Streams(group) => group.state_name(),
         }
     }
 
@@ -270,6 +351,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.state() == GroupState::Empty,
             Self::Modern(group) => group.is_empty(),
+            Self::Streams(group) => group.member_count() == 0,
         }
     }
 
@@ -279,7 +361,7 @@ impl AnyGroup {
             Self::Classic(group) => {
                 matches!(group.state(), GroupState::Empty | GroupState::Stable | GroupState::Dead)
             }
-            Self::Modern(_) => true,
+            Self::Modern(_) | Self::Streams(_) => true,
         }
     }
 
@@ -288,6 +370,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.is_idle(),
             Self::Modern(group) => group.state() == ModernState::Empty,
+            Self::Streams(group) => group.member_count() == 0,
         }
     }
 
@@ -295,6 +378,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.wake_at(),
             Self::Modern(group) => group.wake_at(),
+            Self::Streams(group) => group.wake_at(),
         }
     }
 
@@ -302,11 +386,19 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.size_bytes(),
             Self::Modern(group) => group.size_bytes(),
+            Self::Streams(group) => group.size_bytes(),
         }
     }
 }
 
-/// The kind of a stored group.
+/// Protocol type and group type of streams groups.
+pub(super) const STREAMS: &str = "streams";
+
+pub(super) fn not_streams() -> HeartbeatError {
+    HeartbeatError::new(ErrorCode::GroupIdNotFound, "The group is not a streams group.")
+}
+
+/// The kind of a stored group that is no streams group.
 pub(super) fn kind_of(record: &ModernGroupRecord) -> GroupKind {
     if record.kind == 0 { GroupKind::Consumer } else { GroupKind::Share }
 }

@@ -256,7 +256,7 @@ impl GroupCoordinator {
         slot.group.heartbeat(now, member)
     }
 
-    fn token(&self) -> Token {
+    pub(super) fn token(&self) -> Token {
         Token(self.number())
     }
 
@@ -266,7 +266,7 @@ impl GroupCoordinator {
     }
 
     /// Passes an event to a group and waits for its answer.
-    async fn submit(
+    pub(super) async fn submit(
         &self,
         group_id: &str,
         create: bool,
@@ -384,7 +384,7 @@ impl GroupCoordinator {
     }
 
     /// The group in the metadata.
-    fn restore(&self, group_id: &str) -> Option<AnyGroup> {
+    pub(super) fn restore(&self, group_id: &str) -> Option<AnyGroup> {
         let (now, topology) = (self.inner.clock.monotonic(), self.inner.metadata.topology());
         let topics = TenantTopics::of_group(&topology, group_id).shown_by(&*self.inner.authorizer);
         let context =

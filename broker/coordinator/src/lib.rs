@@ -27,6 +27,7 @@
 //! |---|---|
 //! | `group/` | the state machine of the classic protocol |
 //! | `modern/` | the state machine of groups whose members have epochs |
+//! | `streams/`, `streams_requests` | the state machine of streams groups, and their requests |
 //! | `share/` | records that share groups have not finished, at the leaders of the partitions |
 //! | `any_group` | a group of either protocol, and the change between them |
 //! | `group_coordinator` | shards, events, answers |
@@ -58,6 +59,8 @@ mod options;
 mod persist_group;
 pub mod share;
 mod slot;
+pub mod streams;
+mod streams_requests;
 #[cfg(test)]
 mod tests;
 mod timers;

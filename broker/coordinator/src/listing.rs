@@ -7,7 +7,7 @@ use strandline_metadata::records::{self, DeleteGroup, SetShareOffsets, SharePart
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 
-use super::any_group::{AnyGroup, kind_of, protocol_type};
+use super::any_group::{AnyGroup, STREAMS, kind_of, protocol_type};
 use super::group::{ClassicGroup, GroupState, Member};
 use super::group_coordinator::GroupCoordinator;
 use super::modern::{self, Assignor, GroupKind, ModernGroup, ModernState};
@@ -57,6 +57,7 @@ pub enum GroupType {
     Classic,
     Consumer,
     Share,
+    Streams,
 }
 
 impl From<GroupKind> for GroupType {
@@ -74,6 +75,7 @@ impl GroupType {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
             Self::Share => "share",
+            Self::Streams => STREAMS,
         }
     }
 }
@@ -97,7 +99,7 @@ impl GroupCoordinator {
         let owned = self.owned(group_id)?;
         match owned.shard.groups.get(group_id).map(|slot| &slot.group) {
             Some(AnyGroup::Classic(group)) => return Ok(Some(description(group))),
-            Some(AnyGroup::Modern(_)) => return Ok(None),
+            Some(_) => return Ok(None),
             None => {}
         }
         let tables = self.inner().metadata.tables();
@@ -137,7 +139,8 @@ impl GroupCoordinator {
         }
         // A group that is not in memory has no members.
         let stored = self.inner().metadata.tables().modern_group(group_id);
-        let stored = stored.filter(|stored| kind_of(&stored.record) == kind);
+        let stored =
+            stored.filter(|stored| !stored.record.is_streams() && kind_of(&stored.record) == kind);
         Ok(stored.map(|stored| ConsumerGroupDescription {
             state: ModernState::Empty,
             group_epoch: stored.record.epoch,
@@ -166,6 +169,7 @@ impl GroupCoordinator {
                     group_type: match &slot.group {
                         AnyGroup::Classic(_) => GroupType::Classic,
                         AnyGroup::Modern(group) => group.kind().into(),
+                        AnyGroup::Streams(_) => GroupType::Streams,
                     },
                 });
             }
@@ -174,6 +178,9 @@ impl GroupCoordinator {
                     continue;
                 }
                 let (protocol_type, group_type) = match tables.modern_group(&group_id) {
+                    Some(stored) if stored.record.is_streams() => {
+                        (STREAMS.into(), GroupType::Streams)
+                    }
                     Some(stored) => {
                         let kind = kind_of(&stored.record);
                         (protocol_type(kind).into(), kind.into())
@@ -207,7 +214,9 @@ impl GroupCoordinator {
     pub fn is_share_group(&self, group_id: &str) -> Result<bool, ErrorCode> {
         drop(self.owned(group_id)?);
         let group = self.inner().metadata.tables().modern_group(group_id);
-        Ok(group.is_some_and(|group| kind_of(&group.record) == GroupKind::Share))
+        Ok(group.is_some_and(|group| {
+            !group.record.is_streams() && kind_of(&group.record) == GroupKind::Share
+        }))
     }
 
     /// Moves a share group without members; -1 forgets its progress in a partition. Moving it creates it.

@@ -155,6 +155,7 @@ impl GroupCoordinator {
         let group = owned.as_ref().ok().and_then(|owned| owned.shard.groups.get(group_id));
         match group.map(|slot| &slot.group) {
             Some(AnyGroup::Modern(group)) => group.has_epoch(member_id),
+            Some(AnyGroup::Streams(group)) => group.has_member(member_id),
             _ => false,
         }
     }
@@ -176,6 +177,7 @@ impl GroupCoordinator {
         let owned = self.owned(group_id)?;
         match owned.shard.groups.get(group_id).map(|slot| &slot.group) {
             Some(AnyGroup::Modern(group)) => group.validate_epoch(member_id, member_epoch),
+            Some(AnyGroup::Streams(group)) => group.validate_epoch(member_id, member_epoch),
             _ => Ok(()),
         }
     }

@@ -16,6 +16,7 @@ use strandline_settings::{Key, Settings, group_settings};
 
 use super::group::GroupOptions;
 use super::modern::{GroupKind, ModernOptions};
+use super::streams::StreamsOptions;
 
 /// The longest group id. Kafka allows any string; this limit keeps a single name from filling an entry of
 /// the metadata log.
@@ -33,6 +34,7 @@ pub struct GroupCoordinatorOptions {
     pub share: ModernOptions,
     /// As `heartbeat_interval` (`group.share.heartbeat.interval.ms`).
     pub share_heartbeat_interval: Duration,
+    pub streams: StreamsOptions,
     /// Whether classic groups turn into consumer groups when a member of the new protocol joins
     /// (`group.consumer.migration.policy`).
     pub upgrades: bool,
@@ -78,6 +80,7 @@ impl GroupCoordinatorOptions {
                 session_timeout: millis(settings.get(&GROUP_CONSUMER_SESSION_TIMEOUT_MS).into()),
             },
             heartbeat_interval: millis(settings.get(&GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS).into()),
+            streams: StreamsOptions::from_settings(settings),
             upgrades: matches!(&*policy, "bidirectional" | "upgrade"),
             session_timeout_ms: session_min..=session_max,
             offset_metadata_bytes_max: settings

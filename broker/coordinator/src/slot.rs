@@ -39,7 +39,7 @@ pub(super) struct Slot {
 /// A change that is not proposed yet.
 #[derive(Debug)]
 enum Unproposed {
-    Made(Change),
+    Made(Box<Change>),
     /// The group collects what changes until the proposal.
     Gathering,
 }
@@ -100,9 +100,9 @@ impl Slot {
                     self.change = Some(match &mut self.group {
                         // The state of now: the group does not persist later ones.
                         group @ AnyGroup::Classic(_) => {
-                            Unproposed::Made(group.take_change(timestamp))
+                            Unproposed::Made(Box::new(group.take_change(timestamp)))
                         }
-                        AnyGroup::Modern(_) => Unproposed::Gathering,
+                        AnyGroup::Modern(_) | AnyGroup::Streams(_) => Unproposed::Gathering,
                     });
                 }
                 Effect::Reply(token, answer) => {
@@ -137,7 +137,7 @@ impl Slot {
     /// Takes the change to propose, with its number. `timestamp` is the wall-clock time in milliseconds.
     pub(super) fn take_change(&mut self, timestamp: i64) -> Option<(Change, u64)> {
         let change = match self.change.take()? {
-            Unproposed::Made(change) => change,
+            Unproposed::Made(change) => *change,
             Unproposed::Gathering => self.group.take_change(timestamp),
         };
         Some((change, self.wanted))
@@ -197,6 +197,9 @@ fn with_error(answer: Answer, error: ErrorCode) -> Answer {
         Answer::Leave(Ok(_)) => Answer::Leave(Err(error)),
         Answer::Heartbeat(answer) if answer.refused.is_none() => {
             Answer::Heartbeat(HeartbeatError::from(error).into())
+        }
+        Answer::Streams(answer) if answer.response.error_code == 0 => {
+            Answer::Streams(Box::new(HeartbeatError::from(error).into()))
         }
         refused => refused,
     }

@@ -91,6 +91,12 @@ pub const DECLARED: &[Declared] = &[
     ),
     gauge("groups", "state", "Consumer groups that this broker coordinates"),
     gauge("group_members", "", "Members of the groups that this broker coordinates"),
+    gauge("telemetry_series", "", "Series that clients have pushed, shown as kafka_client_*"),
+    counter(
+        "telemetry_dropped_series",
+        "",
+        "Series of clients that were dropped: beyond telemetry.series.max, or with too long names",
+    ),
     counter("group_rebalances", "", "Completed rebalances"),
     counter(
         "share_archived_records",

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::text::encode_registry;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
@@ -353,11 +353,19 @@ impl Metrics {
         values
     }
 
-    /// All metrics in the OpenMetrics format.
+    /// All metrics in the OpenMetrics format, also those of clients.
     #[must_use]
     pub fn encode(&self) -> String {
+        let mut text = self.encode_own();
+        self.sources.write_foreign(&mut text);
+        text + "# EOF\n"
+    }
+
+    /// The metrics of the broker, without the last line of that format.
+    #[must_use]
+    pub fn encode_own(&self) -> String {
         let mut text = String::with_capacity(64 * 1024);
-        encode(&mut text, &self.registry).expect("writing to a string cannot fail");
+        encode_registry(&mut text, &self.registry).expect("writing to a string cannot fail");
         text
     }
 }

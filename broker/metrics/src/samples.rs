@@ -41,11 +41,18 @@ impl Sample {
 pub trait MetricsSource: fmt::Debug + Send + Sync + 'static {
     /// Adds the current values. Must not block.
     fn read(&self, samples: &mut Vec<Sample>);
+
+    /// Appends metrics of others, whose names are not declared, in the OpenMetrics format.
+    fn write_foreign(&self, _text: &mut String) {}
 }
 
 impl<S: MetricsSource> MetricsSource for Arc<S> {
     fn read(&self, samples: &mut Vec<Sample>) {
         (**self).read(samples);
+    }
+
+    fn write_foreign(&self, text: &mut String) {
+        (**self).write_foreign(text);
     }
 }
 
@@ -58,6 +65,10 @@ pub(super) struct Sources {
 impl Sources {
     pub(super) fn add(&self, source: Box<dyn MetricsSource>) {
         self.sources.write().push(source);
+    }
+
+    pub(super) fn write_foreign(&self, text: &mut String) {
+        self.sources.read().iter().for_each(|source| source.write_foreign(text));
     }
 
     /// The values of all sources by metric; values with the same metric and label are added.

@@ -141,6 +141,14 @@ settings! {
         "Whether topics can be deleted." {
             default: Fallback::Text("true"),
         };
+    ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE: bool = BrokerDynamic "errors.deadletterqueue.auto.create.topics.enable",
+        "Whether the dead-letter queue of a share group is created when it is first needed." {
+            default: Fallback::Text("false"),
+        };
+    ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX: String = BrokerDynamic "errors.deadletterqueue.topic.name.prefix",
+        "How the name of a dead-letter queue has to begin." {
+            default: Fallback::Text("dlq."),
+        };
     FETCH_MAX_BYTES: i32 = BrokerStatic "fetch.max.bytes",
         "Maximum size of a fetch response, even if the client allows more. The first batch is returned \
          whole in any case." {
@@ -242,6 +250,54 @@ settings! {
         "How long a member of a share group may be silent, unless the group has its own timeout." {
             default: Fallback::Text("45000"),
             unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1),
+        };
+    GROUP_STREAMS_ACCEPTABLE_RECOVERY_LAG: i64 = BrokerStatic "group.streams.acceptable.recovery.lag",
+        "The records that a copy of a task's state may lack when the task moves to it." {
+            default: Fallback::Text("10000"),
+            validator: Validator::AtLeast(0),
+        };
+    GROUP_STREAMS_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.streams.heartbeat.interval.ms",
+        "How often a member of a streams group sends a heartbeat." {
+            default: Fallback::Text("5000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1),
+        };
+    GROUP_STREAMS_INITIAL_REBALANCE_DELAY_MS: i32 = BrokerStatic "group.streams.initial.rebalance.delay.ms",
+        "How long an empty streams group waits for more members before it assigns tasks." {
+            default: Fallback::Text("3000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
+    GROUP_STREAMS_NUM_STANDBY_REPLICAS: i32 = BrokerStatic "group.streams.num.standby.replicas",
+        "Standby tasks for each task with state of a streams group." {
+            default: Fallback::Text("0"),
+            validator: Validator::AtLeast(0),
+        };
+    GROUP_STREAMS_NUM_WARMUP_REPLICAS: i32 = BrokerStatic "group.streams.num.warmup.replicas",
+        "Warm-up tasks of a streams group at a time. With 0, tasks move before their state is copied." {
+            default: Fallback::Text("2"),
+            validator: Validator::AtLeast(0),
+        };
+    GROUP_STREAMS_RACK_AWARE_ASSIGNMENT_TAGS: Vec<String> = BrokerStatic "group.streams.rack.aware.assignment.tags",
+        "Tags of clients in which a task and its standbys are to differ." {
+            default: Fallback::Text(""),
+        };
+    GROUP_STREAMS_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.streams.session.timeout.ms",
+        "How long a member of a streams group may be silent." {
+            default: Fallback::Text("45000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1),
+        };
+    GROUP_STREAMS_TASK_OFFSET_INTERVAL_MS: i32 = BrokerStatic "group.streams.task.offset.interval.ms",
+        "How often a member of a streams group reports how far its copies of state have come." {
+            default: Fallback::Text("60000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1),
+        };
+    GROUP_STREAMS_MAX_SIZE: i32 = BrokerStatic "group.streams.max.size",
+        "Maximum number of members of a streams group." {
+            default: Fallback::Text("2147483647"),
             validator: Validator::AtLeast(1),
         };
     LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: u64 = BrokerStatic "leader.imbalance.check.interval.seconds",
@@ -557,6 +613,12 @@ settings! {
          aborts them." {
             default: Fallback::Text("10000"),
             unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1),
+        };
+    TELEMETRY_MAX_BYTES: i32 = BrokerStatic "telemetry.max.bytes",
+        "The most bytes of metrics that a client may push at once, also after decompression." {
+            default: Fallback::Text("1048576"),
+            unit: Unit::Bytes,
             validator: Validator::AtLeast(1),
         };
     TRANSACTION_MAX_TIMEOUT_MS: i32 = BrokerStatic "transaction.max.timeout.ms",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::kafka_only::{is_kafka_only, stored_name};
 use super::registry::{
     broker_setting, client_metrics_setting, group_setting, nearest, topic_setting,
 };
@@ -126,8 +127,26 @@ pub fn apply(
             after.remove(change.name);
             continue;
         }
+        if resource == Resource::Broker && is_kafka_only(change.name) {
+            if let Some(name) = stored_name(change.name) {
+                let text = required_value(change)?;
+                let text = match change.operation {
+                    Operation::Set => text.to_owned(),
+                    operation => edited(
+                        after.get(name).map(|old| split_list(old)).unwrap_or_default(),
+                        operation,
+                        text,
+                    ),
+                };
+                after.insert(name.to_owned(), text);
+            }
+            continue;
+        }
         let setting = resource.setting(change.name)?;
         apply_one(settings, setting, change, &mut after)?;
+    }
+    if resource == Resource::Group {
+        super::group_limits::check(settings, stored, &after).map_err(ChangeError::InvalidConfig)?;
     }
     Ok(after)
 }
@@ -142,9 +161,7 @@ fn apply_one(
         after.remove(setting.name);
         return Ok(());
     }
-    let text = change.value.ok_or_else(|| {
-        ChangeError::InvalidRequest(format!("Null value not supported for : {}", change.name))
-    })?;
+    let text = required_value(change)?;
     let text = if change.operation == Operation::Set {
         text.to_owned()
     } else {
@@ -154,6 +171,12 @@ fn apply_one(
         setting.parse_kafka(&text).map_err(|e| ChangeError::InvalidConfig(e.to_string()))?;
     after.insert(setting.name.to_owned(), value.to_string());
     Ok(())
+}
+
+fn required_value<'a>(change: &Change<'a>) -> Result<&'a str, ChangeError> {
+    change.value.ok_or_else(|| {
+        ChangeError::InvalidRequest(format!("Null value not supported for : {}", change.name))
+    })
 }
 
 fn edited_list(
@@ -175,9 +198,13 @@ fn edited_list(
         None if setting.scope.is_broker() => settings.effective(setting).0,
         None => inherited(settings, setting).0,
     };
-    let Value::List(mut items) = current else {
+    let Value::List(items) = current else {
         return Ok(text.to_owned());
     };
+    Ok(edited(items, operation, text))
+}
+
+fn edited(mut items: Vec<String>, operation: Operation, text: &str) -> String {
     let edit = split_list(text);
     if operation == Operation::Append {
         for item in edit {
@@ -188,7 +215,7 @@ fn edited_list(
     } else {
         items.retain(|item| !edit.contains(item));
     }
-    Ok(items.join(","))
+    items.join(",")
 }
 
 #[cfg(test)]
@@ -243,6 +270,21 @@ mod tests {
             let after = changed(Resource::Topic, stored, &[*row]).unwrap();
             assert_eq!(after, map(expected), "{stored:?} {row:?}");
         }
+    }
+
+    #[test]
+    fn settings_that_only_kafka_has_are_kept_unless_they_are_secret() {
+        let set = |name| (name, Operation::Set, Some("8"));
+        let after =
+            changed(Resource::Broker, &[], &[set("num.io.threads"), set("ssl.key.password")]);
+        assert_eq!(after.unwrap(), map(&[("num.io.threads", "8")]));
+    }
+
+    #[test]
+    fn a_group_keeps_a_setting_that_is_out_of_range() {
+        let stored = [("consumer.heartbeat.interval.ms", "5")];
+        let other = ("share.delivery.count.limit", Operation::Set, Some("3"));
+        assert_eq!(changed(Resource::Group, &stored, &[other]).unwrap().len(), 2);
     }
 
     #[test]
@@ -303,6 +345,13 @@ mod tests {
                     "Unknown broker config name: log.retention.mss (did you mean log.retention.ms?)",
                 ),
             ),
+            (
+                Resource::Group,
+                &[("share.record.lock.duration.ms", Set, Some("1000"))],
+                config(
+                    "share.record.lock.duration.ms must be at least 15000, the broker's group.share.min.record.lock.duration.ms",
+                ),
+            ),
             (Resource::Group, &[("x", Set, Some("7"))], config("Unknown group config name: x")),
             (
                 Resource::ClientMetrics,
@@ -323,7 +372,7 @@ mod tests {
             stored in proptest::collection::vec("[a-c]{1,2}", 0..4),
             edit in proptest::collection::vec("[a-c]{1,2}", 0..4),
         ) {
-            let name = "match";
+            let name = "metrics";
             let stored = stored.join(",");
             let edit_text = edit.join(",");
             let stored = if stored.is_empty() { vec![] } else { vec![(name, stored.as_str())] };

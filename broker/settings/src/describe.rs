@@ -161,6 +161,27 @@ pub fn broker_defaults(stored: &BTreeMap<String, String>) -> Vec<Described> {
             doc: setting.doc,
         })
     };
+    let own = stored.iter().filter_map(describe);
+    own.chain(without_meaning(stored, ConfigSource::DynamicDefaultBroker)).collect()
+}
+
+/// What was set at run time of the settings that only Kafka has.
+pub fn without_meaning(stored: &BTreeMap<String, String>, source: ConfigSource) -> Vec<Described> {
+    let describe = |(name, text): (&String, &String)| {
+        let (name, value) = (super::kafka_only::stored_name(name)?, Some(text.clone()));
+        let synonyms = vec![Synonym { name, value: value.clone(), source }];
+        let (kind, doc) = (Kind::String, "Has no effect here.");
+        Some(Described {
+            name,
+            value,
+            read_only: false,
+            source,
+            sensitive: false,
+            synonyms,
+            kind,
+            doc,
+        })
+    };
     stored.iter().filter_map(describe).collect()
 }
 

@@ -1,5 +1,6 @@
-//! Settings of groups and of client-metrics subscriptions. Those of streams groups and of client metrics
-//! are stored and described, and have no effect until those are built.
+//! Settings of groups and of client-metrics subscriptions.
+
+use regex_lite::{Regex, RegexBuilder};
 
 use super::setting::{Acting, Fallback, Unit, settings};
 use super::validator::Validator;
@@ -13,6 +14,44 @@ const OFFSET_RESET: Validator =
             Err("it must be latest, earliest, or by_duration: and a period such as PT1H".to_owned())
         }
     });
+
+const DEAD_LETTER_TOPIC: Validator = Validator::Rule("a topic", |value| match value {
+    Value::Text(text) if text.starts_with("__") => {
+        Err("DLQ topic name must not start with '__'".to_owned())
+    }
+    _ => Ok(()),
+});
+
+/// What the patterns of a client-metrics subscription can look at.
+pub const CLIENT_SELECTORS: [&str; 6] = [
+    "client_instance_id",
+    "client_id",
+    "client_software_name",
+    "client_software_version",
+    "client_source_address",
+    "client_source_port",
+];
+
+const CLIENT_PATTERNS: Validator = Validator::Rule("SELECTOR=PATTERN,...", |value| match value {
+    Value::List(items) => match items.iter().find(|item| client_pattern(item).is_none()) {
+        Some(item) => Err(format!(
+            "Illegal client matching pattern: {item}. It must be a regular expression for one of {}",
+            CLIENT_SELECTORS.join(", ")
+        )),
+        None => Ok(()),
+    },
+    _ => Ok(()),
+});
+
+/// Of `SELECTOR=PATTERN`: the index in [`CLIENT_SELECTORS`], and what the whole value has to match.
+pub fn client_pattern(text: &str) -> Option<(usize, Regex)> {
+    let (selector, pattern) = text.split_once('=')?;
+    let selector = CLIENT_SELECTORS.iter().position(|known| *known == selector.trim())?;
+    let compile = |pattern: &str| RegexBuilder::new(pattern).size_limit(1 << 20).build().ok();
+    // Alone first: `a)(b` is valid only between the anchors.
+    compile(pattern.trim())?;
+    Some((selector, compile(&format!("^(?:{})$", pattern.trim()))?))
+}
 
 fn is_period(text: &str) -> bool {
     iso_duration_ms(text).is_some()
@@ -84,31 +123,110 @@ settings! {
             validator: Validator::AtLeast(1),
             synonyms: &["group.share.session.timeout.ms"],
         };
+    GROUP_STREAMS_ACCEPTABLE_RECOVERY_LAG: i64 = Group "streams.acceptable.recovery.lag",
+        "The records that a copy of a task's state may lack when the task moves to it." {
+            default: Fallback::Text("10000"),
+            validator: Validator::AtLeast(0),
+            synonyms: &["group.streams.acceptable.recovery.lag"],
+        };
     GROUP_STREAMS_HEARTBEAT_INTERVAL_MS: i32 = Group "streams.heartbeat.interval.ms",
         "How often a member of a streams group sends a heartbeat." {
             default: Fallback::Text("5000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1),
-            acting: Acting::Stored,
+            synonyms: &["group.streams.heartbeat.interval.ms"],
         };
     GROUP_STREAMS_INITIAL_REBALANCE_DELAY_MS: i32 = Group "streams.initial.rebalance.delay.ms",
         "How long an empty streams group waits for more members before it assigns tasks." {
             default: Fallback::Text("3000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
-            acting: Acting::Stored,
+            synonyms: &["group.streams.initial.rebalance.delay.ms"],
         };
     GROUP_STREAMS_NUM_STANDBY_REPLICAS: i32 = Group "streams.num.standby.replicas",
-        "Standby tasks per task of a streams group." {
+        "Standby tasks for each task with state of a streams group." {
             default: Fallback::Text("0"),
             validator: Validator::AtLeast(0),
-            acting: Acting::Stored,
+            synonyms: &["group.streams.num.standby.replicas"],
+        };
+    GROUP_STREAMS_NUM_WARMUP_REPLICAS: i32 = Group "streams.num.warmup.replicas",
+        "Warm-up tasks of a streams group at a time. With 0, tasks move before their state is copied." {
+            default: Fallback::Text("2"),
+            validator: Validator::AtLeast(0),
+            synonyms: &["group.streams.num.warmup.replicas"],
+        };
+    GROUP_STREAMS_RACK_AWARE_ASSIGNMENT_TAGS: Vec<String> = Group "streams.rack.aware.assignment.tags",
+        "Tags of clients in which a task and its standbys are to differ." {
+            default: Fallback::Text(""),
+            synonyms: &["group.streams.rack.aware.assignment.tags"],
         };
     GROUP_STREAMS_SESSION_TIMEOUT_MS: i32 = Group "streams.session.timeout.ms",
         "How long a member of a streams group may be silent." {
             default: Fallback::Text("45000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1),
+            synonyms: &["group.streams.session.timeout.ms"],
+        };
+    GROUP_STREAMS_TASK_OFFSET_INTERVAL_MS: i32 = Group "streams.task.offset.interval.ms",
+        "How often a member of a streams group reports how far its copies of state have come." {
+            default: Fallback::Text("60000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1),
+            synonyms: &["group.streams.task.offset.interval.ms"],
+        };
+    GROUP_STREAMS_ASSIGNOR_NAME: Option<String> = Group "streams.assignor.name",
+        "The assignor of a streams group. There is one." {
+            validator: Validator::OneOf(&["sticky"]),
+        };
+    GROUP_SHARE_RELEASE_DELAY_MS: i32 = Group "share.release.delay.ms",
+        "How long a record that a share consumer has released waits before it is delivered again." {
+            default: Fallback::Text("0"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(0, 43_200_000),
+        };
+    GROUP_DEAD_LETTER_TOPIC: String = Group "errors.deadletterqueue.topic.name",
+        "The topic for records that a share group rejects or gets too often. Without one they are counted and skipped." {
+            default: Fallback::Text(""),
+            validator: DEAD_LETTER_TOPIC,
+        };
+    GROUP_DEAD_LETTER_COPY: bool = Group "errors.deadletterqueue.copy.record.enable",
+        "Whether a dead letter has key, value and headers of its record, or only says where that is." {
+            default: Fallback::Text("false"),
+        };
+    GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS: i32 = Group "consumer.assignment.interval.ms",
+        "Has no effect: a new assignment is computed at once." {
+            default: Fallback::Text("1000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(0, 15_000),
+            acting: Acting::Stored,
+        };
+    GROUP_CONSUMER_ASSIGNOR_OFFLOAD_ENABLE: bool = Group "consumer.assignor.offload.enable",
+        "Has no effect: a new assignment is computed at once." {
+            default: Fallback::Text("true"),
+            acting: Acting::Stored,
+        };
+    GROUP_SHARE_ASSIGNMENT_INTERVAL_MS: i32 = Group "share.assignment.interval.ms",
+        "Has no effect: a new assignment is computed at once." {
+            default: Fallback::Text("1000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(0, 15_000),
+            acting: Acting::Stored,
+        };
+    GROUP_SHARE_ASSIGNOR_OFFLOAD_ENABLE: bool = Group "share.assignor.offload.enable",
+        "Has no effect: a new assignment is computed at once." {
+            default: Fallback::Text("true"),
+            acting: Acting::Stored,
+        };
+    GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS: i32 = Group "streams.assignment.interval.ms",
+        "Has no effect: a new assignment is computed at once." {
+            default: Fallback::Text("1000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(0, 15_000),
+            acting: Acting::Stored,
+        };
+    GROUP_STREAMS_ASSIGNOR_OFFLOAD_ENABLE: bool = Group "streams.assignor.offload.enable",
+        "Has no effect: a new assignment is computed at once." {
+            default: Fallback::Text("true"),
             acting: Acting::Stored,
         };
 }
@@ -122,17 +240,15 @@ settings! {
             default: Fallback::Text("300000"),
             unit: Unit::Milliseconds,
             validator: Validator::Between(100, 3_600_000),
-            acting: Acting::Stored,
         };
     CLIENT_METRICS_MATCH: Vec<String> = ClientMetrics "match",
         "Which clients the subscription is for: key=pattern pairs." {
             default: Fallback::Text(""),
-            acting: Acting::Stored,
+            validator: CLIENT_PATTERNS,
         };
     CLIENT_METRICS_METRICS: Vec<String> = ClientMetrics "metrics",
         "Prefixes of the requested metrics; `*` for all." {
             default: Fallback::Text(""),
-            acting: Acting::Stored,
         };
 }
 

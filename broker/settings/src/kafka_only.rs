@@ -9,11 +9,11 @@ const WITHOUT_COUNTERPART: &[(&str, &str)] = &[
     ("controller.quorum.", "the brokers form the metadata quorum themselves"),
     ("controller.", "every node can be a controller, without a listener for it"),
     ("delegation.token", "delegation tokens are not supported"),
-    ("group.consumer.", "groups have their own settings, without limits for them"),
+    ("group.consumer.", "the coordinator has no such setting"),
     ("group.coordinator.", "groups are stored in the metadata, not in a topic"),
-    ("group.share.", "groups have their own settings, without limits for them"),
+    ("group.share.", "the coordinator has no such setting"),
     ("gssapi.", "Kerberos is not supported"),
-    ("group.streams.", "streams groups are not built yet"),
+    ("group.streams.", "the coordinator has no such setting"),
     ("inter.broker.", "brokers use their own transport"),
     ("log.cleaner.", "compaction has no such setting"),
     ("log.dir.failure", "a failed disk ends the process"),
@@ -49,7 +49,6 @@ const WITHOUT_COUNTERPART: &[(&str, &str)] = &[
     ("ssl.keystore.password", "PEM files have no password"),
     ("ssl.truststore.password", "PEM files have no password"),
     ("ssl.", "TLS has no such setting here"),
-    ("telemetry.", "metrics of clients are not collected yet"),
     ("transaction.state.log", "transactions are stored in the metadata, not in a topic"),
     ("transaction.partition.verification", "partitions are always verified"),
     ("transaction.two.phase", "two-phase commit is not built yet"),
@@ -58,7 +57,7 @@ const WITHOUT_COUNTERPART: &[(&str, &str)] = &[
 ];
 
 /// Why a setting of Kafka means nothing here, and what does its work; `None` if Kafka does not have it either.
-pub(super) fn reason_without_meaning(name: &str) -> Option<&'static str> {
+pub fn reason_without_meaning(name: &str) -> Option<&'static str> {
     let is_known = is_kafka_only(name);
     let name = split_listener(name).map_or(name, |(_, name)| name);
     let found = WITHOUT_COUNTERPART.iter().find(|(prefix, _)| name.starts_with(prefix));
@@ -70,6 +69,12 @@ pub(super) fn reason_without_meaning(name: &str) -> Option<&'static str> {
 pub(super) fn is_kafka_only(name: &str) -> bool {
     let name = split_listener(name).map_or(name, |(_, name)| name);
     KAFKA_ONLY.binary_search(&name).is_ok()
+}
+
+/// The name, if such a setting is stored so that tools find what they have set. Secrets are not.
+pub(super) fn stored_name(name: &str) -> Option<&'static str> {
+    let is_secret = ["password", "secret", "jaas"].iter().any(|word| name.contains(word));
+    KAFKA_ONLY.binary_search(&name).ok().map(|at| KAFKA_ONLY[at]).filter(|_| !is_secret)
 }
 
 /// In the order of the alphabet.
@@ -109,19 +114,13 @@ const KAFKA_ONLY: &[&str] = &[
     "delegation.token.secret.key",
     "delete.records.purgatory.purge.interval.requests",
     "early.start.listeners",
-    "errors.deadletterqueue.auto.create.topics.enable",
-    "errors.deadletterqueue.topic.name.prefix",
     "fetch.purgatory.purge.interval.requests",
     "follower.fetch.last.tiered.offset.enable",
     "group.consumer.assignment.interval.ms",
     "group.consumer.assignor.offload.enable",
     "group.consumer.assignors",
     "group.consumer.max.assignment.interval.ms",
-    "group.consumer.max.heartbeat.interval.ms",
-    "group.consumer.max.session.timeout.ms",
     "group.consumer.min.assignment.interval.ms",
-    "group.consumer.min.heartbeat.interval.ms",
-    "group.consumer.min.session.timeout.ms",
     "group.consumer.regex.refresh.interval.ms",
     "group.coordinator.append.linger.ms",
     "group.coordinator.background.threads",
@@ -135,38 +134,16 @@ const KAFKA_ONLY: &[&str] = &[
     "group.share.initialize.retry.interval.ms",
     "group.share.max.assignment.interval.ms",
     "group.share.max.delivery.count.limit",
-    "group.share.max.heartbeat.interval.ms",
     "group.share.max.partition.max.record.locks",
-    "group.share.max.record.lock.duration.ms",
-    "group.share.max.session.timeout.ms",
     "group.share.min.assignment.interval.ms",
     "group.share.min.delivery.count.limit",
-    "group.share.min.heartbeat.interval.ms",
     "group.share.min.partition.max.record.locks",
-    "group.share.min.record.lock.duration.ms",
-    "group.share.min.session.timeout.ms",
     "group.share.persister.class.name",
-    "group.streams.acceptable.recovery.lag",
     "group.streams.assignment.interval.ms",
     "group.streams.assignor.offload.enable",
     "group.streams.assignors",
-    "group.streams.heartbeat.interval.ms",
-    "group.streams.initial.rebalance.delay.ms",
     "group.streams.max.assignment.interval.ms",
-    "group.streams.max.heartbeat.interval.ms",
-    "group.streams.max.session.timeout.ms",
-    "group.streams.max.size",
-    "group.streams.max.standby.replicas",
-    "group.streams.max.warmup.replicas",
     "group.streams.min.assignment.interval.ms",
-    "group.streams.min.heartbeat.interval.ms",
-    "group.streams.min.session.timeout.ms",
-    "group.streams.min.task.offset.interval.ms",
-    "group.streams.num.standby.replicas",
-    "group.streams.num.warmup.replicas",
-    "group.streams.rack.aware.assignment.tags",
-    "group.streams.session.timeout.ms",
-    "group.streams.task.offset.interval.ms",
     "group.streams.topology.description.plugin.class",
     "initial.broker.registration.timeout.ms",
     "inter.broker.listener.name",
@@ -333,7 +310,6 @@ const KAFKA_ONLY: &[&str] = &[
     "ssl.secure.random.implementation",
     "ssl.trustmanager.algorithm",
     "ssl.truststore.password",
-    "telemetry.max.bytes",
     "transaction.partition.verification.enable",
     "transaction.state.log.load.buffer.size",
     "transaction.state.log.min.isr",

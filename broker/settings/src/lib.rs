@@ -29,6 +29,7 @@ pub mod change;
 pub mod describe;
 pub mod docs;
 mod file;
+pub mod group_limits;
 pub mod group_settings;
 mod kafka_listeners;
 mod kafka_only;
@@ -49,6 +50,7 @@ pub mod translate;
 mod validator;
 mod value;
 
+pub use kafka_only::reason_without_meaning;
 pub use listeners::{ListenerAddress, split_host_port};
 pub use loader::{ConfigError, Loader, Place};
 pub use machine::Machine;

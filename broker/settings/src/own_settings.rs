@@ -2,11 +2,20 @@
 
 use std::time::Duration;
 
+use strandline_auth::Secret;
+
 use super::listeners::{ADDRESS, split_host_port};
 use super::machine::Machine;
 use super::setting::{Fallback, Unit, settings};
 use super::validator::Validator;
 use super::value::Value;
+
+const HTTP_URL: Validator = Validator::Rule("http://... or https://...", |value| match value {
+    Value::Text(url) if !url.starts_with("http://") && !url.starts_with("https://") => {
+        Err("it must begin with http:// or https://".to_owned())
+    }
+    _ => Ok(()),
+});
 
 fn memory(machine: &Machine) -> Value {
     Value::Int(i64::try_from(machine.default_memory()).unwrap_or(i64::MAX))
@@ -193,6 +202,32 @@ settings! {
         "Maximum number of series in /metrics; topics beyond it are shown as one sum." {
             default: Fallback::Text("2000"),
             validator: Validator::AtLeast(100),
+        };
+    OTLP_ENDPOINT: Option<String> = BrokerStatic "otlp.endpoint",
+        "An OpenTelemetry collector that takes OTLP over HTTP, such as http://localhost:4318. It gets the metrics of \
+         the broker and its clients, and traces of slow requests." {
+            validator: HTTP_URL,
+        };
+    OTLP_HEADERS: Option<Secret> = BrokerStatic "otlp.headers",
+        "Headers for the collector, as NAME=VALUE,NAME=VALUE." {
+            sensitive: true,
+        };
+    OTLP_INTERVAL: Duration = BrokerStatic "otlp.interval",
+        "How often the collector gets metrics and traces." {
+            default: Fallback::Text("30000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(100),
+        };
+    OTLP_SLOW_REQUEST: Duration = BrokerStatic "otlp.slow.request",
+        "A request that takes this long gets a trace. Time that its client has asked to wait does not count." {
+            default: Fallback::Text("500"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
+    TELEMETRY_SERIES_MAX: i32 = BrokerStatic "telemetry.series.max",
+        "Maximum number of series of all clients' metrics together. Further ones are counted and dropped." {
+            default: Fallback::Text("10000"),
+            validator: Validator::AtLeast(0),
         };
     TENANT_USERS: bool = BrokerStatic "tenant.users",
         "Whether a user with a name like TENANT/NAME belongs to that tenant: it is User:NAME there, and sees only \

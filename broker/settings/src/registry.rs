@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use super::broker_settings::BROKER;
+use super::group_limits::GROUP_LIMITS;
 use super::group_settings::{CLIENT_METRICS, GROUP};
 use super::own_settings::OWN;
 use super::security_settings::SECURITY;
@@ -23,7 +24,7 @@ fn index(settings: impl Iterator<Item = &'static Setting>) -> Index {
 
 /// Every broker setting, Kafka's first.
 pub fn broker_settings() -> impl Iterator<Item = &'static Setting> {
-    BROKER.iter().chain(SECURITY).chain(OWN).copied()
+    BROKER.iter().chain(GROUP_LIMITS).chain(SECURITY).chain(OWN).copied()
 }
 
 pub fn broker_setting(name: &str) -> Option<&'static Setting> {

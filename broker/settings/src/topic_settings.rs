@@ -89,10 +89,8 @@ settings! {
             stored_data: "tombstones that were compacted before keep the time that they got then.",
         };
     ERRORS_DEADLETTERQUEUE_GROUP_ENABLE: bool = Topic "errors.deadletterqueue.group.enable",
-        "Whether share groups may write records that cannot be delivered to this topic. Has no \
-         effect: such records are counted and skipped." {
+        "Whether share groups may use this topic as their dead-letter queue." {
             default: Fallback::Text("false"),
-            acting: Acting::Stored,
         };
     FILE_DELETE_DELAY_MS: i64 = Topic "file.delete.delay.ms",
         "In Kafka the time between dropping a segment and removing its file. Our journal recycles files as \

@@ -14,11 +14,12 @@ use super::{Broker, RequestContext, Software};
 
 /// Features with the levels that this broker supports. Tools derive the Kafka version from
 /// `metadata.version`.
-const FEATURES: [(&str, i16, i16); 4] = [
+const FEATURES: [(&str, i16, i16); 5] = [
     ("metadata.version", 7, METADATA_VERSION),
     ("transaction.version", 0, TRANSACTION_VERSION),
     ("group.version", 0, GROUP_VERSION),
     ("share.version", 0, SHARE_VERSION),
+    ("streams.version", 0, STREAMS_VERSION),
 ];
 
 /// Level of `metadata.version` in Kafka 4.2 (4.2-IV1), the newest that is documented for all
@@ -33,6 +34,9 @@ const GROUP_VERSION: i16 = 1;
 
 /// Share groups (KIP-932).
 const SHARE_VERSION: i16 = 1;
+
+/// Streams groups (KIP-1071).
+const STREAMS_VERSION: i16 = 1;
 
 /// Longest software name or version that is kept.
 const SOFTWARE_MAX: usize = 128;

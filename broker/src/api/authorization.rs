@@ -1,7 +1,7 @@
 //! The operation that each API needs on each resource, and the form of a refusal.
 //!
 //! A handler calls [`require`] and puts the error into the response where the row says. Rows follow Kafka.
-//! ApiVersions, SASL and the broker addresses in Metadata and DescribeCluster need no operation.
+//! ApiVersions, SASL, client metrics and the broker addresses in Metadata and DescribeCluster need no operation.
 
 use strandline_protocol::{ApiKey, ErrorCode};
 use strandline_security::{Operation, Resource, ResourceType};
@@ -183,6 +183,11 @@ pub static TABLE: &[Access] = {
         row(A::ShareGroupHeartbeat, O::Describe, R::Topic, Whole),
         row(A::ShareGroupDescribe, O::Describe, R::Group, Entry),
         row(A::ShareGroupDescribe, O::Describe, R::Topic, Entry),
+        row(A::StreamsGroupHeartbeat, O::Read, R::Group, Whole),
+        row(A::StreamsGroupHeartbeat, O::Describe, R::Topic, Whole),
+        row(A::StreamsGroupDescribe, O::Describe, R::Group, Entry),
+        row(A::StreamsGroupDescribe, O::Describe, R::Topic, Entry),
+        row(A::StreamsGroupTopologyDescriptionUpdate, O::Read, R::Group, Whole),
         row(A::ShareFetch, O::Read, R::Group, Whole),
         row(A::ShareFetch, O::Read, R::Topic, Entry),
         row(A::ShareAcknowledge, O::Read, R::Group, Whole),

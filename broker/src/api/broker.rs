@@ -15,6 +15,7 @@ use strandline_resources::{Blocking, Decompression, Gate, MemoryBudget};
 use strandline_security::quota::Quotas;
 use strandline_security::{Audit, Authorizer, Namespace, Users};
 use strandline_settings::Settings;
+use strandline_telemetry::{ClientMetrics, Exporter};
 use strandline_tiering::Tier;
 use tokio_util::sync::CancellationToken;
 
@@ -48,6 +49,9 @@ pub struct Broker {
     pub blocking: Blocking,
     pub decompression: Decompression,
     pub metrics: Arc<Metrics>,
+    pub client_metrics: Arc<ClientMetrics>,
+    /// `None` without a collector.
+    pub exporter: Option<Exporter>,
     pub clock: Arc<dyn Clock>,
     /// Cancelled when the broker begins to stop: long polls end.
     pub stopping: CancellationToken,

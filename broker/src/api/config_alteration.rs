@@ -10,8 +10,9 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_security::{Namespace, Operation, Tenant, check_topic_name};
 use strandline_settings::change::{self, Change, ChangeError};
+use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::LINK_NAME;
-use strandline_settings::{Settings, rules};
+use strandline_settings::{Settings, reason_without_meaning, rules};
 use tokio::sync::Mutex;
 
 use super::api_error::{ApiError, proposed, wait_until_applied};
@@ -86,6 +87,16 @@ async fn alter_one(
     let target =
         Target { settings: &broker.settings, topology: &topology, tenant: &context.tenant };
     let (before, after) = target.changed(kind, name, changes, alteration.replaces)?;
+    for change in changes.iter().filter(|_| kind == ResourceType::Broker && !validate_only) {
+        if broker_setting(change.name).is_none()
+            && let Some(reason) = reason_without_meaning(change.name)
+        {
+            tracing::warn!(
+                "{} was changed, and has no effect: {reason}",
+                change.name.escape_debug()
+            );
+        }
+    }
     if validate_only || before == after {
         return Ok(());
     }
@@ -139,7 +150,9 @@ impl Target<'_> {
         let kept = if replaces { &link } else { &before };
         let after = change::apply(self.settings, resource, kept, changes).map_err(|error| {
             let code = match error {
-                ChangeError::InvalidConfig(_) if kind != ResourceType::Broker => {
+                ChangeError::InvalidConfig(_)
+                    if matches!(kind, ResourceType::Topic | ResourceType::Group) =>
+                {
                     ErrorCode::InvalidConfig
                 }
                 ChangeError::InvalidConfig(_) | ChangeError::InvalidRequest(_) => {

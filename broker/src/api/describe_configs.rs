@@ -215,7 +215,8 @@ fn describe_resource(
         ResourceType::Broker if name.is_empty() => Ok(describe::broker_defaults(&stored(""))),
         ResourceType::Broker => {
             check_broker_id(broker, name)?;
-            Ok(describe::broker(settings))
+            let inert = describe::without_meaning(&stored(name), ConfigSource::DynamicBroker);
+            Ok([describe::broker(settings), inert].concat())
         }
         ResourceType::BrokerLogger if name.is_empty() => {
             Err(invalid("Broker id must not be empty".to_owned()))

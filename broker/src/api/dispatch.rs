@@ -1,5 +1,6 @@
 //! From a request to its reply: decode, handle, encode.
 
+use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,12 +9,13 @@ use bytes::Bytes;
 use futures::FutureExt;
 use strandline_metrics::TenantMetrics;
 use strandline_protocol::ApiKey;
-use strandline_protocol::codec::{CodecError, Message, Writer};
+use strandline_protocol::codec::{CodecError, Message, StrBytes, Writer};
 use strandline_protocol::messages::{FetchRequest, ProduceRequest, ResponseHeader};
 use strandline_resources::{MEMORY_TIMEOUT, Reservation, computing_time};
 use strandline_security::quota::{
     CONSUMER_BYTE_RATE, Charge, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE,
 };
+use strandline_telemetry::RequestTrace;
 
 use super::broker::Broker;
 use super::context::RequestContext;
@@ -31,6 +33,8 @@ pub enum Reply {
         mute: Duration,
         /// Memory of the response, held until it is written.
         memory: Option<Reservation>,
+        /// Its way so far, if there is a collector.
+        trace: Option<Box<RequestTrace>>,
     },
     /// No response: a produce request with acks=0 that succeeded.
     Nothing {
@@ -81,7 +85,7 @@ pub async fn begin(
         return Ok(StartedRequest::Done(Reply::Close(reason.to_owned())));
     }
     context.freshness.begin(broker.metadata.is_single_node());
-    let response = ResponseTo::new(broker, context, &incoming);
+    let mut response = ResponseTo::new(broker, context, &incoming);
     if incoming.fallback {
         return Ok(StartedRequest::Done(response.encode_at(
             &api_versions::fallback(),
@@ -95,6 +99,10 @@ pub async fn begin(
     }
     if incoming.api == ApiKey::Fetch {
         let request = incoming.decode::<FetchRequest>().await?;
+        if let Some(traced) = &mut response.traced {
+            traced.requested_wait =
+                Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
+        }
         let limited = broker.quotas.charge(CONSUMER_BYTE_RATE, context.quota_client());
         let limited = limited.filter(|_| !context.is_broker);
         let bytes_max = limited.map(|charge| broker.quotas.response_bytes_max(charge));
@@ -173,7 +181,7 @@ async fn begin_produce(
     broker: &Arc<Broker>,
     context: &RequestContext,
     request: ProduceRequest,
-    response: ResponseTo,
+    mut response: ResponseTo,
     incoming: Incoming,
 ) -> StartedRequest {
     let silent = request.acks == 0;
@@ -189,6 +197,9 @@ async fn begin_produce(
             None => Reply::Nothing { mute },
             Some(error) => Reply::Close(format!("produce with acks=0 failed: {error}")),
         });
+    }
+    if let Some(traced) = &mut response.traced {
+        traced.appended = Some(broker.clock.monotonic());
     }
     StartedRequest::Pending(Box::pin(async move {
         let mut produced = produced.answer().await;
@@ -212,6 +223,17 @@ pub struct ResponseTo {
     tenant: Option<TenantMetrics>,
     /// The quota for computing time, if the client has one.
     computing: Option<Charge>,
+    traced: Option<Box<Traced>>,
+}
+
+/// What a trace needs beyond that.
+#[derive(Debug)]
+struct Traced {
+    client_id: Option<StrBytes>,
+    peer: SocketAddr,
+    requested_wait: Duration,
+    /// When the journal had the batches of a produce request.
+    appended: Option<Duration>,
 }
 
 impl ResponseTo {
@@ -223,7 +245,15 @@ impl ResponseTo {
         // Clients without a login share a quota: it must not delay logins.
         let computing = (!incoming.is_login() && !context.is_broker)
             .then(|| broker.quotas.charge(REQUEST_PERCENTAGE, client));
+        // These wait for other clients.
+        let waits =
+            matches!(incoming.api, ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::ShareFetch);
+        let traced = (broker.exporter.is_some() && !waits).then(|| {
+            let (client_id, peer) = (context.client_id.clone(), context.peer);
+            Box::new(Traced { client_id, peer, requested_wait: Duration::ZERO, appended: None })
+        });
         Self {
+            traced,
             broker: Arc::clone(broker),
             api: incoming.api,
             version: incoming.version,
@@ -271,13 +301,29 @@ impl ResponseTo {
 
     fn encode_at<M: Message>(&self, response: &M, version: i16, mute: Duration) -> Reply {
         match self.try_encode(response, version) {
-            Ok(segments) => Reply::Response { segments, mute, memory: None },
+            Ok(segments) => Reply::Response { segments, mute, memory: None, trace: self.trace() },
             Err(error) => {
                 // A bug: the handler set a field that this version does not have.
                 tracing::error!(api = self.api.name(), version, %error, "cannot encode a response");
                 Reply::Close(format!("the response cannot be encoded: {error}"))
             }
         }
+    }
+
+    fn trace(&self) -> Option<Box<RequestTrace>> {
+        let (traced, now) = (self.traced.as_ref()?, self.broker.clock.monotonic());
+        Some(Box::new(RequestTrace {
+            api: self.api.name(),
+            version: self.version,
+            client_id: traced.client_id.clone(),
+            peer: traced.peer,
+            received: self.received,
+            requested_wait: traced.requested_wait,
+            steps: match traced.appended {
+                Some(at) => vec![("check and append", at), ("wait for disk and replicas", now)],
+                None => vec![("handle", now)],
+            },
+        }))
     }
 
     fn try_encode<M: Message>(&self, response: &M, version: i16) -> Result<Vec<Bytes>, CodecError> {

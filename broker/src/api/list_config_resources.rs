@@ -53,11 +53,9 @@ fn names(broker: &Broker, context: &RequestContext, kind: ResourceType) -> Vec<S
         ResourceType::Broker | ResourceType::BrokerLogger => {
             topology.brokers.keys().map(|id| StrBytes::from(id.to_string())).collect()
         }
-        // There are none yet.
-        ResourceType::ClientMetrics => Vec::new(),
-        ResourceType::Group => {
-            let groups = topology.configs_of_type(kind.code(), context.tenant.name());
-            let with_configs = groups.filter(|(_, configs)| !configs.is_empty());
+        ResourceType::ClientMetrics | ResourceType::Group => {
+            let all = topology.configs_of_type(kind.code(), context.tenant.name());
+            let with_configs = all.filter(|(_, configs)| !configs.is_empty());
             with_configs.map(|(name, _)| name.clone()).collect()
         }
     }

@@ -97,7 +97,9 @@ mod share_consumer;
 pub mod share_fetch;
 pub mod share_group_describe;
 pub mod share_group_heartbeat;
+mod streams_groups;
 pub mod sync_group;
+mod telemetry;
 mod topic_ref;
 mod transactional_id;
 pub mod txn_offset_commit;
@@ -113,6 +115,10 @@ pub use forwarding::{Forwarding, Identity};
 pub use listener::{AdvertisedAddress, Listener, SecurityProtocol};
 pub(crate) use listener::{secured, security_protocol};
 use request::{Incoming, RequestError};
+use streams_groups::{
+    streams_group_describe, streams_group_heartbeat, streams_group_topology_description_update,
+};
+use telemetry::{get_telemetry_subscriptions, push_telemetry};
 use voter_changes::{add_raft_voter, remove_raft_voter, unregister_controller};
 
 /// Lists the APIs that are served, each with its module and request.
@@ -196,6 +202,12 @@ serve! {
     ShareFetch => share_fetch, ShareFetchRequest;
     ShareGroupDescribe => share_group_describe, ShareGroupDescribeRequest;
     ShareGroupHeartbeat => share_group_heartbeat, ShareGroupHeartbeatRequest;
+    StreamsGroupDescribe => streams_group_describe, StreamsGroupDescribeRequest;
+    StreamsGroupHeartbeat => streams_group_heartbeat, StreamsGroupHeartbeatRequest;
+    StreamsGroupTopologyDescriptionUpdate =>
+        streams_group_topology_description_update, StreamsGroupTopologyDescriptionUpdateRequest;
+    GetTelemetrySubscriptions => get_telemetry_subscriptions, GetTelemetrySubscriptionsRequest;
+    PushTelemetry => push_telemetry, PushTelemetryRequest;
     ApiVersions => api_versions, ApiVersionsRequest;
     DeleteRecords => delete_records, DeleteRecordsRequest;
     DeleteGroups => delete_groups, DeleteGroupsRequest;

@@ -101,6 +101,9 @@ impl Incoming {
                 | ApiKey::OffsetFetch
                 | ApiKey::ShareGroupDescribe
                 | ApiKey::ShareGroupHeartbeat
+                | ApiKey::StreamsGroupDescribe
+                | ApiKey::StreamsGroupHeartbeat
+                | ApiKey::StreamsGroupTopologyDescriptionUpdate
                 | ApiKey::SyncGroup
                 | ApiKey::TxnOffsetCommit
         )

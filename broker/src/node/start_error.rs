@@ -26,6 +26,8 @@ pub enum StartError {
     /// A setting would give rights to nobody, or to others than it names.
     #[error("{0}")]
     Security(String),
+    #[error("{0}")]
+    Telemetry(String),
     /// An address cannot be listened on.
     #[error("{0}")]
     Listen(String),

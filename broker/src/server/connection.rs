@@ -23,6 +23,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use strandline_resources::{TIME_SLICE, yield_now};
 use strandline_settings::broker_settings::{CONNECTIONS_MAX_IDLE_MS, SOCKET_REQUEST_MAX_BYTES};
+use strandline_telemetry::RequestTrace;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -100,6 +101,8 @@ pub(super) struct Connection<S> {
     context: RequestContext,
     pending: VecDeque<PendingReply>,
     held: Option<Incoming>,
+    /// Of the responses that are not written yet.
+    traces: Vec<RequestTrace>,
     last_activity: Instant,
     /// Computing time since the last yield.
     computed: Duration,
@@ -120,6 +123,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             context,
             pending: VecDeque::new(),
             held: None,
+            traces: Vec::new(),
             last_activity: Instant::now(),
             computed: Duration::ZERO,
             mute: Duration::ZERO,
@@ -247,7 +251,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 None => {
                     // Yield to other connections.
                     self.computed = Duration::ZERO;
-                    let writing = write(&mut self.send_buffer, &mut self.stream);
+                    let writing = write(&mut self.send_buffer, &mut self.stream)
+                        .inspect(|_| finish(&self.broker, &mut self.traces));
                     let (written, begun) = tokio::join!(writing, beginning);
                     written?;
                     begun?
@@ -290,6 +295,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             write(&mut self.send_buffer, &mut self.stream).await?;
             self.last_activity = Instant::now();
         }
+        finish(&self.broker, &mut self.traces);
         if !self.mute.is_zero() {
             // Throttles the client: nothing is read from it (KIP-219).
             let muted = tokio::time::sleep(std::mem::take(&mut self.mute));
@@ -301,7 +307,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     fn queue(&mut self, reply: Reply) -> Result<(), CloseReason> {
         self.last_activity = Instant::now();
         match reply {
-            Reply::Response { segments, mute, memory } => {
+            Reply::Response { segments, mute, memory, trace } => {
+                self.traces.extend(trace.map(|trace| *trace));
                 self.mute = self.mute.max(mute);
                 self.send_buffer.push_response(segments, memory);
                 Ok(())
@@ -344,6 +351,13 @@ async fn write<S: AsyncWrite + Unpin>(
             _ => error.into(),
         }
     })
+}
+
+/// Ends the traces of responses that were written.
+fn finish(broker: &Broker, traces: &mut Vec<RequestTrace>) {
+    if let Some(exporter) = &broker.exporter {
+        traces.drain(..).for_each(|trace| exporter.slow_requests.finish(trace));
+    }
 }
 
 fn frame_close_reason(error: FrameError) -> CloseReason {
@@ -446,6 +460,7 @@ mod tests {
         connection.pending.push_back(Box::pin(async move {
             waiting.await.unwrap();
             Reply::Response {
+                trace: None,
                 segments: vec![0_i32.to_be_bytes().to_vec().into()],
                 mute: Duration::ZERO,
                 memory: None,

@@ -376,7 +376,7 @@ async fn changes_act_and_are_all_or_nothing() {
         (
             &[
                 (2, "no", &[("segment.ms", 0, Some("7"))]),
-                (32, "g", &[("share.session.timeout.ms", 0, Some("7"))]),
+                (32, "g", &[("share.session.timeout.ms", 0, Some("50000"))]),
             ],
             &[3, 0],
         ),
@@ -396,7 +396,7 @@ async fn changes_act_and_are_all_or_nothing() {
         assert!(stored().is_empty(), "{rows:?} changed something");
     }
     let group = values(&node.ask(4, &describe(32, "g")).await.results[0]);
-    assert_eq!(group["share.session.timeout.ms"], (Some("7".to_owned()), 8));
+    assert_eq!(group["share.session.timeout.ms"], (Some("50000".to_owned()), 8));
     node.stop().await;
 }
 

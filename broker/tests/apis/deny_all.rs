@@ -124,9 +124,16 @@ async fn transactional_ids_are_refused() {
     node.stop().await;
 }
 
-/// Whether an API is about something that the client may or may not use. Before SASL there is no client yet.
+/// Whether an API is about something that the client may or may not use. Before SASL there is no client yet, and every client
+/// may push its own metrics.
 pub(super) fn has_access(api: &ApiKey) -> bool {
-    !matches!(api, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
+    !matches!(
+        api,
+        ApiKey::SaslHandshake
+            | ApiKey::SaslAuthenticate
+            | ApiKey::GetTelemetrySubscriptions
+            | ApiKey::PushTelemetry
+    )
 }
 
 fn by_id(api: ApiKey, version: i16) -> bool {
@@ -314,6 +321,31 @@ pub(super) async fn answer(node: &Node, api: ApiKey, v: i16, target: &Target) ->
             ask(node, v, DeleteShareGroupOffsetsRequest { group_id: group, ..Default::default() })
                 .await
         }
+        ApiKey::StreamsGroupHeartbeat => {
+            let request = StreamsGroupHeartbeatRequest {
+                group_id: group,
+                member_id: "m".into(),
+                member_epoch: 1,
+                ..Default::default()
+            };
+            ask(node, v, request).await
+        }
+        ApiKey::StreamsGroupDescribe => {
+            ask(
+                node,
+                v,
+                StreamsGroupDescribeRequest { group_ids: vec![group], ..Default::default() },
+            )
+            .await
+        }
+        ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+            let request = StreamsGroupTopologyDescriptionUpdateRequest {
+                group_id: group,
+                member_id: "m".into(),
+                ..Default::default()
+            };
+            ask(node, v, request).await
+        }
         ApiKey::ConsumerGroupDescribe => {
             let request =
                 ConsumerGroupDescribeRequest { group_ids: vec![group], ..Default::default() };
@@ -489,7 +521,7 @@ pub(super) async fn answer(node: &Node, api: ApiKey, v: i16, target: &Target) ->
             let resources = vec![
                 resource(2, name, "retention.ms", "7"),
                 resource(4, StrBytes::from(""), "message.max.bytes", "7"),
-                resource(32, group, "share.session.timeout.ms", "7"),
+                resource(32, group, "share.session.timeout.ms", "50000"),
             ];
             ask(node, v, IncrementalAlterConfigsRequest { resources, ..Default::default() }).await
         }

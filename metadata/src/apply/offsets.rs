@@ -207,7 +207,8 @@ fn check_modern_member(
     }
     let member = group.members.get(member_id).ok_or(Refusal::UnknownMemberId)?;
     let is_classic = member.classic_session_timeout_ms >= 0;
-    match epoch == member.epoch {
+    let oldest = if group.record.is_streams() { member.oldest_commit_epoch } else { member.epoch };
+    match (oldest..=member.epoch).contains(&epoch) {
         true => Ok(()),
         false if is_classic => Err(Refusal::IllegalGeneration),
         false => Err(Refusal::StaleMemberEpoch),

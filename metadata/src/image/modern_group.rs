@@ -1,4 +1,5 @@
-//! A group whose members have epochs: of the consumer protocol (KIP-848) or the share protocol (KIP-932).
+//! A group whose members have epochs: of the consumer protocol (KIP-848), the share protocol (KIP-932) or the streams
+//! protocol (KIP-1071).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,17 +18,28 @@ pub struct ModernGroup {
     pub members: BTreeMap<StrBytes, Arc<ModernGroupMember>>,
 }
 
+impl ModernGroupRecord {
+    /// `kind` of a streams group.
+    pub const STREAMS: i8 = 2;
+
+    /// Whether it is a streams group.
+    pub fn is_streams(&self) -> bool {
+        self.kind == Self::STREAMS
+    }
+}
+
 impl ModernGroup {
     /// Whether a member subscribes to the topic, or is to read it because of a regular expression.
     pub fn is_subscribed_to(&self, topic_id: &Uuid, name: &str) -> bool {
-        self.members.values().any(|member| {
-            member.topic_names.iter().any(|subscribed| *subscribed == *name)
-                || member.target.iter().any(|topic| topic.topic_id == *topic_id)
-        })
+        self.record.source_topics.iter().any(|source| *source == *name)
+            || self.members.values().any(|member| {
+                member.topic_names.iter().any(|subscribed| *subscribed == *name)
+                    || member.target.iter().any(|topic| topic.topic_id == *topic_id)
+            })
     }
 
     /// Applies a change: `record` holds the members that changed.
-    pub(crate) fn update(&mut self, mut record: ModernGroupRecord, removed: &[StrBytes]) {
+    pub fn update(&mut self, mut record: ModernGroupRecord, removed: &[StrBytes]) {
         for member_id in removed {
             self.members.remove(member_id);
         }
@@ -36,6 +48,15 @@ impl ModernGroup {
             self.members.insert(member.member_id.clone(), Arc::new(member));
         }
         record.group_id = record.group_id.detached();
+        if record.topology.is_empty() {
+            record.topology = std::mem::take(&mut self.record.topology);
+            record.source_topics = std::mem::take(&mut self.record.source_topics);
+            record.description = std::mem::take(&mut self.record.description);
+        } else {
+            record.topology = Bytes::copy_from_slice(&record.topology);
+            record.source_topics.iter_mut().for_each(|name| *name = name.detached());
+            record.description = Bytes::copy_from_slice(&record.description);
+        }
         self.record = record;
     }
 
@@ -64,6 +85,7 @@ fn detached(mut member: ModernGroupMember) -> ModernGroupMember {
     ];
     optional.into_iter().flatten().for_each(detach);
     member.topic_names.iter_mut().for_each(detach);
+    member.streams = Bytes::copy_from_slice(&member.streams);
     for protocol in &mut member.classic_protocols {
         *protocol = GroupMemberProtocol {
             name: protocol.name.detached(),

@@ -319,6 +319,17 @@ impl Topology {
         })
     }
 
+    /// Tenant and name of each resource of a type that has the setting `key`.
+    pub fn resources_with(
+        &self,
+        resource_type: i8,
+        key: &str,
+    ) -> impl Iterator<Item = (&StrBytes, &StrBytes)> {
+        let of_type = self.configs.iter().filter(move |(of, _)| of.resource_type == resource_type);
+        let with_key = of_type.filter(move |(_, configs)| configs.contains_key(key));
+        with_key.map(|(of, _)| (&of.tenant, &of.name))
+    }
+
     /// Names and settings of all resources of a type that a tenant has.
     pub fn configs_of_type(
         &self,

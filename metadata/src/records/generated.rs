@@ -6639,6 +6639,11 @@ pub struct ModernGroupRecord {
     pub metadata_hash: i64,
     pub state_timestamp: i64,
     pub members: Vec<ModernGroupMember>,
+    pub assignment_epoch: i32,
+    pub endpoint_epoch: i32,
+    pub topology: Bytes,
+    pub source_topics: Vec<StrBytes>,
+    pub description: Bytes,
 }
 
 impl Default for ModernGroupRecord {
@@ -6650,6 +6655,11 @@ impl Default for ModernGroupRecord {
             metadata_hash: Default::default(),
             state_timestamp: -1,
             members: Default::default(),
+            assignment_epoch: Default::default(),
+            endpoint_epoch: Default::default(),
+            topology: Default::default(),
+            source_topics: Default::default(),
+            description: Default::default(),
         }
     }
 }
@@ -6664,7 +6674,19 @@ impl ModernGroupRecord {
         s.metadata_hash = r.i64()?;
         s.state_timestamp = r.i64()?;
         s.members = r.array(f, "members", |r| Ok(ModernGroupMember::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.assignment_epoch = r.i32()?,
+                    1 => s.endpoint_epoch = r.i32()?,
+                    2 => s.topology = r.bytes(f, "topology")?,
+                    3 => s.source_topics = r.array(f, "source_topics", |r| Ok(r.string(f, "source_topics")?))?,
+                    4 => s.description = r.bytes(f, "description")?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -6677,7 +6699,14 @@ impl ModernGroupRecord {
         w.i64(s.metadata_hash);
         w.i64(s.state_timestamp);
         w.array(f, &s.members, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.assignment_epoch != 0) + u32::from(s.endpoint_epoch != 0) + u32::from(!s.topology.is_empty()) + u32::from(!s.source_topics.is_empty()) + u32::from(!s.description.is_empty()));
+            if s.assignment_epoch != 0 { w.tagged_field(0, |w| { w.i32(s.assignment_epoch); Ok(()) })?; }
+            if s.endpoint_epoch != 0 { w.tagged_field(1, |w| { w.i32(s.endpoint_epoch); Ok(()) })?; }
+            if !s.topology.is_empty() { w.tagged_field(2, |w| { w.bytes(f, &s.topology)?; Ok(()) })?; }
+            if !s.source_topics.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.source_topics, |w, x| { w.string(f, x)?; Ok(()) })?; Ok(()) })?; }
+            if !s.description.is_empty() { w.tagged_field(4, |w| { w.bytes(f, &s.description)?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -6692,6 +6721,11 @@ impl ModernGroupRecord {
         s.metadata_hash = g.i64();
         s.state_timestamp = g.i64();
         s.members = (0..g.count()).map(|_| ModernGroupMember::sample(g, v)).collect();
+        s.assignment_epoch = g.i32();
+        s.endpoint_epoch = g.i32();
+        s.topology = g.bytes();
+        s.source_topics = (0..g.count()).map(|_| g.string()).collect();
+        s.description = g.bytes();
         let _ = (g, v);
         s
     }
@@ -6717,6 +6751,8 @@ pub struct ModernGroupMember {
     pub classic_session_timeout_ms: i32,
     pub classic_protocols: Vec<GroupMemberProtocol>,
     pub principal: StrBytes,
+    pub oldest_commit_epoch: i32,
+    pub streams: Bytes,
 }
 
 impl Default for ModernGroupMember {
@@ -6740,6 +6776,8 @@ impl Default for ModernGroupMember {
             classic_session_timeout_ms: -1,
             classic_protocols: Default::default(),
             principal: Default::default(),
+            oldest_commit_epoch: Default::default(),
+            streams: Default::default(),
         }
     }
 }
@@ -6769,6 +6807,8 @@ impl ModernGroupMember {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.principal = r.string(f, "principal")?,
+                    1 => s.oldest_commit_epoch = r.i32()?,
+                    2 => s.streams = r.bytes(f, "streams")?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -6798,8 +6838,10 @@ impl ModernGroupMember {
         w.i32(s.classic_session_timeout_ms);
         w.array(f, &s.classic_protocols, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.principal.is_empty()));
+            w.unsigned_varint(u32::from(!s.principal.is_empty()) + u32::from(s.oldest_commit_epoch != 0) + u32::from(!s.streams.is_empty()));
             if !s.principal.is_empty() { w.tagged_field(0, |w| { w.string(f, &s.principal)?; Ok(()) })?; }
+            if s.oldest_commit_epoch != 0 { w.tagged_field(1, |w| { w.i32(s.oldest_commit_epoch); Ok(()) })?; }
+            if !s.streams.is_empty() { w.tagged_field(2, |w| { w.bytes(f, &s.streams)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -6827,6 +6869,8 @@ impl ModernGroupMember {
         s.classic_session_timeout_ms = g.i32();
         s.classic_protocols = (0..g.count()).map(|_| GroupMemberProtocol::sample(g, v)).collect();
         s.principal = g.string();
+        s.oldest_commit_epoch = g.i32();
+        s.streams = g.bytes();
         let _ = (g, v);
         s
     }
@@ -6895,6 +6939,170 @@ impl ModernGroupRecord {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct StreamsMemberRecord {
+    pub topology_epoch: i32,
+    pub process_id: StrBytes,
+    pub endpoint_host: Option<StrBytes>,
+    pub endpoint_port: u16,
+    pub tags: Vec<StreamsClientTag>,
+    pub assigned: Vec<StreamsTaskList>,
+    pub revoking: Vec<StreamsTaskList>,
+    pub target: Vec<StreamsTaskList>,
+}
+
+impl StreamsMemberRecord {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topology_epoch = r.i32()?;
+        s.process_id = r.string(f, "process_id")?;
+        s.endpoint_host = r.nullable_string(f)?;
+        s.endpoint_port = r.u16()?;
+        s.tags = r.array(f, "tags", |r| Ok(StreamsClientTag::read(r, v)?))?;
+        s.assigned = r.array(f, "assigned", |r| Ok(StreamsTaskList::read(r, v)?))?;
+        s.revoking = r.array(f, "revoking", |r| Ok(StreamsTaskList::read(r, v)?))?;
+        s.target = r.array(f, "target", |r| Ok(StreamsTaskList::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.topology_epoch);
+        w.string(f, &s.process_id)?;
+        w.nullable_string(f, s.endpoint_host.as_deref())?;
+        w.u16(s.endpoint_port);
+        w.array(f, &s.tags, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.assigned, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.revoking, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.target, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl StreamsMemberRecord {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topology_epoch = g.i32();
+        s.process_id = g.string();
+        s.endpoint_host = if g.null() { None } else { Some(g.string()) };
+        s.endpoint_port = g.u16();
+        s.tags = (0..g.count()).map(|_| StreamsClientTag::sample(g, v)).collect();
+        s.assigned = (0..g.count()).map(|_| StreamsTaskList::sample(g, v)).collect();
+        s.revoking = (0..g.count()).map(|_| StreamsTaskList::sample(g, v)).collect();
+        s.target = (0..g.count()).map(|_| StreamsTaskList::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct StreamsClientTag {
+    pub key: StrBytes,
+    pub value: StrBytes,
+}
+
+impl StreamsClientTag {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.key = r.string(f, "key")?;
+        s.value = r.string(f, "value")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.key)?;
+        w.string(f, &s.value)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl StreamsClientTag {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.key = g.string();
+        s.value = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct StreamsTaskList {
+    pub role: i8,
+    pub subtopology_id: StrBytes,
+    pub partitions: Vec<i32>,
+}
+
+impl StreamsTaskList {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.role = r.i8()?;
+        s.subtopology_id = r.string(f, "subtopology_id")?;
+        s.partitions = r.array(f, "partitions", |r| Ok(r.i32()?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i8(s.role);
+        w.string(f, &s.subtopology_id)?;
+        w.array(f, &s.partitions, |w, x| { w.i32(*x); Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl StreamsTaskList {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.role = g.i8();
+        s.subtopology_id = g.string();
+        s.partitions = (0..g.count()).map(|_| g.i32()).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for StreamsMemberRecord {
+    const NAME: &'static str = "StreamsMemberRecord";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl StreamsMemberRecord {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 170;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct SharePartitionRecord {
     pub epoch: i64,
     pub start_offset: i64,
@@ -6947,6 +7155,7 @@ impl SharePartitionRecord {
 pub struct ShareRun {
     pub count: i32,
     pub deliveries: i16,
+    pub failure: i8,
 }
 
 impl ShareRun {
@@ -6955,7 +7164,15 @@ impl ShareRun {
         let mut s = Self::default();
         s.count = r.i32()?;
         s.deliveries = r.i16()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.failure = r.i8()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -6964,7 +7181,10 @@ impl ShareRun {
         let s = self;
         w.i32(s.count);
         w.i16(s.deliveries);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.failure != 0));
+            if s.failure != 0 { w.tagged_field(0, |w| { w.i8(s.failure); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -6975,6 +7195,7 @@ impl ShareRun {
         let mut s = Self::default();
         s.count = g.i32();
         s.deliveries = g.i16();
+        s.failure = g.i8();
         let _ = (g, v);
         s
     }

@@ -261,10 +261,10 @@ impl Tools {
         contains(&members, "java")?;
         contains(&self.group_command(&["--describe", "--group", "next"])?, "tools")?;
         let entity = ["--entity-type", "groups", "--entity-name", "next"];
-        let alter = ["--alter", "--add-config", "consumer.heartbeat.interval.ms=1000"];
+        let alter = ["--alter", "--add-config", "consumer.heartbeat.interval.ms=6000"];
         self.config_command(&[&entity[..], &alter[..]].concat())?;
         let configs = self.config_command(&[&entity[..], &["--describe"]].concat())?;
-        contains(&configs, "consumer.heartbeat.interval.ms=1000")?;
+        contains(&configs, "consumer.heartbeat.interval.ms=6000")?;
         member.leave()?;
         contains(&described("--state")?, "Empty")?;
         self.group_command(&["--delete", "--group", "next"])?;

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use strandline_harness::command::Cmd;
+use strandline_harness::tools;
 use strandline_harness::workspace::{built_program, cargo, root};
 
 use crate::suite::{Run, Suite};
@@ -29,5 +30,11 @@ fn run(run: &mut Run) -> Result<()> {
         check.dir(root()).output()
     });
     run.check("codegen generate --check", codegen.map(drop));
+    let ruff = tools::python().and_then(|python| {
+        let check =
+            Cmd::new(python).args(["-m", "ruff", "check", "--no-cache", "--select", "E4,E7,E9,F"]);
+        check.arg("tests/clients/python").dir(root()).output()
+    });
+    run.check("ruff", ruff.map(drop));
     Ok(())
 }

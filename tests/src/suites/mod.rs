@@ -36,6 +36,7 @@ mod share;
 mod stall;
 mod stores;
 mod streams;
+mod telemetry;
 mod tidy;
 mod transactions;
 mod unit;
@@ -57,6 +58,7 @@ pub(crate) const SUITES: &[Suite] = &[
     security::SUITE,
     cluster::SUITE,
     share::SUITE,
+    telemetry::SUITE,
     transactions::SUITE,
     restore::SUITE,
     history::SUITE,

@@ -49,15 +49,33 @@ impl Server {
     /// Runs `show` on one broker and on three; in CI only on three, which have everything that one has.
     pub(crate) fn each(
         run: &mut Run,
+        show: impl FnMut(&mut Run, &mut Self) -> Result<()>,
+    ) -> Result<()> {
+        Self::each_with(run, "", &[], show)
+    }
+
+    /// The same with settings that Kafka has too, in folders whose names begin with `prefix`.
+    pub(crate) fn each_with(
+        run: &mut Run,
+        prefix: &str,
+        settings: &[(&str, &str)],
         mut show: impl FnMut(&mut Run, &mut Self) -> Result<()>,
     ) -> Result<()> {
+        let [one, three] = ["one", "three"].map(|name| run.dir().join(format!("{prefix}{name}")));
         if run.is_full() || is_against_kafka() {
-            let mut server = Self::start(run, "one")?;
+            let set =
+                |options: BrokerOptions, (name, value): &(&str, &str)| options.set(name, value);
+            let mut server = match is_against_kafka() {
+                true => Self::Kafka(Box::new(ApacheKafka::start(&one, "1g", settings)?)),
+                false => Self::Strandline(Box::new(
+                    settings.iter().fold(BrokerOptions::new(one), set).start()?,
+                )),
+            };
             show(run, &mut server)?;
             server.finish(run);
         }
         if !is_against_kafka() {
-            let mut server = Self::start_cluster(run, "three")?;
+            let mut server = Self::Cluster(Box::new(Cluster::start(&three, settings)?));
             show(run, &mut server)?;
             server.finish(run);
         }

@@ -20,6 +20,7 @@ const ORDER: &[&str] = &[
     "strandline-metrics",
     "strandline-settings",
     "strandline-resources",
+    "strandline-telemetry",
     "strandline-security",
     "strandline-replica",
     "strandline-backup",

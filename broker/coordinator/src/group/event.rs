@@ -47,6 +47,8 @@ pub enum Answer {
     Leave(Result<Vec<ErrorCode>, ErrorCode>),
     /// To ConsumerGroupHeartbeat.
     Heartbeat(HeartbeatAnswer),
+    /// To the requests of streams groups.
+    Streams(Box<crate::streams::StreamsAnswer>),
 }
 
 /// An assignment protocol that a member supports.

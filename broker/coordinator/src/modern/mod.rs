@@ -63,7 +63,7 @@ pub use member::{Member, MemberState};
 pub use modern_group::{GroupKind, ModernGroup, ModernOptions, ModernState};
 pub use partitions::Partitions;
 pub use record::ModernChange;
-pub use topics::{TenantTopics, Topics};
+pub use topics::{SubscribedTopic, TenantTopics, Topics};
 
 /// The member epoch in a heartbeat of a member that leaves for good.
 pub const LEAVE: i32 = -1;

@@ -44,6 +44,7 @@ impl ModernGroup {
             metadata_hash: self.metadata_hash,
             state_timestamp: timestamp,
             members,
+            ..ModernGroupRecord::default()
         };
         ModernChange { replaces: unsaved.all, group, removed_members }
     }
@@ -101,6 +102,7 @@ fn member_record(member: &Member) -> ModernGroupMember {
         classic_protocols: classic
             .map(|classic| classic.protocols.iter().map(protocol).collect())
             .unwrap_or_default(),
+        ..ModernGroupMember::default()
     }
 }
 

@@ -5,12 +5,14 @@
 //! durable in the metadata, and [`ShareSessions`] has the partitions of each consumer.
 //!
 //! **Contract.** A record is delivered at least once and never more often than the limit, also if the leader dies. An
-//! acknowledgement is durable before it is answered.
+//! acknowledgement is durable before it is answered. [`DeadLetterWriter`] writes a record that is given up at least once.
 //!
 //! **Bounds.** Records between the first unfinished and the last delivered one, sessions, and partitions per session.
 
 mod acknowledged_batch;
 mod acknowledgement;
+mod dead_letter;
+mod dead_letter_writer;
 mod sessions;
 mod share_partition;
 #[cfg(test)]
@@ -20,7 +22,10 @@ mod share_settings;
 
 pub use acknowledged_batch::AcknowledgedBatch;
 pub use acknowledgement::Acknowledgement;
+pub use dead_letter_writer::DeadLetterWriter;
 pub use sessions::{Opened, ShareSessions};
-pub use share_partition::{AcquireLimit, Acquired, ShareBatch, ShareLimits, SharePartition};
+pub use share_partition::{
+    AcquireLimit, Acquired, DeadRecords, Failure, ShareBatch, ShareLimits, SharePartition,
+};
 pub use share_partitions::{LeaderSharePartition, SharePartitions};
 pub use share_settings::{AutoOffsetReset, ShareSettings};

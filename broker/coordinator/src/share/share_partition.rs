@@ -13,8 +13,11 @@
 //!
 //! **Records that come back.** One of them may be what its consumers fail at, so that they give back others with it.
 //! From half of the limit on, fewer are delivered together each time, and the last time each comes alone.
+//!
+//! **Dead letters.** With a dead-letter queue, a record that is given up is not finished before the queue has it.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use strandline_metadata::records::{SharePartitionRecord, ShareRun};
@@ -37,6 +40,24 @@ pub struct ShareLimits {
     pub deliveries: i16,
     /// Records between start and end (`share.partition.max.record.locks`).
     pub records: i64,
+    /// How long a released record waits (`share.release.delay.ms`).
+    pub release_delay: Duration,
+    pub has_dead_letter_queue: bool,
+}
+
+/// Why a record was given up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Failure {
+    Rejected = 1,
+    DeliveryLimit = 2,
+}
+
+/// Neighbouring records that wait for the dead-letter queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeadRecords {
+    pub offsets: Range<i64>,
+    pub deliveries: i16,
+    pub failure: Failure,
 }
 
 /// Neighbouring records in the same state.
@@ -55,6 +76,10 @@ enum State {
         member_id: StrBytes,
         until: Duration,
     },
+    /// Released, and available from then on. A new leader does not wait for that.
+    Delayed(Duration),
+    /// Given up, and not in the dead-letter queue yet.
+    Dead(Failure),
     /// Acknowledged, rejected, given up, or never there.
     Done,
 }
@@ -99,6 +124,8 @@ pub struct SharePartition {
     /// All offsets between start and end, without a gap.
     runs: BTreeMap<i64, Run>,
     end: i64,
+    /// The time of the last [`Self::expire`].
+    now: Duration,
     /// The log has no records below.
     log_start: i64,
     /// Records below were perhaps delivered by a former leader.
@@ -121,6 +148,7 @@ impl SharePartition {
             start,
             runs: BTreeMap::new(),
             end: start,
+            now: Duration::ZERO,
             log_start: 0,
             counted_before: record.counted_offset,
             counted: record.counted_offset,
@@ -128,7 +156,12 @@ impl SharePartition {
             archived: 0,
         };
         for run in &record.runs {
-            let state = if run.deliveries == DONE { State::Done } else { State::Available };
+            let state = match (run.deliveries, run.failure) {
+                (DONE, _) => State::Done,
+                (_, 0) => State::Available,
+                (_, 1) => State::Dead(Failure::Rejected),
+                _ => State::Dead(Failure::DeliveryLimit),
+            };
             let end = partition.end + i64::from(run.count);
             partition.push(Run { end, state, deliveries: run.deliveries.max(0) });
         }
@@ -141,13 +174,16 @@ impl SharePartition {
         for (first, run) in &self.runs {
             let deliveries = if run.state == State::Done { DONE } else { run.deliveries.max(1) };
             let count = i32::try_from(run.end - first).unwrap_or(i32::MAX);
+            let failure = if let State::Dead(failure) = run.state { failure as i8 } else { 0 };
             match runs.last_mut() {
-                Some(last) if last.deliveries == deliveries => last.count += count,
-                _ => runs.push(ShareRun { count, deliveries }),
+                Some(last) if (last.deliveries, last.failure) == (deliveries, failure) => {
+                    last.count += count
+                }
+                _ => runs.push(ShareRun { count, deliveries, failure }),
             }
         }
         // The counted offset covers them.
-        runs.pop_if(|last| last.deliveries == 1);
+        runs.pop_if(|last| (last.deliveries, last.failure) == (1, 0));
         SharePartitionRecord {
             epoch: self.epoch,
             start_offset: self.start,
@@ -176,11 +212,37 @@ impl SharePartition {
 
     /// Archives records that have reached the limit: under a former leader, or before the limit fell.
     fn give_up(&mut self) {
-        let is_over =
-            |run: &Run| run.state == State::Available && run.deliveries >= self.limits.deliveries;
+        let is_over = |run: &Run| {
+            matches!(run.state, State::Available | State::Delayed(_))
+                && run.deliveries >= self.limits.deliveries
+        };
         let over = self.runs.iter().filter(|(_, run)| is_over(run));
         let over: Vec<i64> = over.map(|(first, _)| *first).collect();
-        over.into_iter().for_each(|first| self.archive(first));
+        over.into_iter().for_each(|first| self.archive(first, Failure::DeliveryLimit));
+        if !self.limits.has_dead_letter_queue {
+            self.finish_dead(&self.dead_records());
+        }
+        self.advance();
+    }
+
+    /// The records that wait for the dead-letter queue.
+    pub fn dead_records(&self) -> Vec<DeadRecords> {
+        let dead = |(first, run): (&i64, &Run)| match run.state {
+            State::Dead(failure) => {
+                Some(DeadRecords { offsets: *first..run.end, deliveries: run.deliveries, failure })
+            }
+            _ => None,
+        };
+        self.runs.iter().filter_map(dead).collect()
+    }
+
+    /// Finishes records of [`Self::dead_records`], which the queue has now.
+    pub fn finish_dead(&mut self, written: &[DeadRecords]) {
+        for records in written {
+            for (_, run) in self.runs.range_mut(records.offsets.clone()) {
+                (run.state, self.is_changed) = (State::Done, true);
+            }
+        }
         self.advance();
     }
 
@@ -194,10 +256,10 @@ impl SharePartition {
         self.start
     }
 
-    /// When the next lock ends.
+    /// When the next lock or delay ends.
     pub fn next_deadline(&self) -> Option<Duration> {
         let until = |run: &Run| match run.state {
-            State::Acquired { until, .. } => Some(until),
+            State::Acquired { until, .. } | State::Delayed(until) => Some(until),
             _ => None,
         };
         self.runs.values().filter_map(until).min()
@@ -217,14 +279,22 @@ impl SharePartition {
     /// Releases records whose lock has ended, and skips those that the log no longer has.
     pub fn expire(&mut self, now: Duration, log_start: i64) {
         self.release_where(|_, until| until <= now);
-        self.log_start = log_start;
+        (self.now, self.log_start) = (now, log_start);
+        for run in self.runs.values_mut() {
+            if matches!(run.state, State::Delayed(until) if until <= now) {
+                run.state = State::Available;
+            }
+        }
         if log_start > self.start {
             self.split(log_start);
-            for (_, run) in self.runs.range_mut(..log_start) {
-                run.state = State::Done;
-            }
+            self.is_changed |= self.end < log_start;
             self.push(Run { end: log_start, state: State::Done, deliveries: 0 });
-            self.is_changed = true;
+            // The queue still learns of a record that is gone.
+            for (_, run) in self.runs.range_mut(..log_start) {
+                if !matches!(run.state, State::Dead(_) | State::Done) {
+                    (run.state, self.is_changed) = (State::Done, true);
+                }
+            }
             self.advance();
         }
     }
@@ -369,26 +439,35 @@ impl SharePartition {
         let Some(run) = self.runs.get_mut(&first) else {
             return;
         };
+        let is_delayed =
+            !self.limits.release_delay.is_zero() && run.deliveries < self.limits.deliveries;
         match (acknowledgement, &mut run.state) {
+            // The log no longer has it, and it was acknowledged before.
+            (_, State::Dead(_) | State::Done) => {}
+            (Acknowledgement::Release, state) if is_delayed => {
+                *state = State::Delayed(self.now + self.limits.release_delay);
+            }
             (Acknowledgement::Release, _) => self.release(first),
             (Acknowledgement::Renew, State::Acquired { until, .. }) => *until = renewed_until,
             (Acknowledgement::Renew, _) => {}
             (Acknowledgement::Gap | Acknowledgement::Accept, _) => self.finish(first),
-            (Acknowledgement::Reject, _) => self.archive(first),
+            (Acknowledgement::Reject, _) => self.archive(first, Failure::Rejected),
         }
     }
 
     fn release(&mut self, first: i64) {
         match self.runs.get_mut(&first) {
             Some(run) if run.deliveries < self.limits.deliveries => run.state = State::Available,
-            _ => self.archive(first),
+            _ => self.archive(first, Failure::DeliveryLimit),
         }
     }
 
-    fn archive(&mut self, first: i64) {
-        if let Some(run) = self.runs.get(&first) {
+    fn archive(&mut self, first: i64, failure: Failure) {
+        if let Some(run) = self.runs.get_mut(&first) {
             self.archived += u64::try_from(run.end - first).unwrap_or_default();
-            self.finish(first);
+            run.state =
+                if self.limits.has_dead_letter_queue { State::Dead(failure) } else { State::Done };
+            self.is_changed = true;
         }
     }
 

@@ -12,7 +12,12 @@ use strandline_protocol::codec::StrBytes;
 
 use super::*;
 
-const LIMITS: ShareLimits = ShareLimits { deliveries: 3, records: 40 };
+const LIMITS: ShareLimits = ShareLimits {
+    deliveries: 3,
+    records: 40,
+    release_delay: Duration::ZERO,
+    has_dead_letter_queue: false,
+};
 const END: i64 = 100;
 const LOCK: Duration = Duration::from_secs(30);
 
@@ -194,4 +199,42 @@ proptest! {
             prop_assert!(world.delivered.contains_key(&offset), "{offset} was never delivered");
         }
     }
+}
+
+/// Ten records, of which the member has released 0 to 4 and rejected 5 to 9.
+fn released_and_rejected(limits: ShareLimits) -> SharePartition {
+    let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), limits);
+    let batch = ShareBatch { first_offset: 0, last_offset: 9, is_hidden: false };
+    let all = AcquireLimit { records: 10, is_exact: false };
+    partition.acquire(&"m".into(), Duration::MAX, &[batch], all);
+    let batches = [(0, Acknowledgement::Release), (5, Acknowledgement::Reject)]
+        .map(|(first, kind)| AcknowledgedBatch::new(first, first + 4, vec![kind]).unwrap());
+    partition.acknowledge("m", &batches, Duration::MAX).unwrap();
+    partition
+}
+
+#[test]
+fn a_released_record_waits_for_the_delay() {
+    let release_delay = Duration::from_secs(5);
+    let mut partition = released_and_rejected(ShareLimits { release_delay, ..LIMITS });
+    partition.expire(release_delay / 2, 0);
+    assert_eq!(
+        (partition.fetch_offset(), partition.next_deadline()),
+        (Some(10), Some(release_delay))
+    );
+    partition.expire(release_delay, 0);
+    assert_eq!(partition.fetch_offset(), Some(0));
+}
+
+#[test]
+fn dead_records_outlive_the_leader_and_the_log() {
+    let limits = ShareLimits { has_dead_letter_queue: true, ..LIMITS };
+    let mut partition =
+        SharePartition::from_record(&released_and_rejected(limits).to_record(), limits);
+    partition.expire(Duration::ZERO, 20);
+    let dead = partition.dead_records();
+    assert_eq!(dead, [DeadRecords { offsets: 5..10, deliveries: 1, failure: Failure::Rejected }]);
+    assert_eq!(partition.start_offset(), 5);
+    partition.finish_dead(&dead);
+    assert_eq!((partition.start_offset(), partition.dead_records()), (20, vec![]));
 }

@@ -12,7 +12,7 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::{DelayedFetch, Partition};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::share_partition::{ShareLimits, SharePartition};
 
@@ -24,6 +24,8 @@ pub struct SharePartitions {
     metadata: Metadata,
     clock: Arc<dyn Clock>,
     archived: Counter,
+    /// Records were given up.
+    pub(super) given_up: Notify,
     partitions: Mutex<HashMap<Key, Arc<LeaderSharePartition>>>,
 }
 
@@ -50,7 +52,7 @@ struct LockedState {
 
 impl SharePartitions {
     pub fn new(metadata: Metadata, clock: Arc<dyn Clock>, archived: Counter) -> Self {
-        Self { metadata, clock, archived, partitions: Mutex::default() }
+        Self { metadata, clock, archived, given_up: Notify::new(), partitions: Mutex::default() }
     }
 
     /// The state of a group in a partition that this broker leads; `None` if the group has not begun there.
@@ -165,7 +167,11 @@ impl SharePartitions {
         let before = held.machine.fetch_offset();
         held.machine.expire(now, log_start);
         let result = change(&mut held.machine);
-        self.archived.inc_by(held.machine.take_archived());
+        let archived = held.machine.take_archived();
+        if archived > 0 {
+            self.archived.inc_by(archived);
+            self.given_up.notify_one();
+        }
         // Records were released, or there is room for more.
         let is_back = |after| before.is_none_or(|before| after < before);
         if held.machine.fetch_offset().is_some_and(is_back) {

@@ -11,9 +11,13 @@ use super::share_partition::ShareLimits;
 use crate::options::GROUP_RESOURCE;
 
 /// Settings that act at the leaders of partitions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareSettings {
     pub limits: ShareLimits,
+    /// Empty if the group has none.
+    pub dead_letter_topic: String,
+    /// Whether dead letters have the content of their records.
+    pub copies_dead_records: bool,
     /// How long a consumer has a record before another one gets it.
     pub lock: Duration,
     /// Whether consumers may extend that.
@@ -49,10 +53,16 @@ impl ShareSettings {
             &own::GROUP_SHARE_RECORD_LOCK_DURATION_MS,
             &all::GROUP_SHARE_RECORD_LOCK_DURATION_MS,
         );
+        let delay = text(own::GROUP_SHARE_RELEASE_DELAY_MS.name).and_then(|text| text.parse().ok());
+        let dead_letter_topic = text(own::GROUP_DEAD_LETTER_TOPIC.name).unwrap_or_default().trim();
         Self {
+            dead_letter_topic: dead_letter_topic.to_owned(),
+            copies_dead_records: text(own::GROUP_DEAD_LETTER_COPY.name) == Some("true"),
             limits: ShareLimits {
                 deliveries: i16::try_from(deliveries).unwrap_or(i16::MAX),
                 records: records.into(),
+                release_delay: Duration::from_millis(delay.unwrap_or_default()),
+                has_dead_letter_queue: !dead_letter_topic.is_empty(),
             },
             lock: Duration::from_millis(u64::try_from(lock).unwrap_or_default()),
             renews: text(own::GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE.setting().name) != Some("false"),

@@ -137,6 +137,9 @@ impl Node {
 
 pub(super) fn options() -> GroupCoordinatorOptions {
     GroupCoordinatorOptions {
+        streams: streams::StreamsOptions::from_settings(&strandline_settings::Settings::defaults(
+            strandline_settings::Profile::Server,
+        )),
         group: GroupOptions { initial_rebalance_delay: Duration::ZERO, ..Default::default() },
         modern: ModernOptions {
             kind: GroupKind::Consumer,

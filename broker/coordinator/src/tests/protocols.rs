@@ -367,7 +367,7 @@ impl World {
                 client.reads = decoded(&answer.assignment, &topics);
             }
             Some(Answer::Sync(_)) => client.give_up(),
-            Some(Answer::Leave(_)) => {}
+            Some(Answer::Leave(_) | Answer::Streams(_)) => {}
         }
         true
     }
@@ -379,6 +379,7 @@ impl World {
         };
         let mut members = BTreeSet::new();
         match &slot.group {
+            AnyGroup::Streams(_) => panic!("nobody has joined as a streams member"),
             AnyGroup::Classic(group) => {
                 members.extend(group.members().map(|m| m.member_id.clone()))
             }

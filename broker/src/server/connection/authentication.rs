@@ -82,7 +82,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         match session.authenticate(&broker.users, &*broker.clock, &frame.bytes).await {
             Step::Challenge(message) | Step::Done { message, .. } => {
                 let segments = vec![Bytes::from(message)];
-                self.queue(Reply::Response { segments, mute: Duration::ZERO, memory: None })
+                self.queue(Reply::Response {
+                    segments,
+                    mute: Duration::ZERO,
+                    memory: None,
+                    trace: None,
+                })
             }
             // There is no form for an error.
             Step::Failed(_) => Ok(()),

@@ -80,6 +80,13 @@ const KAFKA_SETTINGS: &[(&str, &str)] = &[
     ("group.consumer.assignor.offload.enable", "false"),
     ("group.share.assignment.interval.ms", "0"),
     ("group.share.assignor.offload.enable", "false"),
+    ("group.streams.assignment.interval.ms", "0"),
+    ("group.streams.assignor.offload.enable", "false"),
+    ("group.streams.initial.rebalance.delay.ms", "0"),
+    (
+        "group.streams.topology.description.plugin.class",
+        "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin",
+    ),
 ];
 
 /// Random requests of one sequence.
@@ -105,6 +112,7 @@ fn run(run: &mut Run) -> Result<()> {
     // As a server without a tier: `dev` chooses other defaults.
     let broker = BrokerOptions::new(run.dir().join("strandline"))
         .set("tier.default.enable", false)
+        .set("group.streams.initial.rebalance.delay.ms", 0)
         .set("log.local.retention.bytes", -2);
     let mut broker = broker.allow_warnings().start()?;
     let schema = Schema::load()?;

@@ -1,6 +1,7 @@
 //! `share`: many consumers share a topic while some of them and brokers die. Every record is finished, and none is
 //! delivered more often than the limit.
 
+mod dead_letters;
 mod queue;
 mod tools;
 
@@ -38,7 +39,7 @@ fn run(run: &mut Run) -> Result<()> {
         broker.kill()?;
         broker.start_again()
     });
-    run.check("consumers and the broker die", outcome);
+    run.check("consumers and the broker die", outcome.map(drop));
     run.check("records that are given up are counted", archived(&broker, count));
     let ours = run.attempt("kafka-share-groups", tools::outputs(broker.bootstrap()));
     run.check("clean stop", broker.stop());
@@ -47,14 +48,17 @@ fn run(run: &mut Run) -> Result<()> {
     {
         run.check("kafka-share-groups prints the same with Apache Kafka", same(run, &ours));
     }
-    let mut cluster = Cluster::start(&run.dir().join("three"), &[])?;
-    let queue = Queue::create(cluster.bootstrap(), "queue", count, &[])?;
+    let mut cluster = Cluster::start(&run.dir().join("three"), dead_letters::BROKER_SETTINGS)?;
+    let queue = Queue::create(cluster.bootstrap(), "queue", count, dead_letters::GROUP_SETTINGS)?;
     let outcome = queue.finish_with_deaths(|| {
         let victim = Wire::connect(cluster.bootstrap())?.coordinator(&queue.group())?;
         cluster.kill(victim)?;
         cluster.wait_for_live(NODES.len() - 1)
     });
-    run.check("consumers and one of three brokers die", outcome);
+    if let Some(deliveries) = run.attempt("consumers and one of three brokers die", outcome) {
+        let checked = dead_letters::check(cluster.bootstrap(), "queue", &deliveries);
+        run.check("the dead-letter queue has what was rejected", checked);
+    }
     Ok(())
 }
 

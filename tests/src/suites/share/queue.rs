@@ -69,7 +69,10 @@ impl Queue {
     }
 
     /// The same, while half of the consumers and whatever `dies` kills are lost in the middle.
-    pub(super) fn finish_with_deaths(&self, dies: impl FnOnce() -> Result<()>) -> Result<()> {
+    pub(super) fn finish_with_deaths(
+        &self,
+        dies: impl FnOnce() -> Result<()>,
+    ) -> Result<Vec<Delivery>> {
         self.write(0)?;
         let (victims, survivors) = (self.join()?, self.join()?);
         let wanted = usize::try_from(self.count / 4)?;
@@ -85,7 +88,7 @@ impl Queue {
         self.wait_until_finished(2 * self.count)?;
         deliveries.extend(survivors.leave()?);
         deliveries.extend(late.leave()?);
-        check(&deliveries, 2 * self.count)
+        check(&deliveries, 2 * self.count).map(|()| deliveries)
     }
 
     /// Waits until the group has finished `count` records and has no more to do.

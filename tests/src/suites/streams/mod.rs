@@ -1,7 +1,9 @@
 //! `streams`: a Kafka Streams application with exactly-once processing. An instance is killed and loses its state, a
-//! broker is killed, and the results are those of Kafka's test driver.
+//! broker is killed, and the results are those of Kafka's test driver. Once with the classic protocol, and once with that of
+//! streams groups, to which the application migrates first.
 
 mod input;
+mod protocol;
 mod results;
 
 use std::path::{Path, PathBuf};
@@ -19,7 +21,7 @@ use crate::suite::{Run, Suite};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "streams",
-    about: "Kafka Streams, exactly once: windows, joins, state restored after a death",
+    about: "Kafka Streams, exactly once: windows, joins, state restored after a death, both protocols",
     in_ci: true,
     inputs: &[],
     run,
@@ -35,18 +37,21 @@ fn run(run: &mut Run) -> Result<()> {
     let expected = lines::java("Streams")?.arg("expect").arg(&input.all).args(RESULTS).output()?;
     let expected = Results::from_lines(lines::parse(&expected)?);
     run.note(format_args!("{} keys in the results", expected.len()));
-    Server::each(run, |run, server| {
-        let dir = run.dir().join(format!("state-{}", run.checks()));
-        let shown = show(run, server, &dir, &input, &expected);
-        run.check("results", shown);
-        Ok(())
-    })
+    for protocol in ["classic", "streams"] {
+        Server::each_with(run, protocol, protocol::SETTINGS, |run, server| {
+            let dir = run.dir().join(format!("state-{}", run.checks()));
+            let shown = show(run, server, (protocol, &dir), &input, &expected);
+            run.check(format_args!("results with group.protocol={protocol}"), shown);
+            Ok(())
+        })?;
+    }
+    Ok(())
 }
 
 fn show(
     run: &mut Run,
     server: &mut Server,
-    dir: &Path,
+    (protocol, dir): (&str, &Path),
     input: &Input,
     expected: &Results,
 ) -> Result<()> {
@@ -56,21 +61,31 @@ fn show(
         wire.create_topic(topic, PARTITIONS, &[])?;
     }
     lines::write(&bootstrap, &input.first)?;
-    let stays = Instance::start(&bootstrap, dir.join("stays"))?;
-    let mut dies = Instance::start(&bootstrap, dir.join("dies"))?;
+    let reader = lines::follow(&bootstrap, &RESULTS)?;
+    let start = |name: &str| Instance::start(&bootstrap, dir.join(name), &[protocol]);
+    let [stays, mut dies] = match protocol {
+        "classic" => [start("stays")?, start("dies")?],
+        _ => protocol::migrate_and_grow(run, &bootstrap, dir, &reader)?,
+    };
     stays.wait_running()?;
     dies.wait_running()?;
-    let reader = lines::follow(&bootstrap, &RESULTS)?;
     // In the middle of its work.
     reader.wait_for("the first result", TIMEOUT, lines::Line::parse)?;
     dies.process.kill()?;
     std::fs::remove_dir_all(&dies.dir)?;
     server.interrupt(|| lines::write(&bootstrap, &input.second))?;
-    dies = Instance::start(&bootstrap, dies.dir)?;
+    dies = start("dies")?;
     let waited = expected.wait(&reader, TIMEOUT);
     waited.with_context(|| format!("{}\n{}", stays.last_lines(), dies.last_lines()))?;
     drop(reader);
-    run.check("state was restored", ensure_restored(&[&stays, &dies]));
+    if protocol == "classic" {
+        run.check("state was restored", ensure_restored(&[&stays, &dies]));
+    } else {
+        run.check(
+            "another topology is refused, as by Kafka",
+            protocol::change_topology(&bootstrap, dir),
+        );
+    }
     for mut instance in [stays, dies] {
         instance.stop()?;
     }
@@ -91,8 +106,8 @@ struct Instance {
 }
 
 impl Instance {
-    fn start(bootstrap: &str, dir: PathBuf) -> Result<Self> {
-        let command = lines::java("Streams")?.args(["run", bootstrap]).arg(&dir);
+    fn start(bootstrap: &str, dir: PathBuf, arguments: &[&str]) -> Result<Self> {
+        let command = lines::java("Streams")?.args(["run", bootstrap]).arg(&dir).args(arguments);
         Ok(Self { process: Process::start("an instance", command)?, dir })
     }
 

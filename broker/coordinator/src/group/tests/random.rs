@@ -159,7 +159,7 @@ impl World {
                     let (generation, _) = text.split_once('/').expect("generation/member");
                     assert_eq!(generation, person.generation.to_string(), "of another generation");
                 }
-                Answer::Sync(_) | Answer::Leave(_) | Answer::Heartbeat(_) => {}
+                Answer::Sync(_) | Answer::Leave(_) | Answer::Heartbeat(_) | Answer::Streams(_) => {}
             }
         }
     }

@@ -1,0 +1,227 @@
+//! Random members, lost responses, changed settings and coordinators that start again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use proptest::prelude::*;
+use regex::Regex;
+use strandline_metadata::ModernGroup as StoredGroup;
+use strandline_protocol::codec::{StrBytes, Uuid};
+use strandline_protocol::messages::StreamsGroupHeartbeatRequest;
+use strandline_protocol::messages::streams_group_heartbeat_request::{
+    Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
+};
+use strandline_settings::{Profile, Settings};
+
+use super::tasks::{Role, Task, Tasks, lists};
+use super::*;
+use crate::group::{Answer, Effect, Token};
+use crate::modern::{SubscribedTopic, Topics};
+
+const PARTITIONS: i32 = 5;
+
+struct AllTopics;
+
+impl Topics for AllTopics {
+    fn version(&self) -> u64 {
+        1
+    }
+
+    fn find(&self, _: &str) -> Option<SubscribedTopic> {
+        Some(SubscribedTopic { id: Uuid([1; 16]), partitions: PARTITIONS, racks: Vec::new() })
+    }
+
+    fn name(&self, _: &Uuid) -> Option<StrBytes> {
+        None
+    }
+
+    fn matching(&self, _: &Regex) -> Vec<StrBytes> {
+        Vec::new()
+    }
+}
+
+/// Subtopology 0 has no state, and feeds 1, which has.
+fn topology() -> Topology {
+    let info = |name: &str| vec![TopicInfo { name: name.into(), ..TopicInfo::default() }];
+    let first = Subtopology {
+        subtopology_id: "0".into(),
+        source_topics: vec!["input".into()],
+        repartition_sink_topics: vec!["between".into()],
+        ..Subtopology::default()
+    };
+    let second = Subtopology {
+        subtopology_id: "1".into(),
+        repartition_source_topics: info("between"),
+        state_changelog_topics: info("changelog"),
+        ..Subtopology::default()
+    };
+    Topology { epoch: 0, subtopologies: vec![first, second] }
+}
+
+#[derive(Default)]
+struct Client {
+    epoch: i32,
+    tasks: Tasks,
+}
+
+struct World {
+    group: StreamsGroup,
+    stored: StoredGroup,
+    /// Client `n` runs in process `n / 2`.
+    clients: BTreeMap<u8, Client>,
+}
+
+impl World {
+    fn new() -> Self {
+        let mut options = StreamsOptions::from_settings(&Settings::defaults(Profile::Server));
+        options.initial_delay = Duration::ZERO;
+        let group = StreamsGroup::new("g".into(), options, 1);
+        Self { group, stored: StoredGroup::default(), clients: BTreeMap::new() }
+    }
+
+    /// A heartbeat of a client whose copies have caught up or not, and who gets the response or not.
+    fn beat(&mut self, number: u8, is_warm: bool, is_lost: bool) {
+        let client = self.clients.entry(number).or_default();
+        let list = |subtopology_id, partitions| TaskIds { subtopology_id, partitions };
+        let [active_tasks, standby_tasks, warmup_tasks] =
+            Role::ALL.map(|role| Some(lists(&client.tasks, role, list)));
+        let offsets = |offset| {
+            let of_task = |(id, partition): &Task| TaskOffset {
+                subtopology_id: id.clone(),
+                partition: *partition,
+                offset,
+            };
+            Some(client.tasks.keys().map(of_task).collect())
+        };
+        let request = StreamsGroupHeartbeatRequest {
+            member_epoch: client.epoch,
+            rebalance_timeout_ms: 1000,
+            topology: (client.epoch == 0).then(topology),
+            process_id: Some((number / 2).to_string().into()),
+            task_offsets: offsets(if is_warm { 1 << 20 } else { 0 }),
+            task_end_offsets: offsets(1 << 20),
+            active_tasks,
+            standby_tasks,
+            warmup_tasks,
+            ..Default::default()
+        };
+        let response = self.send(number, request).response;
+        let client = self.clients.get_mut(&number).unwrap();
+        if response.error_code != 0 {
+            *client = Client::default();
+        } else if !is_lost {
+            client.epoch = response.member_epoch;
+            let told = [response.active_tasks, response.standby_tasks, response.warmup_tasks];
+            client.tasks.retain(|_, _| told[0].is_none());
+            for (lists, role) in told.into_iter().zip(Role::ALL) {
+                for list in lists.into_iter().flatten() {
+                    client.tasks.extend(
+                        list.partitions.iter().map(|p| ((list.subtopology_id.clone(), *p), role)),
+                    );
+                }
+            }
+        }
+    }
+
+    fn send(&mut self, number: u8, mut request: StreamsGroupHeartbeatRequest) -> StreamsAnswer {
+        (request.group_id, request.member_id) = ("g".into(), number.to_string().into());
+        validate_heartbeat(&request).unwrap();
+        let (client_id, client_host) = Default::default();
+        let heartbeat =
+            StreamsHeartbeat { token: Token(0), version: 1, client_id, client_host, request };
+        let mut effects = Vec::new();
+        self.group.heartbeat(Duration::ZERO, &heartbeat, &AllTopics, &mut effects);
+        if effects.iter().any(|effect| matches!(effect, Effect::Persist)) {
+            let change = self.group.take_change(0);
+            self.stored.update(change.group, &change.removed_members);
+        }
+        let Some(Effect::Reply(_, Answer::Streams(answer))) = effects.pop() else {
+            panic!("no answer")
+        };
+        *answer
+    }
+
+    fn leave(&mut self, number: u8) {
+        self.clients.remove(&number);
+        self.send(number, StreamsGroupHeartbeatRequest { member_epoch: -1, ..Default::default() });
+    }
+
+    fn restart(&mut self) {
+        if self.stored.record.is_streams() {
+            let options = self.group.options.clone();
+            let restored =
+                StreamsGroup::from_stored(&self.stored, options, Duration::ZERO, &AllTopics);
+            assert_eq!(restored.members, self.group.members);
+            self.group = restored;
+        }
+    }
+
+    fn check(&self) {
+        let (mut active, mut in_process) = (BTreeSet::new(), BTreeSet::new());
+        for (number, client) in &self.clients {
+            for (task, role) in &client.tasks {
+                assert!(*role != Role::Active || active.insert(task), "{task:?} is active twice");
+                assert!(in_process.insert((number / 2, task)), "a process has {task:?} twice");
+            }
+        }
+    }
+
+    fn settle(&mut self, is_warm: bool) {
+        let numbers: Vec<u8> = self.clients.keys().copied().collect();
+        for number in numbers.iter().cycle().take(40 * numbers.len()) {
+            self.beat(*number, is_warm, false);
+            self.check();
+        }
+    }
+
+    fn count(&self, number: u8, role: Role) -> usize {
+        self.clients[&number].tasks.values().filter(|held| **held == role).count()
+    }
+}
+
+proptest! {
+    #[test]
+    fn tasks_have_one_owner_and_end_up_even(steps in proptest::collection::vec((0..20_u8, 0..6_u8, any::<bool>()), 1..150)) {
+        let mut world = World::new();
+        for (action, number, is_warm) in steps {
+            match action {
+                0 => world.leave(number),
+                1 => world.restart(),
+                2 => {
+                    let (standbys, warmups) = (usize::from(number % 3), usize::from(number / 2));
+                    world.group.set_options(StreamsOptions { standbys, warmups, ..world.group.options.clone() });
+                }
+                _ => world.beat(number, is_warm, action < 6),
+            }
+            world.check();
+        }
+        world.beat(0, true, false);
+        world.settle(true);
+        prop_assert_eq!(world.group.state_name(), "Stable");
+        let counts = |role| world.clients.keys().map(|number| world.count(*number, role)).collect::<Vec<_>>();
+        let active = counts(Role::Active);
+        prop_assert_eq!(active.iter().sum::<usize>(), 10);
+        prop_assert!(active.iter().max().unwrap() - active.iter().min().unwrap() <= 1, "{:?}", active);
+        let processes: BTreeSet<u8> = world.clients.keys().map(|number| number / 2).collect();
+        let standbys = 5 * world.group.options.standbys.min(processes.len() - 1);
+        prop_assert_eq!(counts(Role::Standby).iter().sum::<usize>(), standbys);
+    }
+}
+
+#[test]
+fn a_task_with_state_moves_after_its_warmup() {
+    let mut world = World::new();
+    world.beat(0, false, false);
+    let first_epoch = world.clients[&0].epoch;
+    world.beat(2, false, false);
+    world.settle(false);
+    let has_state = |((id, _), role): (&Task, &Role)| *id == "1" && *role == Role::Active;
+    assert!(!world.clients[&2].tasks.iter().any(has_state));
+    assert_eq!(world.count(2, Role::Warmup), 2);
+    let before = world.clients[&2].epoch;
+    world.settle(true);
+    assert_eq!((world.count(2, Role::Active), world.count(2, Role::Warmup)), (5, 0));
+    // One has only got tasks since then, the other one has lost some.
+    assert!(world.group.validate_epoch("2", before).is_ok());
+    assert!(world.group.validate_epoch("0", first_epoch).is_err());
+}

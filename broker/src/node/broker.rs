@@ -1,0 +1,149 @@
+//! Makes what request handlers share, and starts the tasks that need all of it.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use strandline_coordinator::share::{DeadLetterWriter, SharePartitions, ShareSessions};
+use strandline_coordinator::transaction::{TransactionCoordinator, TransactionOptions};
+use strandline_coordinator::{GroupCoordinator, GroupCoordinatorOptions};
+use strandline_log::Journal;
+use strandline_metadata::Metadata;
+use strandline_replica::{HighWatermarks, Partitions, TransactionMarkers};
+use strandline_resources::{Blocking, Decompression, PoolName};
+use strandline_security::quota::Quotas;
+use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Namespace, Users};
+use strandline_settings::broker_settings::{
+    GROUP_SHARE_MAX_SHARE_SESSIONS, MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS,
+};
+use strandline_settings::own_settings::THREADS;
+use strandline_telemetry::ClientMetrics;
+use strandline_tiering::Tier;
+use tokio_util::sync::CancellationToken;
+
+use super::metrics::MemoryMetrics;
+use super::{Node, Parts};
+use crate::admin::Access;
+use crate::api::fetch::FetchSessions;
+use crate::api::init_producer_id::ProducerIds;
+use crate::api::{Broker, Identity};
+
+impl Node {
+    pub(super) fn write_dead_letters(&self) {
+        let (broker, forwarding) = (&self.broker, self.forwarding.clone());
+        let writer = DeadLetterWriter {
+            metadata: broker.metadata.clone(),
+            settings: Arc::clone(&broker.settings),
+            partitions: Arc::clone(&broker.partitions),
+            shares: Arc::clone(&broker.shares),
+            clock: Arc::clone(&broker.clock),
+            connect: Box::new(move |tenant| {
+                let forwarding = forwarding.clone();
+                async move { forwarding.client(Identity::Broker { tenant }).await }.boxed()
+            }),
+        };
+        self.background.spawn(broker.stopping.clone().run_until_cancelled_owned(writer.run()));
+    }
+
+    pub(super) fn export_telemetry(&self) {
+        let broker = Arc::clone(&self.broker);
+        let export = async move {
+            let cluster_id = broker.metadata.topology().cluster_id.to_string();
+            if let Some(exporter) = &broker.exporter {
+                exporter.run(cluster_id, &broker.metrics, &broker.client_metrics).await;
+            }
+        };
+        self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(export));
+    }
+}
+
+impl Parts {
+    pub(super) fn broker(
+        self,
+        metadata: Metadata,
+        journal: Arc<Journal>,
+        (partitions, markers, high_watermarks): (
+            Arc<Partitions>,
+            TransactionMarkers,
+            HighWatermarks,
+        ),
+        tier: Option<Arc<Tier>>,
+        (authorizer, audit): (Option<Arc<dyn Authorizer>>, Arc<Audit>),
+    ) -> Arc<Broker> {
+        let slots = self.settings.get(&MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS);
+        let threads = usize::try_from(self.settings.get(&THREADS)).unwrap_or(1);
+        let stopping = CancellationToken::new();
+        let sessions = self.settings.get(&GROUP_SHARE_MAX_SHARE_SESSIONS);
+        let archived = self.metrics.share_archived_records.clone();
+        let shares = SharePartitions::new(metadata.clone(), Arc::clone(&self.clock), archived);
+        drop(tokio::spawn(
+            stopping.clone().run_until_cancelled_owned(high_watermarks.clone().serve()),
+        ));
+        let authorizer = authorizer.unwrap_or_else(|| {
+            let rules = AclAuthorizer::from_settings(&self.settings, &metadata);
+            rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
+        });
+        let groups = GroupCoordinator::start(
+            self.node_id,
+            GroupCoordinatorOptions::from_settings(&self.settings),
+            (metadata.clone(), Arc::clone(&authorizer)),
+            Arc::clone(&self.clock),
+            Arc::clone(self.memory.pool(PoolName::Coordinators)),
+            self.metrics.group_rebalances.clone(),
+            stopping.clone(),
+        );
+        self.metrics.add_source(Box::new(groups.clone()));
+        let transactions = TransactionCoordinator::start(
+            self.node_id,
+            TransactionOptions::from_settings(&self.settings),
+            metadata.clone(),
+            markers,
+            Arc::clone(&self.clock),
+            stopping.clone(),
+        );
+        let quotas = Quotas::new(&self.settings, metadata.clone(), Arc::clone(&self.clock));
+        let quotas = Arc::new(quotas);
+        self.metrics.add_source(Box::new(Arc::clone(&quotas)));
+        audit.metrics().into_iter().for_each(|metrics| self.metrics.add_source(metrics));
+        // After the sources that report to its pools.
+        self.metrics.add_source(Box::new(MemoryMetrics(self.memory.clone())));
+        let client_metrics = Arc::new(ClientMetrics::new(&self.settings, Arc::clone(&self.clock)));
+        self.metrics.add_source(Box::new(Arc::clone(&client_metrics)));
+        let users = Users::new(metadata.clone());
+        let access = Access {
+            users: users.clone(),
+            authorizer: Arc::clone(&authorizer),
+            audit: Arc::clone(&audit),
+        };
+        // The broker is made once, so the cell is empty.
+        let _ = self.admin_access.set(access);
+        Arc::new(Broker {
+            node_id: self.node_id,
+            users,
+            settings: self.settings,
+            metadata,
+            journal,
+            partitions,
+            high_watermarks,
+            groups,
+            transactions,
+            shares: Arc::new(shares),
+            share_sessions: ShareSessions::new(usize::try_from(sessions).unwrap_or(1)),
+            tier,
+            fetch_sessions: FetchSessions::new(usize::try_from(slots).unwrap_or(0)),
+            producer_ids: ProducerIds::default(),
+            namespace: Namespace,
+            authorizer,
+            quotas,
+            audit,
+            blocking: Blocking::new((threads * 2).clamp(4, 16)),
+            decompression: Decompression::new(threads, &self.memory),
+            memory: self.memory,
+            metrics: self.metrics,
+            client_metrics,
+            exporter: self.exporter,
+            clock: self.clock,
+            stopping,
+            gate: Arc::default(),
+        })
+    }
+}

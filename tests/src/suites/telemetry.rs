@@ -1,0 +1,88 @@
+//! `telemetry`: the metrics of a Java and a librdkafka client are on `/metrics`, and reach a receiver of OTLP together with the
+//! broker's own metrics and traces.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use strandline_harness::apache_kafka::tool_at;
+use strandline_harness::broker::BrokerOptions;
+use strandline_harness::clients::{Client, Topic};
+use strandline_harness::process::Process;
+use strandline_harness::tools;
+use strandline_harness::wait::wait_until;
+use strandline_harness::wire::Wire;
+
+use crate::suite::{Run, Suite};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "telemetry",
+    about: "metrics of clients on /metrics, and everything in an OpenTelemetry receiver",
+    in_ci: true,
+    inputs: &[],
+    run,
+};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Beginnings of lines on `/metrics`, each with a label.
+const SHOWN: [(&str, &str); 3] = [
+    ("kafka_client_producer_topic_record_send_total{", "topic=\"measured\""),
+    ("kafka_client_consumer_coordinator_assigned_partitions{", "group_id=\"watchers\""),
+    ("kafka_client_producer_connection_creation_total{", "client_id=\"confluent-kafka\""),
+];
+
+const RECEIVED: [&str; 8] = [
+    "header streaming application/x-protobuf",
+    "metric strandline sum strandline_topic_in_bytes",
+    "metric strandline histogram strandline_request_duration_seconds",
+    "metric kafka-client sum org.apache.kafka.producer.topic.record.send.total",
+    "metrics of confluent-kafka",
+    "span Produce: check and append",
+    "span Produce: wait for disk and replicas",
+    "span Produce: write response",
+];
+
+fn run(run: &mut Run) -> Result<()> {
+    let receiver = Process::start("the receiver", tools::python_client("otlp_receiver")?)?;
+    let port = receiver
+        .wait_for("it listened", TIMEOUT, |line| line.strip_prefix("port ").map(str::to_owned))?;
+    let mut broker = BrokerOptions::new(run.dir().join("broker"))
+        .set("otlp.endpoint", format!("http://127.0.0.1:{port}"))
+        .set("otlp.headers", "x-team=streaming")
+        .set("otlp.interval", "500ms")
+        .set("otlp.slow.request", 0)
+        .start()?;
+    let topic = Topic { bootstrap: broker.bootstrap().to_owned(), name: "measured".to_owned() };
+    Wire::connect(&topic.bootstrap)?.create_topic(&topic.name, 1, &[])?;
+    let tool = |arguments: &[&str]| {
+        tool_at(&topic.bootstrap, "ClientMetricsCommand")?.args(arguments).timeout(TIMEOUT).output()
+    };
+    tool(&["--alter", "--name", "all", "--metrics", "org.apache.kafka.", "--interval", "1000"])?;
+    let listed = tool(&["--list"])?;
+    ensure!(listed.trim() == "all", "kafka-client-metrics lists `{listed}`");
+    let _java = Client::Java.produce_with_defaults(&topic, "java", 20)?;
+    let _librdkafka = Client::Confluent.produce_with_defaults(&topic, "librdkafka", 20)?;
+    let _consumer = Client::Java.join_next(&topic, "watchers")?;
+    for (start, label) in SHOWN {
+        let is_there = || {
+            Ok(broker
+                .metrics()?
+                .lines()
+                .any(|line| line.starts_with(start) && line.contains(label)))
+        };
+        run.check(start, wait_until(label, TIMEOUT, is_there));
+    }
+    for expected in RECEIVED {
+        let received =
+            receiver.wait_for(expected, TIMEOUT, |line| (line == expected).then_some(()));
+        run.check(expected, received);
+    }
+    let text = broker.metrics()?;
+    run.check(
+        "one end",
+        (text.find("# EOF") == Some(text.len() - 6)).then_some(()).context("`# EOF` is not last"),
+    );
+    run.check("diagnostics", broker.check_diagnostics());
+    run.check("clean stop", broker.stop());
+    Ok(())
+}
