@@ -13,7 +13,7 @@ mod replay;
 mod tier;
 
 pub(super) use self::access::*;
-pub(super) use self::link::{Import, Link, LinkCommand, LinkSource};
+pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::replay::{Position, Replay};
 pub(super) use self::tier::{Tier, TierCommand};
 use super::record_format::RecordFormat;

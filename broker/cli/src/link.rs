@@ -1,6 +1,9 @@
 //! `strandline link` and `strandline import`: topics that are copies of those of another cluster.
 
-use std::collections::BTreeMap;
+mod failback;
+mod saved_records;
+
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -16,7 +19,7 @@ use super::patterns::select;
 /// How long the other cluster may take to answer.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Pause between two attempts to open a topic.
+/// Pause between two looks at a state that is waited for.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Longer than a broker waits before it looks at the groups of the source again.
@@ -38,6 +41,9 @@ struct Topic {
     topic: String,
     partitions: usize,
     lag: Option<i64>,
+    lag_seconds: Option<u64>,
+    rate: Option<u64>,
+    caught_up_seconds: Option<u64>,
 }
 
 pub(super) async fn run(arguments: Link) -> Result<()> {
@@ -45,28 +51,17 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
     let admin = AdminPort::new(arguments.admin, &config)?;
     let format = arguments.output.output;
     match arguments.command {
-        LinkCommand::Create { name, source, topics, groups } => {
-            create(&admin, &name, source, [&topics, &groups]).await?;
+        LinkCommand::Create { name, source, topics, groups, acls } => {
+            create(&admin, &name, &settings(source, [&topics, &groups], acls)?).await?;
             Ok(changed(
                 format,
                 format!("created link {name}; follow it with: strandline link status"),
             )?)
         }
         LinkCommand::Status => show(&admin, format).await,
-        LinkCommand::Cutover { topics } => {
-            for topic in linked(&admin, &topics).await? {
-                cut_over(&admin, &topic).await?;
-                changed(format, format!("{topic} is open for producers"))?;
-            }
-            Ok(())
-        }
-        LinkCommand::Promote { topics } => {
-            for topic in linked(&admin, &topics).await? {
-                admin.ask(&format!("/links/topics/{topic}/open?force=true"), PATIENCE).await?;
-                changed(format, format!("{topic} is open for producers, as it is"))?;
-            }
-            Ok(())
-        }
+        LinkCommand::Cutover { topics } => cut_over(&admin, &topics, format).await,
+        LinkCommand::Promote { topics } => promote(&admin, &topics, format).await,
+        LinkCommand::Failback(arguments) => failback::run(&admin, config, arguments, format).await,
         LinkCommand::Delete { name } => {
             admin.send("DELETE", &format!("/links/{name}"), "", PATIENCE).await?;
             Ok(changed(format, format!("deleted link {name}"))?)
@@ -74,13 +69,12 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
     }
 }
 
-/// Creates a link, or changes it.
-async fn create(
-    admin: &AdminPort,
-    name: &str,
+/// The settings of a link by name.
+fn settings(
     source: LinkSource,
     [topics, groups]: [&[String]; 2],
-) -> Result<()> {
+    copies_acls: bool,
+) -> Result<BTreeMap<String, String>> {
     let mut settings = match source.command_config {
         Some(path) => read_properties(&path)?,
         None => BTreeMap::new(),
@@ -90,9 +84,15 @@ async fn create(
         ("link.topics", topics.join(",")),
         ("link.groups", groups.join(",")),
         ("link.prefix", source.prefix),
+        ("link.acls", copies_acls.to_string()),
     ];
     settings.extend(own.map(|(name, value)| (name.to_owned(), value)));
-    let body = serde_json::to_string(&settings)?;
+    Ok(settings)
+}
+
+/// Creates a link, or changes it.
+async fn create(admin: &AdminPort, name: &str, settings: &BTreeMap<String, String>) -> Result<()> {
+    let body = serde_json::to_string(settings)?;
     admin.send("POST", &format!("/links/{name}"), &body, PATIENCE).await.map(drop)
 }
 
@@ -101,7 +101,7 @@ pub(super) async fn import(arguments: Import) -> Result<()> {
     let config = CommandConfig { profile: arguments.profile, command_config: None };
     let admin = AdminPort::new(arguments.admin, &config)?;
     let lists = [&*arguments.topics, &*arguments.groups];
-    create(&admin, IMPORT, arguments.source, lists).await?;
+    create(&admin, IMPORT, &settings(arguments.source, lists, false)?).await?;
     let (mut progress, started) = (Progress::default(), Instant::now());
     let topics = loop {
         tokio::time::sleep(PAUSE).await;
@@ -164,17 +164,31 @@ async fn status(admin: &AdminPort) -> Result<Vec<Status>> {
 }
 
 async fn show(admin: &AdminPort, format: DataFormat) -> Result<()> {
-    let links = status(admin).await?;
+    let links: Vec<Status> = admin.json("/links?rates=true", PATIENCE).await?;
     let mut rows = Vec::new();
     for link in &links {
         rows.extend(link.topics.iter().map(|topic| {
-            vec![json!(link.name), json!(topic.topic), json!(topic.partitions), json!(topic.lag)]
+            let mut row = vec![
+                json!(link.name),
+                json!(topic.topic),
+                json!(topic.partitions),
+                json!(topic.lag),
+            ];
+            row.extend(
+                [topic.lag_seconds, topic.rate, topic.caught_up_seconds]
+                    .map(|figure| json!(figure)),
+            );
+            row
         }));
     }
-    table(format, &["LINK", "TOPIC", "PARTITIONS", "LAG"], &rows)?;
+    let columns = ["LINK", "TOPIC", "PARTITIONS", "LAG", "LAG-SECONDS", "RATE", "SECONDS-LEFT"];
+    table(format, &columns, &rows)?;
     for link in links {
         if link.topics.is_empty() {
-            note(format!("{} has no topics yet; its source is {}", link.name, link.bootstrap));
+            note(format!(
+                "{} writes no topic: all are open, or {} shows none that matches (that takes the right Describe)",
+                link.name, link.bootstrap
+            ));
         }
         for problem in link.problems {
             note(format!("{}: {problem}", link.name));
@@ -183,25 +197,43 @@ async fn show(admin: &AdminPort, format: DataFormat) -> Result<()> {
     Ok(())
 }
 
-/// The linked topics that `wanted` names.
-async fn linked(admin: &AdminPort, wanted: &[String]) -> Result<Vec<String>> {
-    let links = status(admin).await?;
-    let topics = links.into_iter().flat_map(|link| link.topics).map(|topic| topic.topic);
-    select(wanted, &topics.collect::<Vec<_>>())
+/// The lag of each linked topic.
+async fn lags(admin: &AdminPort) -> Result<BTreeMap<String, Option<i64>>> {
+    let topics = status(admin).await?.into_iter().flat_map(|link| link.topics);
+    Ok(topics.map(|topic| (topic.topic, topic.lag)).collect())
 }
 
-/// Tries until both ends are equal.
-async fn cut_over(admin: &AdminPort, topic: &str) -> Result<()> {
-    let mut before = String::new();
-    loop {
+async fn promote(admin: &AdminPort, wanted: &[String], format: DataFormat) -> Result<()> {
+    let lags = lags(admin).await?;
+    for topic in select(wanted, &lags.keys().cloned().collect::<Vec<_>>())? {
+        admin.ask(&format!("/links/topics/{topic}/open?force=true"), PATIENCE).await?;
+        let missing = match lags.get(&topic) {
+            Some(Some(lag)) => format!("; {lag} offsets of the source were missing"),
+            Some(None) => {
+                "; the source does not answer: what it has not sent is missing".to_owned()
+            }
+            None => String::new(),
+        };
+        changed(format, format!("{topic} is open for producers, as it is{missing}"))?;
+    }
+    Ok(())
+}
+
+/// Tries each topic in turn until all are open: a producer may leave the source only after another one could go on here.
+async fn cut_over(admin: &AdminPort, wanted: &[String], format: DataFormat) -> Result<()> {
+    let topics = select(wanted, &lags(admin).await?.into_keys().collect::<Vec<_>>())?;
+    let mut waiting: VecDeque<_> = topics.into_iter().map(|topic| (topic, String::new())).collect();
+    // Each attempt takes a second.
+    while let Some((topic, before)) = waiting.pop_front() {
         let said = admin.ask(&format!("/links/topics/{topic}/open"), PATIENCE).await?;
         let Some(reason) = said.strip_prefix("behind: ") else {
-            return Ok(());
+            changed(format, format!("{topic} is open for producers"))?;
+            continue;
         };
         if before != reason {
-            note(format!("{reason}. Waiting; Ctrl-C changes nothing"));
-            before = reason.to_owned();
+            note(format!("{reason}. Waiting; Ctrl-C leaves it linked"));
         }
-        tokio::time::sleep(PAUSE).await;
+        waiting.push_back((topic, reason.to_owned()));
     }
+    Ok(())
 }

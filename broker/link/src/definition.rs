@@ -12,6 +12,10 @@ const BOOTSTRAP: &str = "bootstrap.servers";
 const TOPICS: &str = "link.topics";
 const GROUPS: &str = "link.groups";
 const PREFIX: &str = "link.prefix";
+const ACLS: &str = "link.acls";
+
+/// Until when a cutover is under way, in milliseconds since 1970. It is state, and no part of a definition.
+pub(crate) const CUTOVER_UNTIL: &str = "link.cutover.until";
 
 /// A link.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,12 +28,14 @@ pub struct Definition {
     pub groups: Vec<NamePattern>,
     /// What topics have in front of their names here.
     pub prefix: String,
+    /// Whether access rules come along.
+    pub copies_acls: bool,
     /// How the source is reached, `bootstrap.servers` included.
     pub client: ClientProperties,
 }
 
 impl Definition {
-    /// From settings by name: those of a client, and `link.topics`, `link.groups` and `link.prefix`.
+    /// From settings by name: those of a client, and `link.topics`, `link.groups`, `link.prefix` and `link.acls`.
     #[must_use]
     pub fn read(name: &str, configs: &BTreeMap<String, String>) -> Self {
         let get = |key: &str| configs.get(key).cloned().unwrap_or_default();
@@ -38,13 +44,14 @@ impl Definition {
             let texts = texts.split(',').filter(|text| !text.is_empty());
             texts.filter_map(|text| NamePattern::new(text).ok()).collect()
         };
-        let own = [TOPICS, GROUPS, PREFIX];
+        let own = [TOPICS, GROUPS, PREFIX, ACLS, CUTOVER_UNTIL];
         let client = configs.iter().filter(|(key, _)| !own.contains(&key.as_str()));
         Self {
             name: name.to_owned(),
             topics: list(TOPICS),
             groups: list(GROUPS),
             prefix: get(PREFIX),
+            copies_acls: get(ACLS) == "true",
             client: client.map(|(key, value)| (key.clone(), value.clone())).collect(),
         }
     }
@@ -55,6 +62,7 @@ impl Definition {
             (TOPICS, joined(&self.topics)),
             (GROUPS, joined(&self.groups)),
             (PREFIX, self.prefix.clone()),
+            (ACLS, self.copies_acls.to_string()),
         ];
         let client = self.client.iter().map(|(name, value)| (name, value.to_owned()));
         let change = |(name, value): (&str, String)| ConfigChange {
@@ -74,7 +82,11 @@ impl Definition {
         self.client.get(BOOTSTRAP).unwrap_or_default()
     }
 
-    pub(crate) async fn connect(&self) -> Result<Client> {
+    /// A client of the source.
+    ///
+    /// # Errors
+    /// If it cannot be reached.
+    pub async fn connect(&self) -> Result<Client> {
         let options = ClientOptions {
             client_id: format!("strandline-link-{}", self.name),
             security: self.client.security()?,
@@ -88,6 +100,11 @@ impl Definition {
         // In a circle of links, copies would be copied for ever.
         let is_copy = !self.prefix.is_empty() && topic.starts_with(&*self.prefix);
         (!is_copy && is_selected(&self.topics, topic)).then(|| format!("{}{topic}", self.prefix))
+    }
+
+    /// The name that a linked topic has in the source.
+    pub(crate) fn source_name<'a>(&self, local: &'a str) -> &'a str {
+        local.strip_prefix(&*self.prefix).unwrap_or(local)
     }
 
     pub(crate) fn has_group(&self, group: &str) -> bool {
@@ -115,6 +132,7 @@ mod tests {
             topics: ["*orders.*", "clicks"].map(|text| NamePattern::new(text).unwrap()).into(),
             groups: vec![NamePattern::new("*").unwrap()],
             prefix: "old-".to_owned(),
+            copies_acls: true,
             client: [pair("bootstrap.servers", "h:1,h:2"), pair("security.protocol", "SSL")]
                 .into_iter()
                 .collect(),

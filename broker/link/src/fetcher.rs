@@ -7,21 +7,22 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_client::{Client, ClientError, whole_batches};
 use strandline_log::AppendError;
-use strandline_log::compaction::empty_batches;
+use strandline_log::compaction::{batch_from, empty_batches};
 use strandline_protocol::ErrorCode;
-use strandline_protocol::codec::Records;
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_protocol::messages::fetch_response::PartitionData;
-use strandline_protocol::record_batch::{BatchError, BatchHeader, NO_TIMESTAMP};
+use strandline_protocol::record_batch::{BatchError, BatchHeader, NO_TIMESTAMP, RecordBatch};
 use strandline_replica::Partition;
 use strandline_tiering::TierHost as _;
 use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::links::Inner;
+use crate::overlap;
 use crate::producers::with_own_producer;
-use crate::state::UNKNOWN_EPOCH;
+
+const UNKNOWN_EPOCH: i32 = -1;
 
 /// Last version with topic names.
 const FETCH_VERSION: i16 = 12;
@@ -47,13 +48,39 @@ pub(crate) struct LinkedPartition {
     pub(crate) partition: Arc<Partition>,
     /// The topic's name in the source.
     pub(crate) source: String,
-    /// Where the source's log starts, if this one has to follow it there.
-    pub(crate) log_start: i64,
+    position: Position,
     /// It cannot go on before.
-    pub(crate) retry_at: Instant,
+    retry_at: Instant,
+}
+
+/// What the last answers of the source have shown of a partition.
+#[derive(Debug, Clone, Copy, Default)]
+struct Position {
+    /// Whether the source is known to have what was copied. If not, the last batch is fetched again and compared: another
+    /// broker has copied it, or the source was away.
+    is_checked: bool,
+    /// The leader epoch that the last copied batch has in the source, by which the source notices that it has lost it.
+    epoch: Option<i32>,
+    /// Where the source's log starts, if this one has to follow it there.
+    log_start: i64,
+    /// The source has records and sent none: the next batch may be larger than the usual limit.
+    is_starved: bool,
 }
 
 impl LinkedPartition {
+    pub(crate) fn new(partition: Arc<Partition>, source: String) -> Self {
+        Self { partition, source, position: Position::default(), retry_at: Instant::now() }
+    }
+
+    fn fetch_offset(&self) -> i64 {
+        let log = self.partition.log();
+        let end = log.log_end_offset();
+        match self.position.is_checked || end == log.log_start_offset() {
+            true => end.max(self.position.log_start),
+            false => end - 1,
+        }
+    }
+
     fn number(&self) -> i32 {
         self.partition.topic_partition().partition
     }
@@ -63,9 +90,14 @@ impl LinkedPartition {
         (&self.source, self.number())
     }
 
-    fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         format!("{}-{}", self.source, self.number())
     }
+}
+
+/// What problems with a broker of the source are about.
+pub(crate) fn broker_label(broker: i32) -> String {
+    format!("broker {broker}")
 }
 
 /// Why a partition does not go on.
@@ -76,11 +108,13 @@ enum FetchError {
     Moved,
     #[error("the source answers {}", .0.name())]
     Source(ErrorCode),
+    #[error("the user of the link needs the right Read for the topic in the source")]
+    Forbidden,
     #[error(
-        "the source has other records from {source_end} on, and the copy ends at {end}: it has lost records, as after an unclean election. Open the \
-         topic here, or delete it so that it is linked anew"
+        "the source no longer has the log that was copied up to offset {0}: it has lost records, as after an unclean election, or the \
+         topic was made anew there. Promote the topic here, or delete it so that it is linked anew"
     )]
-    Diverged { source_end: i64, end: i64 },
+    Diverged(i64),
     #[error("the source has a batch that cannot be taken: {0}")]
     Batch(#[from] BatchError),
     #[error("{0}")]
@@ -104,7 +138,7 @@ pub(crate) struct Fetcher {
 impl Fetcher {
     /// Runs until leaders have changed, or the broker does not answer.
     pub(crate) async fn run(mut self) {
-        let about = format!("broker {}", self.broker);
+        let about = broker_label(self.broker);
         loop {
             match self.fetch().await {
                 Ok(true) => self.inner.problems.clear(&self.link, &about),
@@ -127,12 +161,15 @@ impl Fetcher {
             topics.entry(&linked.source).or_default().push(FetchPartition {
                 partition: linked.number(),
                 current_leader_epoch: -1,
-                fetch_offset: linked.partition.log().log_end_offset().max(linked.log_start),
-                last_fetched_epoch: match version {
-                    EPOCHS_VERSION.. => self.inner.epochs.get(linked.partition.topic_partition()),
+                fetch_offset: linked.fetch_offset(),
+                last_fetched_epoch: match (version, linked.position.epoch) {
+                    (EPOCHS_VERSION.., Some(epoch)) => epoch,
                     _ => UNKNOWN_EPOCH,
                 },
-                partition_max_bytes: PARTITION_BYTES_MAX,
+                partition_max_bytes: match linked.position.is_starved {
+                    true => FETCH_BYTES_MAX,
+                    false => PARTITION_BYTES_MAX,
+                },
                 ..Default::default()
             });
         }
@@ -165,14 +202,19 @@ impl Fetcher {
                 };
                 let linked = &self.partitions[at];
                 match self.take(linked, data).await {
-                    Ok(log_start) => {
-                        self.inner.problems.clear(&self.link, &linked.label());
-                        self.partitions[at].log_start = log_start;
+                    Ok(position) => {
+                        if position.is_checked {
+                            self.inner.problems.clear(&self.link, &linked.label());
+                        }
+                        self.partitions[at].position = position;
                     }
                     Err(FetchError::Moved) => is_settled = false,
                     Err(error) => {
                         self.inner.problems.set(&self.link, &linked.label(), error.to_string());
-                        self.partitions[at].retry_at = Instant::now() + RETRY_PAUSE;
+                        let linked = &mut self.partitions[at];
+                        linked.retry_at = Instant::now() + RETRY_PAUSE;
+                        // The topic may be another one by then.
+                        linked.position.is_checked = false;
                     }
                 }
             }
@@ -180,67 +222,89 @@ impl Fetcher {
         Ok(is_settled)
     }
 
-    /// Appends what the source has sent. Gives its log start if this log has to follow it there.
-    async fn take(&self, linked: &LinkedPartition, data: PartitionData) -> Result<i64, FetchError> {
+    /// Appends what the source has sent.
+    async fn take(
+        &self,
+        linked: &LinkedPartition,
+        data: PartitionData,
+    ) -> Result<Position, FetchError> {
         let log = linked.partition.log();
         match ErrorCode::from_code(data.error_code) {
             ErrorCode::None => {}
-            ErrorCode::OffsetOutOfRange => return self.log_start(linked).await,
+            ErrorCode::OffsetOutOfRange => return self.find_range(linked).await,
             ErrorCode::NotLeaderOrFollower
             | ErrorCode::LeaderNotAvailable
+            | ErrorCode::ReplicaNotAvailable
+            | ErrorCode::OffsetNotAvailable
             | ErrorCode::FencedLeaderEpoch
             | ErrorCode::UnknownLeaderEpoch
             | ErrorCode::KafkaStorageError => return Err(FetchError::Moved),
+            ErrorCode::TopicAuthorizationFailed => return Err(FetchError::Forbidden),
             code => return Err(FetchError::Source(code)),
         }
-        let tp = linked.partition.topic_partition();
         if data.diverging_epoch.epoch != UNKNOWN_EPOCH {
-            let (source_end, end) = (data.diverging_epoch.end_offset, log.log_end_offset());
-            return Err(FetchError::Diverged { source_end, end });
+            return Err(FetchError::Diverged(log.log_end_offset()));
         }
-        let records: Records = whole_batches(&data.records.unwrap_or_default());
-        if records.is_empty() && data.high_watermark > linked.log_start {
-            // The request was full before it.
-            return Ok(linked.log_start);
+        let records = whole_batches(&data.records.unwrap_or_default());
+        if records.is_empty() && data.high_watermark > linked.fetch_offset() {
+            return Ok(Position { is_starved: true, ..linked.position });
         }
+        let is_empty = log.log_end_offset() == log.log_start_offset();
+        let (mut epoch, mut is_checked) =
+            (linked.position.epoch, linked.position.is_checked || is_empty);
         for batch in records.batches() {
             let batch = batch?;
             batch.verify_crc()?;
-            let (header, end) = (*batch.header(), log.log_end_offset());
-            if header.end_offset() <= end {
-                continue;
+            if !is_checked && overlap::contradicts(&linked.partition, &batch).await? {
+                return Err(FetchError::Diverged(log.log_end_offset()));
             }
-            // Compaction has removed what was there.
-            self.cover(linked, header.base_offset, header.max_timestamp).await?;
-            self.append(linked, with_own_producer(batch)?).await?;
-            self.inner.epochs.set(tp, header.partition_leader_epoch);
+            (epoch, is_checked) = (Some(batch.header().partition_leader_epoch), true);
+            self.append_new(linked, batch).await?;
         }
-        if linked.log_start > log.log_start_offset() {
+        if linked.position.log_start > log.log_start_offset() {
             self.move_log_start(linked).await?;
         }
-        Ok(0)
+        Ok(Position { is_checked, epoch, ..Position::default() })
     }
 
-    /// The log start of the source, which has deleted what comes next.
-    async fn log_start(&self, linked: &LinkedPartition) -> Result<i64, FetchError> {
-        // The source may have forgotten it with the records.
-        self.inner.epochs.set(linked.partition.topic_partition(), UNKNOWN_EPOCH);
+    /// Appends the part of a batch that the copy has not.
+    async fn append_new(
+        &self,
+        linked: &LinkedPartition,
+        batch: RecordBatch,
+    ) -> Result<(), FetchError> {
+        let (header, end) = (*batch.header(), linked.partition.log().log_end_offset());
+        if header.end_offset() <= end {
+            return Ok(());
+        }
+        // Compaction in the source has removed what was before it, or has joined it with batches that were copied.
+        self.cover(linked, header.base_offset, header.max_timestamp).await?;
+        let batch = match header.base_offset < end {
+            true => RecordBatch::parse(&batch_from(&batch, end)?)?,
+            false => batch,
+        };
+        self.append(linked, with_own_producer(batch)?).await
+    }
+
+    /// Where to go on when the source does not have the offset that was asked for.
+    async fn find_range(&self, linked: &LinkedPartition) -> Result<Position, FetchError> {
         let end = linked.partition.log().log_end_offset();
         let at = |time| self.client.offset_at(&linked.source, linked.number(), time);
         let start = at(strandline_client::EARLIEST).await?.unwrap_or(0);
-        if start <= end {
-            let source_end = at(strandline_client::LATEST).await?.unwrap_or(0);
-            if source_end < end {
-                return Err(FetchError::Diverged { source_end, end });
-            }
-            return Ok(0);
+        if start >= end {
+            // It has deleted all that could be compared, and may have forgotten the epoch with it.
+            let log_start = if start > end { start } else { 0 };
+            return Ok(Position { is_checked: true, log_start, ..Position::default() });
         }
-        Ok(start)
+        if at(strandline_client::LATEST).await?.unwrap_or(0) < end {
+            return Err(FetchError::Diverged(end));
+        }
+        Ok(Position::default())
     }
 
     /// Moves the log start to that of the source, which may lie within the first batch.
     async fn move_log_start(&self, linked: &LinkedPartition) -> Result<(), FetchError> {
-        let start = linked.log_start;
+        let start = linked.position.log_start;
         self.cover(linked, start, NO_TIMESTAMP).await?;
         let epoch = linked.partition.leader_epoch().ok_or(FetchError::Moved)?;
         // Not before the batches that cover the gap are there for everybody.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use strandline_client::Client;
 use strandline_coordinator::MemberIdentity;
 use strandline_metadata::records::{OffsetCommit, OffsetCommitTopic};
@@ -13,12 +13,15 @@ use strandline_settings::topic_settings::LINK_NAME;
 
 use crate::definition::Definition;
 use crate::links::LinksOptions;
+use crate::problems::check_answer;
 
 /// The first and last version with a list of groups and names of topics.
 const OFFSETS_VERSION: i16 = 8;
 
 /// The last version without a list.
 const SINGLE_GROUP_VERSION: i16 = 7;
+
+const RIGHT: &str = "Describe for the group";
 
 /// Where offsets come from, and where they go.
 pub(crate) struct GroupSync<'a> {
@@ -41,10 +44,12 @@ impl GroupSync<'_> {
         }
         let topology = self.options.metadata.topology();
         found.retain(|group| topology.coordinator(group).1.broker_id == self.options.node_id);
+        // One group that fails does not keep the others back.
+        let mut outcome = Ok(());
         for group in &found {
-            self.sync(group).await?;
+            outcome = outcome.and(self.sync(group).await.with_context(|| group.clone()));
         }
-        Ok(())
+        outcome
     }
 
     async fn sync(&self, group: &str) -> Result<()> {
@@ -103,6 +108,7 @@ impl GroupSync<'_> {
             };
             let request = OffsetFetchRequest { groups: vec![of_group], ..Default::default() };
             let answer = coordinator.request_at(&request, OFFSETS_VERSION).await?;
+            answer.groups.iter().try_for_each(|group| check_answer(group.error_code, RIGHT))?;
             for topic in answer.groups.iter().flat_map(|group| &group.topics) {
                 let offsets =
                     topic.partitions.iter().map(|p| (p.partition_index, p.committed_offset));
@@ -115,6 +121,7 @@ impl GroupSync<'_> {
                 OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
             let answer =
                 coordinator.request_at(&request, version.min(SINGLE_GROUP_VERSION)).await?;
+            check_answer(answer.error_code, RIGHT)?;
             for topic in &answer.topics {
                 let offsets =
                     topic.partitions.iter().map(|p| (p.partition_index, p.committed_offset));

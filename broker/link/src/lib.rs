@@ -7,18 +7,25 @@
 //!
 //! The entry point is [`Links`]. A link is a resource with settings in the metadata, and a topic names the link that writes to
 //! it (`link.name`), so that producers are refused until the topic is opened.
+//! [`failback`] turns the direction around.
 
+mod acls;
 mod definition;
+mod ends;
+mod entries;
+pub mod failback;
 mod fetcher;
 mod groups;
 mod links;
 mod opening;
+mod overlap;
+mod problems;
 mod producers;
-mod state;
+mod status;
 mod topics;
 mod worker;
 
 pub use definition::Definition;
 pub use links::{Links, LinksOptions};
-pub use opening::OpenError;
-pub use state::{LinkStatus, LinkedTopic};
+pub use opening::{OpenError, produce_error};
+pub use status::{LinkStatus, LinkedTopic};

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use strandline_client::Client;
 use strandline_coordinator::GroupCoordinator;
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Metadata, Topic, resource_type};
+use strandline_protocol::clock::Clock;
 use strandline_replica::tier::BrokerTier;
 use strandline_replica::{HighWatermarks, Partitions};
 use strandline_settings::Settings;
@@ -16,9 +18,11 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::definition::Definition;
+use crate::failback::Step;
 use crate::opening::OpenError;
+use crate::problems::Problems;
 use crate::producers::abort_transactions;
-use crate::state::{LinkStatus, LinkedTopic, Problems, SourceEpochs};
+use crate::status::LinkStatus;
 use crate::worker::Worker;
 
 /// Pause between two looks at the definitions, and at topics that were opened.
@@ -44,13 +48,14 @@ pub struct LinksOptions {
     pub high_watermarks: HighWatermarks,
     /// The settings of this broker.
     pub settings: Arc<Settings>,
+    /// Its clock.
+    pub clock: Arc<dyn Clock>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Inner {
     pub(crate) options: LinksOptions,
     pub(crate) problems: Problems,
-    pub(crate) epochs: SourceEpochs,
 }
 
 /// Runs links, and answers for them. Clones share their state.
@@ -75,8 +80,7 @@ impl Links {
     /// Nothing runs yet.
     #[must_use]
     pub fn new(options: LinksOptions) -> Self {
-        let (problems, epochs) = (Problems::default(), SourceEpochs::default());
-        Self { inner: Arc::new(Inner { options, problems, epochs }) }
+        Self { inner: Arc::new(Inner { options, problems: Problems::default() }) }
     }
 
     /// Runs all links until `stop`.
@@ -111,7 +115,10 @@ impl Links {
     fn definitions(&self) -> BTreeMap<String, Definition> {
         let topology = self.inner.options.metadata.topology();
         let stored = topology.configs_of_type(resource_type::LINK, "");
-        stored.map(|(name, configs)| (name.to_string(), Definition::read(name, configs))).collect()
+        let read =
+            stored.map(|(name, configs)| (name.to_string(), Definition::read(name, configs)));
+        // A cutover may have left its note after the link was deleted.
+        read.filter(|(_, definition)| !definition.bootstrap().is_empty()).collect()
     }
 
     /// Creates a link, or changes it.
@@ -144,29 +151,24 @@ impl Links {
         Ok(())
     }
 
-    /// All links and how far their topics are.
-    pub async fn status(&self) -> Vec<LinkStatus> {
-        let mut found = Vec::new();
-        for (name, definition) in self.definitions() {
-            let client = connect(&definition).await;
-            let mut topics = Vec::new();
-            for topic in self.topics(&name) {
-                let lag = match &client {
-                    Ok(client) => self.inner.ends(&definition, client, &topic).await.ok(),
-                    Err(_) => None,
-                };
-                let lag = lag.map(|ends| ends.iter().map(|(end, copy)| (end - copy).max(0)).sum());
-                let partitions = topic.partitions.len();
-                topics.push(LinkedTopic { topic: topic.name.to_string(), partitions, lag });
-            }
-            topics.sort_by(|one, other| one.topic.cmp(&other.topic));
-            let mut problems = self.inner.problems.of(&name);
-            problems.extend(client.err().map(|error| error.to_string()));
-            problems.dedup();
-            let bootstrap = definition.bootstrap().to_owned();
-            found.push(LinkStatus { name, bootstrap, topics, problems });
-        }
-        found
+    /// All links and how far their topics are. With rates the answer takes a second.
+    pub async fn status(&self, with_rates: bool) -> Vec<LinkStatus> {
+        let definitions = self.definitions();
+        let links: Vec<_> = definitions
+            .values()
+            .map(|link| self.inner.status(link, self.topics(&link.name), with_rates))
+            .collect();
+        join_all(links).await
+    }
+
+    /// Takes a step of a failback to the link `name`.
+    ///
+    /// # Errors
+    /// If the topic is not as the step expects, the source does not answer, or the metadata refuses the change.
+    pub async fn fail_back(&self, name: &str, step: &Step) -> Result<(), OpenError> {
+        let definition = self.definitions().remove(name).ok_or_else(|| unknown(name))?;
+        let taken = step.take(&self.inner, &definition).await;
+        taken.map_err(|error| OpenError::Unknown(format!("{error:#}")))
     }
 
     /// Opens a topic for producers: when the source has no more records, or with `is_forced` as it is.
@@ -181,7 +183,7 @@ impl Links {
             return Err(OpenError::Unknown(format!("no link writes to a topic {name}")));
         };
         if is_forced {
-            return self.inner.open(topic).await;
+            return self.inner.set_link(topic, "").await;
         }
         let definition = self.definitions().remove(link).ok_or_else(|| unknown(link))?;
         let client = connect(&definition).await?;

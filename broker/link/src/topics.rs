@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
-use strandline_client::Client;
+use strandline_client::{Client, Connection};
 use strandline_metadata::controller::place_on_live;
 use strandline_metadata::records::{CreatePartitions, CreateTopic, config_values};
-use strandline_metadata::{Topology, resource_type};
+use strandline_metadata::resource_type;
 use strandline_protocol::messages::DescribeConfigsRequest;
 use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use strandline_protocol::messages::describe_configs_response::DescribeConfigsResult;
+use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
 use strandline_resources::random_id;
 use strandline_settings::broker_settings::DEFAULT_REPLICATION_FACTOR;
 use strandline_settings::topic_settings::{
@@ -17,7 +19,9 @@ use strandline_settings::topic_settings::{
 use strandline_settings::{ConfigSource, rules};
 
 use crate::definition::Definition;
+use crate::failback;
 use crate::links::Inner;
+use crate::problems::check_answer;
 
 /// Where topics come from, and where they go.
 pub(crate) struct TopicSync<'a> {
@@ -36,31 +40,33 @@ impl TopicSync<'_> {
             let Some(local) = self.definition.local_name(name) else {
                 continue;
             };
-            let replicas = topic.partitions.iter().map(|partition| partition.replica_nodes.len());
-            // A source for tests must not make topics here that one broker can lose.
-            let usual =
-                usize::try_from(self.inner.options.settings.get(&DEFAULT_REPLICATION_FACTOR))
-                    .unwrap_or(1);
-            let size = (topic.partitions.len(), replicas.max().unwrap_or(1).max(usual));
-            match self.sync(name, &local, size).await {
-                Ok(()) => self.inner.problems.clear(&self.definition.name, name),
-                Err(error) => {
-                    self.inner.problems.set(&self.definition.name, name, format!("{error:#}"))
-                }
-            }
+            let synced = self.sync(name, &local, self.size(topic)).await;
+            self.inner.problems.note(&self.definition.name, name, synced);
         }
         Ok(())
+    }
+
+    /// Partitions and replication factor of the copy.
+    pub(crate) fn size(&self, topic: &MetadataResponseTopic) -> (usize, usize) {
+        let replicas = topic.partitions.iter().map(|partition| partition.replica_nodes.len());
+        // A source for tests must not make topics here that one broker can lose.
+        let usual = self.inner.options.settings.get(&DEFAULT_REPLICATION_FACTOR);
+        let usual = usize::try_from(usual).unwrap_or(1);
+        (topic.partitions.len(), replicas.max().unwrap_or(1).max(usual))
     }
 
     async fn sync(&self, source: &str, local: &str, (count, factor): (usize, usize)) -> Result<()> {
         let topology = self.inner.options.metadata.topology();
         let Some(topic) = topology.topic_by_name("", local) else {
-            return self.create(&topology, source, local, (count, factor)).await;
+            let create = self.creation(source, local, (count, factor)).await?;
+            self.inner.options.metadata.propose(create).await?;
+            tracing::info!(link = self.definition.name, topic = local, "linked a topic");
+            return Ok(());
         };
         match topic.configs.get(LINK_NAME.name) {
             Some(link) if *link == self.definition.name => {}
-            // It was opened.
-            Some(link) if link.is_empty() => return Ok(()),
+            // It was opened, or a failback is about to link it.
+            Some(link) if link.is_empty() || failback::is_closed(link) => return Ok(()),
             _ => anyhow::bail!("a topic {local} exists here already: delete it, or use a prefix"),
         }
         let existing = topic.partitions.len();
@@ -82,40 +88,29 @@ impl TopicSync<'_> {
         Ok(())
     }
 
-    async fn create(
+    /// The command that makes the copy of a topic.
+    pub(crate) async fn creation(
         &self,
-        topology: &Topology,
         source: &str,
         local: &str,
         (count, factor): (usize, usize),
-    ) -> Result<()> {
+    ) -> Result<CreateTopic> {
         let mut configs = self.configs(source).await?;
         configs.insert(LINK_NAME.name.to_owned(), self.definition.name.clone());
         rules::tier_by_default(&self.inner.options.settings, &mut configs);
-        let create = CreateTopic {
+        let topology = self.inner.options.metadata.topology();
+        Ok(CreateTopic {
             tenant: Default::default(),
             name: local.into(),
             topic_id: random_id(),
-            partitions: place_on_live(topology, 0, count, factor, source.as_bytes())?,
+            partitions: place_on_live(&topology, 0, count, factor, source.as_bytes())?,
             configs: config_values(&configs),
-        };
-        self.inner.options.metadata.propose(create).await?;
-        tracing::info!(link = self.definition.name, topic = local, "linked a topic");
-        Ok(())
+        })
     }
 
     /// What is set on the topic in the source, as far as it means something here.
     async fn configs(&self, source: &str) -> Result<BTreeMap<String, String>> {
-        let request = DescribeConfigsRequest {
-            resources: vec![DescribeConfigsResource {
-                resource_type: resource_type::TOPIC,
-                resource_name: source.into(),
-                configuration_keys: None,
-            }],
-            ..Default::default()
-        };
-        let answer = self.client.request(&request).await?;
-        let described = answer.results.first().context("the source did not describe the topic")?;
+        let described = describe(&*self.client.any().await?, source).await?;
         let throttled = [
             LEADER_REPLICATION_THROTTLED_REPLICAS.name,
             FOLLOWER_REPLICATION_THROTTLED_REPLICAS.name,
@@ -138,4 +133,21 @@ impl TopicSync<'_> {
         }
         Ok(taken)
     }
+}
+
+/// The settings of a topic, as one broker knows them.
+pub(crate) async fn describe(broker: &Connection, topic: &str) -> Result<DescribeConfigsResult> {
+    let request = DescribeConfigsRequest {
+        resources: vec![DescribeConfigsResource {
+            resource_type: resource_type::TOPIC,
+            resource_name: topic.into(),
+            configuration_keys: None,
+        }],
+        ..Default::default()
+    };
+    let described = broker.request(&request).await?.results.pop();
+    let described = described.context("the broker did not describe the topic")?;
+    // Without its settings a compacted topic would lose records to retention here.
+    check_answer(described.error_code, "DescribeConfigs for the topic")?;
+    Ok(described)
 }

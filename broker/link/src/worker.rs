@@ -1,6 +1,6 @@
 //! Runs one link on this broker.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +11,9 @@ use strandline_protocol::TopicPartition;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::acls;
 use crate::definition::Definition;
-use crate::fetcher::{Fetcher, LinkedPartition};
+use crate::fetcher::{Fetcher, LinkedPartition, broker_label};
 use crate::groups::GroupSync;
 use crate::links::Inner;
 use crate::topics::TopicSync;
@@ -65,7 +66,7 @@ impl Worker {
     async fn work(&self, client: &Arc<Client>) -> Result<()> {
         let inner = &self.inner;
         let mut fetchers: BTreeMap<i32, Fetching> = BTreeMap::new();
-        let mut known = BTreeSet::new();
+        let mut known: BTreeMap<TopicPartition, LinkedPartition> = BTreeMap::new();
         let mut sync_at = Instant::now();
         loop {
             let is_due = Instant::now() >= sync_at;
@@ -76,8 +77,15 @@ impl Worker {
             let linked = self.linked(&inner.options.metadata.topology());
             // One that has ended has seen that leaders moved.
             let has_ended = fetchers.values().any(|fetching| fetching.task.is_finished());
-            if is_due || has_ended || !known.iter().eq(linked.keys()) {
+            if is_due || has_ended || !known.keys().eq(linked.keys()) {
                 let wanted = self.assign(client, &linked).await?;
+                // Nobody here would clear the problems of what has gone elsewhere, or was opened.
+                let brokers = fetchers.keys().filter(|broker| !wanted.contains_key(broker));
+                let partitions = known.iter().filter(|(tp, _)| !linked.contains_key(tp));
+                let partitions = partitions.map(|(_, gone)| gone.label());
+                for about in brokers.copied().map(broker_label).chain(partitions) {
+                    inner.problems.clear(&self.definition.name, &about);
+                }
                 fetchers.retain(|broker, fetching| {
                     !fetching.task.is_finished() && wanted.get(broker) == Some(&fetching.partitions)
                 });
@@ -86,7 +94,7 @@ impl Worker {
                         .entry(broker)
                         .or_insert_with(|| self.fetch(client, broker, partitions, &linked));
                 }
-                known = linked.into_keys().collect();
+                known = linked;
             }
             inner.problems.clear(&self.definition.name, SOURCE);
             tokio::time::sleep(PAUSE).await;
@@ -115,10 +123,20 @@ impl Worker {
 
     async fn sync(&self, client: &Client) -> Result<()> {
         let (definition, inner) = (&self.definition, &*self.inner);
-        if inner.options.metadata.controller_id() == inner.options.node_id {
+        let metadata = &inner.options.metadata;
+        let mut copied_acls = Ok(());
+        if metadata.controller_id() == inner.options.node_id {
+            // Before the topics, so that they find their rules.
+            if definition.copies_acls {
+                copied_acls = acls::copy(client, &definition.prefix, metadata).await;
+            }
             TopicSync { definition, client, inner }.run().await?;
         }
-        GroupSync { definition, client, options: &inner.options }.run().await
+        // Records go on whatever becomes of these.
+        inner.problems.note(&definition.name, "access rules", copied_acls);
+        let copied_offsets = GroupSync { definition, client, options: &inner.options }.run().await;
+        inner.problems.note(&definition.name, "offsets of groups", copied_offsets);
+        Ok(())
     }
 
     /// Partitions of the link that this broker leads.
@@ -132,10 +150,7 @@ impl Worker {
             let tp = partition.topic_partition();
             let local = &topology.topic(&tp.topic_id)?.name;
             let source = local.strip_prefix(&*self.definition.prefix)?.to_owned();
-            Some((
-                tp,
-                LinkedPartition { partition, source, log_start: 0, retry_at: Instant::now() },
-            ))
+            Some((tp, LinkedPartition::new(partition, source)))
         });
         linked.collect()
     }
@@ -164,9 +179,10 @@ impl Worker {
             match leaders.get(&(linked.source.as_str(), tp.partition)) {
                 Some(leader) if *leader >= 0 => assignment.entry(*leader).or_default().push(*tp),
                 _ => {
-                    let problem = "the source has no leader for it, or has deleted it".to_owned();
-                    let about = format!("{}-{}", linked.source, tp.partition);
-                    self.inner.problems.set(&self.definition.name, &about, problem);
+                    let problem =
+                        "the source has no leader for it, has deleted it, or does not show it"
+                            .to_owned();
+                    self.inner.problems.set(&self.definition.name, &linked.label(), problem);
                 }
             }
         }

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_log::TransactionEnd;
+use strandline_log::{ProducerState, TransactionEnd};
 use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_transport::{Lane, Link, LinkError, Service, answer};
 
+use super::partition::Partition;
 use super::partitions::Partitions;
 use super::purgatory::DelayedProduce;
 use super::records::{CoordinatorRequest, MarkedPartition, MarkerAnswer, MarkerRequest};
@@ -110,7 +111,10 @@ impl TransactionMarkers {
         let write = |(slot, tp): (usize, &TopicPartition)| {
             // A partition that is not here yet may come with the next change of the metadata.
             let partition = self.partitions.get(tp).ok_or(ErrorCode::NotLeaderOrFollower);
-            partition.and_then(|partition| partition.end_transaction(end, (&wait, slot))).err()
+            let write = |partition: Arc<Partition>| {
+                partition.end_transaction(&for_partition(&partition, end), (&wait, slot))
+            };
+            partition.and_then(write).err()
         };
         let refused: Vec<_> = partitions.iter().enumerate().map(write).collect();
         // Markers that still wait count as timed out.
@@ -118,4 +122,17 @@ impl TransactionMarkers {
         let refused = refused.into_iter().enumerate();
         refused.map(|(slot, error)| error.unwrap_or_else(|| wait.result(slot))).collect()
     }
+}
+
+/// In a linked topic a marker would take an offset that belongs to a record of the source. So a transaction that has added the
+/// partition and could not write to it ends as by an operator: without a marker unless it is open there.
+fn for_partition(partition: &Partition, end: &TransactionEnd) -> TransactionEnd {
+    let is_open = |producer: &ProducerState| {
+        producer.producer_id == end.producer_id && producer.transaction_first_offset.is_some()
+    };
+    let is_linked = partition.topic().config().active_link().is_some();
+    if is_linked && !partition.log().producers().iter().any(is_open) {
+        return TransactionEnd { decision_index: None, ..*end };
+    }
+    *end
 }

@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
+use strandline_link::failback::Step;
 use strandline_link::{Definition, OpenError};
 
 use super::http::AdminState;
@@ -18,12 +19,20 @@ pub(super) fn routes() -> Router<AdminState> {
     Router::new()
         .route("/links", get(status))
         .route("/links/{name}", delete(remove).post(set))
+        .route("/links/{name}/failback", post(fail_back))
         .route("/links/topics/{topic}/open", post(open))
 }
 
-async fn status(State(state): State<AdminState>) -> Response {
+/// `?rates=true` measures for a second.
+#[derive(Debug, Deserialize)]
+struct Wanted {
+    #[serde(default)]
+    rates: bool,
+}
+
+async fn status(State(state): State<AdminState>, Query(wanted): Query<Wanted>) -> Response {
     match state.links.get() {
-        Some(links) => Json(links.status().await).into_response(),
+        Some(links) => Json(links.status(wanted.rates).await).into_response(),
         None => (StatusCode::SERVICE_UNAVAILABLE, STARTING).into_response(),
     }
 }
@@ -48,6 +57,17 @@ async fn remove(State(state): State<AdminState>, Path(name): Path<String>) -> (S
     }
 }
 
+async fn fail_back(
+    State(state): State<AdminState>,
+    Path(name): Path<String>,
+    Json(step): Json<Step>,
+) -> (StatusCode, String) {
+    match state.links.get() {
+        Some(links) => answer(links.fail_back(&name, &step).await, "done"),
+        None => (StatusCode::SERVICE_UNAVAILABLE, STARTING.to_owned()),
+    }
+}
+
 /// `?force=true` does not ask the source.
 #[derive(Debug, Deserialize)]
 struct Opening {
@@ -65,7 +85,7 @@ async fn open(
         return (StatusCode::SERVICE_UNAVAILABLE, STARTING.to_owned());
     };
     match links.open(&topic, opening.force).await {
-        Err(error @ OpenError::Behind { .. }) => (StatusCode::OK, format!("behind: {error}\n")),
+        Err(error @ OpenError::Behind(_)) => (StatusCode::OK, format!("behind: {error}\n")),
         opened => answer(opened, "open"),
     }
 }

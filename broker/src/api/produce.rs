@@ -180,10 +180,10 @@ impl Append<'_> {
         let partition = partition.map_err(of_code)?;
         let config = partition.topic().config();
         if let Some(link) = config.active_link() {
-            let text = format!(
-                "the topic is a copy that the link {link} writes; `strandline link cutover` opens it"
-            );
-            return Err(Rejected::new(ErrorCode::PolicyViolation, text));
+            let (topology, now) =
+                (self.broker.metadata.topology(), self.broker.clock.unix_millis());
+            let (code, text) = strandline_link::produce_error(&topology, link, now);
+            return Err(Rejected::new(code, text));
         }
         let (produce_version, now_ms) = (self.context.api_version, self.broker.clock.unix_millis());
         let records = data.records;

@@ -19,6 +19,7 @@ impl Node {
             host,
             high_watermarks: broker.high_watermarks.clone(),
             settings: Arc::clone(&broker.settings),
+            clock: Arc::clone(&broker.clock),
         });
         self.background.spawn(links.clone().run(self.stop_background.clone()));
         // The node starts once, so the cell is empty.

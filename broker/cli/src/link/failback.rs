@@ -1,0 +1,123 @@
+//! `strandline link failback`: lists and saves the records that only this cluster has, and lets its topics follow the other one.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+use strandline_link::Definition;
+use strandline_link::failback::{Difference, Failback, Loss, Step};
+
+use super::saved_records::SavedRecords;
+use super::{PATIENCE, PAUSE, create, settings};
+use crate::admin::AdminPort;
+use crate::arguments::{self, Bootstrap, CommandConfig, DataFormat, LinkSource};
+use crate::output::{changed, note, table};
+use crate::patterns::select;
+
+pub(super) async fn run(
+    admin: &AdminPort,
+    config: CommandConfig,
+    arguments: arguments::Failback,
+    format: DataFormat,
+) -> Result<()> {
+    let arguments::Failback { name, bootstrap, from, command_config, topics, groups, save, .. } =
+        arguments;
+    let source = LinkSource { from, command_config, prefix: String::new() };
+    let settings = settings(source, [&topics, &groups], false)?;
+    let there = Definition::read(&name, &settings).connect().await?;
+    let here = Bootstrap { bootstrap, config }.connect().await?;
+    let existing = here.metadata(None).await?.topics.into_iter().filter(|topic| !topic.is_internal);
+    let existing: Vec<_> = existing.filter_map(|topic| Some(topic.name?.to_string())).collect();
+    let (topics, mut failbacks) = (select(&topics, &existing)?, Vec::new());
+    // All are checked before one is closed.
+    for topic in &topics {
+        match Failback::new(&here, &there, topic).await.with_context(|| topic.clone())? {
+            Some(failback) => failbacks.push((topic, failback)),
+            None => note(format!("{topic} is linked already")),
+        }
+    }
+    if save.is_some() {
+        create(admin, &name, &settings).await?;
+    }
+    let mut rows = Vec::new();
+    for (topic, failback) in failbacks {
+        let work = Work { admin, link: &name, topic, failback, format };
+        rows.extend(match &save {
+            Some(dir) => work.execute(dir).await.with_context(|| {
+                format!("the failback of {topic} has stopped; run it again, or open the topic with `strandline link promote {topic}`")
+            })?,
+            None => work.list(&work.failback.compare().await?, None).await?,
+        });
+    }
+    table(format, &["TOPIC", "PARTITION", "MISSING", "FIRST-MISSING", "OLDER", "LOG"], &rows)?;
+    if save.is_none() {
+        note("nothing has changed; do it with --execute --save DIR");
+    }
+    Ok(())
+}
+
+/// The failback of one topic.
+struct Work<'a> {
+    admin: &'a AdminPort,
+    link: &'a str,
+    topic: &'a str,
+    failback: Failback<'a>,
+    format: DataFormat,
+}
+
+impl Work<'_> {
+    async fn execute(&self, dir: &Path) -> Result<Vec<Vec<Value>>> {
+        let topic = self.topic;
+        let mut saved = SavedRecords::new(dir, topic)?;
+        self.take(&self.failback.closing()).await?;
+        if !self.failback.is_settled().await? {
+            note(format!("{topic} is closed; waiting for the end of its open transactions"));
+            while !self.failback.is_settled().await? {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+        let differences = self.failback.compare().await?;
+        let rows = self.list(&differences, Some(&mut saved)).await?;
+        for (path, records) in saved.finish()? {
+            changed(self.format, format!("saved {records} records in {}", path.display()))?;
+        }
+        self.take(&self.failback.linking(&differences)).await?;
+        changed(self.format, format!("{topic} follows the other cluster"))?;
+        Ok(rows)
+    }
+
+    async fn take(&self, step: &Step) -> Result<()> {
+        let (path, body) = (format!("/links/{}/failback", self.link), serde_json::to_string(step)?);
+        self.admin.send("POST", &path, &body, PATIENCE).await.map(drop)
+    }
+
+    /// A row for each partition. The records that it counts go to `saved`.
+    async fn list(
+        &self,
+        differences: &[Difference],
+        mut saved: Option<&mut SavedRecords>,
+    ) -> Result<Vec<Vec<Value>>> {
+        let (can_keep, mut rows) = (Difference::can_keep(differences), Vec::new());
+        for difference in differences {
+            let (partition, mut missing, mut older) = (difference.partition, 0_u64, 0_u64);
+            if !can_keep {
+                let read = self.failback.read_lost(difference, |loss, record| {
+                    *(if loss == Loss::Missing { &mut missing } else { &mut older }) += 1;
+                    saved.as_mut().map_or(Ok(()), |saved| saved.add(loss, partition, record))
+                });
+                read.await?;
+            }
+            let log = if can_keep { "kept" } else { "copied anew" };
+            let first = difference.first_missing();
+            rows.push(vec![
+                json!(self.topic),
+                json!(partition),
+                json!(missing),
+                json!(first),
+                json!(older),
+                json!(log),
+            ]);
+        }
+        Ok(rows)
+    }
+}

@@ -1,0 +1,120 @@
+//! Copies the access rules of the source. Only the controller does.
+//!
+//! All rules for topics, groups and transactional ids come, not only those of linked ones: a rule that allows something for
+//! many names must not arrive without the one that denies it for one of them. Rules for the cluster stay behind, so that who
+//! administers the source does not administer this cluster.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use strandline_client::Client;
+use strandline_metadata::Metadata;
+use strandline_metadata::records::{AclRecord, AddAcls};
+use strandline_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
+
+use crate::problems::check_answer;
+
+// Kafka's numbers.
+const ANY: i8 = 1;
+const TOPIC: i8 = 2;
+const GROUP: i8 = 3;
+const TRANSACTIONAL_ID: i8 = 5;
+const LITERAL: i8 = 3;
+const PREFIXED: i8 = 4;
+const DENY: i8 = 2;
+
+/// So that a command fits into an entry of the metadata log.
+const RULES_PER_COMMAND: usize = 300;
+
+/// Adds the rules that this cluster lacks.
+pub(crate) async fn copy(client: &Client, prefix: &str, metadata: &Metadata) -> Result<()> {
+    let request = DescribeAclsRequest {
+        resource_type_filter: ANY,
+        resource_name_filter: None,
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    };
+    let answer = client.request(&request).await?;
+    check_answer(answer.error_code, "Describe for the cluster")?;
+    let mut known = BTreeSet::new();
+    for (pattern, rules) in metadata.topology().acls("").iter().flat_map(|acls| acls.iter()) {
+        known.extend(rules.iter().map(|rule| key(&pattern.record(rule))));
+    }
+    let mut rules = local_rules(&answer, prefix);
+    rules.retain(|rule| !known.contains(&key(rule)));
+    for acls in rules.chunks(RULES_PER_COMMAND) {
+        metadata.propose(AddAcls { tenant: Default::default(), acls: acls.to_vec() }).await?;
+        tracing::info!(rules = acls.len(), "copied access rules of the source of a link");
+    }
+    Ok(())
+}
+
+fn key(rule: &AclRecord) -> ([i8; 4], [String; 3]) {
+    (
+        [rule.resource_type, rule.pattern_type, rule.operation, rule.permission],
+        [&rule.resource_name, &rule.principal, &rule.host].map(ToString::to_string),
+    )
+}
+
+/// The rules with the names of this cluster. Those that deny are first, so that an interruption allows nobody too much.
+fn local_rules(answer: &DescribeAclsResponse, prefix: &str) -> Vec<AclRecord> {
+    let mut rules = Vec::new();
+    for resource in &answer.resources {
+        let (pattern_type, name) = (resource.pattern_type, &*resource.resource_name);
+        let (pattern_type, name) = match resource.resource_type {
+            TOPIC if !prefix.is_empty() && (pattern_type, name) == (LITERAL, "*") => {
+                (PREFIXED, prefix.to_owned())
+            }
+            TOPIC => (pattern_type, format!("{prefix}{name}")),
+            GROUP | TRANSACTIONAL_ID => (pattern_type, name.to_owned()),
+            _ => continue,
+        };
+        rules.extend(resource.acls.iter().map(|acl| AclRecord {
+            resource_type: resource.resource_type,
+            pattern_type,
+            resource_name: name.as_str().into(),
+            principal: acl.principal.clone(),
+            host: acl.host.clone(),
+            operation: acl.operation,
+            permission: acl.permission_type,
+        }));
+    }
+    rules.sort_by_key(|rule| rule.permission != DENY);
+    rules
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_protocol::messages::describe_acls_response::{
+        AclDescription, DescribeAclsResource,
+    };
+
+    use super::*;
+
+    #[test]
+    fn rules_follow_the_prefix_and_those_that_deny_are_first() {
+        let (allow, cluster) = (3, 4);
+        let resource =
+            |(resource_type, name, permission_type): (i8, &str, i8)| DescribeAclsResource {
+                resource_type,
+                resource_name: name.into(),
+                pattern_type: LITERAL,
+                acls: vec![AclDescription { permission_type, ..Default::default() }],
+            };
+        let resources =
+            [(TOPIC, "*", allow), (cluster, "c", allow), (GROUP, "*", allow), (TOPIC, "t", DENY)];
+        let answer = DescribeAclsResponse {
+            resources: resources.map(resource).into(),
+            ..Default::default()
+        };
+        let names = |prefix| {
+            let name = |rule: &AclRecord| format!("{} {}", rule.pattern_type, rule.resource_name);
+            local_rules(&answer, prefix).iter().map(name).collect::<Vec<_>>()
+        };
+        assert_eq!(names(""), ["3 t", "3 *", "3 *"]);
+        assert_eq!(names("old-"), ["3 old-t", "4 old-", "3 *"]);
+    }
+}

@@ -1,0 +1,46 @@
+//! Records as far as they are needed to tell whether two logs are the same.
+//!
+//! Batches cannot tell: each cluster compacts on its own, and has its own leader epochs and producer ids.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use strandline_protocol::record_batch::{BatchError, RecordBatch};
+
+/// Maximum size of a decompressed batch.
+pub(crate) const BATCH_BYTES_MAX: usize = 256 << 20;
+
+/// A record or a transaction marker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Entry {
+    pub(crate) offset: i64,
+    /// Of its timestamp, key, value and headers.
+    pub(crate) digest: u64,
+    pub(crate) kind: Kind,
+}
+
+/// What an entry has to do with a transaction, and the id of its producer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Plain,
+    Transactional(i64),
+    Marker(i64),
+}
+
+/// The entries of a batch, in the order of their offsets.
+pub(crate) fn entries(batch: &RecordBatch) -> Result<Vec<Entry>, BatchError> {
+    let header = batch.header();
+    let kind = match (header.attributes.is_control(), header.attributes.is_transactional()) {
+        (true, _) => Kind::Marker(header.producer_id),
+        (false, true) => Kind::Transactional(header.producer_id),
+        (false, false) => Kind::Plain,
+    };
+    let mut found = Vec::new();
+    for record in &batch.records(BATCH_BYTES_MAX)? {
+        let record = record?;
+        let mut hasher = DefaultHasher::new();
+        (record.timestamp, record.key, record.value).hash(&mut hasher);
+        record.headers().for_each(|header| header.hash(&mut hasher));
+        found.push(Entry { offset: record.offset, digest: hasher.finish(), kind });
+    }
+    Ok(found)
+}

@@ -1,0 +1,92 @@
+//! What a broker does for a failback.
+
+use anyhow::{Context as _, Result, ensure};
+use serde::{Deserialize, Serialize};
+use strandline_metadata::Topic;
+use strandline_metadata::records::DeleteTopic;
+use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
+use strandline_settings::topic_settings::LINK_NAME;
+
+use super::CLOSED;
+use crate::definition::Definition;
+use crate::ends;
+use crate::links::Inner;
+use crate::opening::QUIET;
+use crate::topics::TopicSync;
+
+/// A step of the failback of one topic.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Step {
+    /// Its name in both clusters.
+    pub topic: String,
+    /// Its id here: proof that the admin port belongs to the cluster that was compared.
+    pub topic_id: [u8; 16],
+    /// What to do.
+    pub action: Action,
+}
+
+/// The steps in their order.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Action {
+    /// Refuse producers.
+    Close,
+    /// Let the link write to it.
+    Link {
+        /// Sum of the ends of its partitions when it was compared.
+        offsets: i64,
+        /// Whether the logs of the source begin with its own. If not, it is deleted and copied anew.
+        can_keep: bool,
+    },
+}
+
+impl Step {
+    pub(crate) async fn take(&self, inner: &Inner, definition: &Definition) -> Result<()> {
+        let (name, topology) = (&self.topic, inner.options.metadata.topology());
+        let topic = topology.topic_by_name("", name).filter(|topic| topic.id.0 == self.topic_id);
+        let topic = topic.with_context(|| {
+            format!("the cluster of this admin port does not have the {name} that was compared")
+        })?;
+        let is_selected = definition.local_name(name).as_ref() == Some(name);
+        ensure!(is_selected, "the link {} does not copy {name}", definition.name);
+        let link = topic.configs.get(LINK_NAME.name).map_or("", String::as_str);
+        let Action::Link { offsets, can_keep } = self.action else {
+            ensure!(link.is_empty() || super::is_closed(link), "the link {link} writes to {name}");
+            inner.set_link(topic, &format!("{}{CLOSED}", definition.name)).await?;
+            // For requests that were admitted a moment ago. One that takes longer makes the next step fail.
+            tokio::time::sleep(QUIET).await;
+            return Ok(());
+        };
+        ensure!(super::is_closed(link), "{name} is not closed");
+        let ends = ends::of_copy(&inner.options, topic).await;
+        let is_unchanged = ends.is_some_and(|ends| ends.iter().sum::<i64>() == offsets);
+        ensure!(is_unchanged, "{name} has changed since it was compared, or lacks a leader");
+        match can_keep {
+            true => Ok(inner.set_link(topic, &definition.name).await?),
+            false => copy_anew(inner, definition, topic).await,
+        }
+    }
+}
+
+async fn copy_anew(inner: &Inner, definition: &Definition, topic: &Topic) -> Result<()> {
+    let (name, metadata) = (&*topic.name, &inner.options.metadata);
+    let may_delete = inner.options.settings.get(&DELETE_TOPIC_ENABLE);
+    ensure!(may_delete, "{name} has to be copied anew, and delete.topic.enable is false");
+    // All that needs the source comes before the deletion.
+    let client = &definition.connect().await?;
+    let described = client.metadata(Some(&[name])).await?.topics.pop();
+    let described = described.filter(|topic| topic.error_code == 0);
+    let described = described.with_context(|| format!("the source has no {name}"))?;
+    let sync = TopicSync { definition, client, inner };
+    let create = sync.creation(name, name, sync.size(&described)).await?;
+    metadata.propose(DeleteTopic { topic_id: topic.id }).await?;
+    tracing::info!(link = definition.name, topic = name, "deleted a topic to copy it anew");
+    let created = metadata.propose(create).await;
+    // The link itself may have been faster.
+    let topology = metadata.topology();
+    let link = topology.topic_by_name("", name).and_then(|new| new.configs.get(LINK_NAME.name));
+    if link != Some(&definition.name) {
+        created.with_context(|| format!("{name} was deleted, and is not linked yet"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,46 @@
+//! Whether the source still has the log that was copied: the last records of the copy are fetched once more, and compared.
+
+use std::time::Duration;
+
+use strandline_log::LocalRead;
+use strandline_protocol::record_batch::{BatchError, RecordBatch};
+use strandline_replica::Partition;
+
+use crate::entries::{Entry, entries};
+
+/// Pause before the next look at a batch that is not durable yet.
+const DURABLE_PAUSE: Duration = Duration::from_millis(5);
+
+/// Whether a batch of the source has another record than the copy at one of their offsets. What only the object store has here,
+/// and what compaction has removed on either side, cannot be compared.
+pub(crate) async fn contradicts(copy: &Partition, batch: &RecordBatch) -> Result<bool, BatchError> {
+    let offset = batch.header().last_offset().min(copy.log().log_end_offset() - 1);
+    if offset < batch.header().base_offset {
+        return Ok(false);
+    }
+    match own_batch(copy, offset).await {
+        Some(own) => Ok(differ(&entries(&own)?, &entries(batch)?)),
+        None => Ok(false),
+    }
+}
+
+async fn own_batch(copy: &Partition, offset: i64) -> Option<RecordBatch> {
+    while copy.leader_epoch().is_some() {
+        let records = match copy.log().read(offset, 1, i64::MAX, true).ok()? {
+            LocalRead::Ready(records) => records,
+            LocalRead::Disk(plan) => tokio::task::spawn_blocking(|| plan.run()).await.ok()?.ok()?,
+        };
+        if let Some(batch) = records.batches().next() {
+            return batch.ok();
+        }
+        tokio::time::sleep(DURABLE_PAUSE).await;
+    }
+    None
+}
+
+fn differ(ours: &[Entry], theirs: &[Entry]) -> bool {
+    ours.iter().any(|entry| {
+        let found = theirs.binary_search_by_key(&entry.offset, |other| other.offset);
+        found.is_ok_and(|at| theirs[at].digest != entry.digest)
+    })
+}
