@@ -1,0 +1,146 @@
+//! Sources that lose records, delete topics, refuse the link, or die.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use strandline_harness::apache_kafka::ApacheKafka;
+use strandline_harness::batch::batch;
+use strandline_harness::broker::{Broker, BrokerOptions};
+use strandline_harness::clients::{Client, Reading, Span, Topic, Written};
+use strandline_harness::cluster::Cluster;
+use strandline_harness::command::Cmd;
+use strandline_harness::wait::wait_until;
+use strandline_harness::wire::Wire;
+
+use super::commands::{Admin, wait_for_problem};
+use super::logs::{self, read_all, twin};
+use super::{CONFIGS, PARTITIONS, TIMEOUT};
+use crate::suite::Run;
+
+/// Goal: a link never mixes two histories. Method: the source gets an older copy of its log, and then more records than were copied.
+pub(super) fn lose_records(run: &Run, kafka: &mut ApacheKafka, cluster: &Cluster) -> Result<()> {
+    let (admin, there) =
+        (Admin::of(cluster)?, logs::create(&kafka.bootstrap(), "torn", 1, &CONFIGS)?);
+    logs::write(&there, "first", 100)?;
+    admin.run(&format!("link create torn --from {} --topics torn", there.bootstrap))?;
+    let data = run.dir().join("kafka").join("data").join("torn-0");
+    let old = run.dir().join("old");
+    kafka.stop()?;
+    Cmd::new("cp").arg("-a").arg(&data).arg(&old).output()?;
+    kafka.start_again()?;
+    logs::write(&there, "lost", 50)?;
+    admin.wait_for_copies(&["torn"])?;
+    kafka.stop()?;
+    std::fs::remove_dir_all(&data)?;
+    std::fs::rename(&old, &data)?;
+    kafka.start_again()?;
+    logs::write(&there, "other", 200)?;
+    wait_for_problem(cluster, "has lost records")?;
+    ensure!(read_all(&twin(&there, cluster.bootstrap()))?.len() == 150, "the copy has changed");
+    let status: Vec<Value> = serde_json::from_str(&admin.run("link status --output json")?)?;
+    let row = status.iter().find(|row| row["topic"] == "torn").context("no status")?;
+    // The records are of 2023.
+    let is_old = row["lag_seconds"].as_u64().is_some_and(|seconds| seconds > 86_400);
+    let stands_still = row["lag"] == 150 && row["rate"] == 0 && row["seconds_left"].is_null();
+    ensure!(is_old && stands_still, "the status is {row}");
+    admin.run("link delete torn").map(drop)
+}
+
+/// With a broker of ours as the source.
+pub(super) fn check(run: &mut Run, cluster: &mut Cluster) -> Result<()> {
+    let options = BrokerOptions::new(run.dir().join("source")).allow_warnings();
+    let options =
+        options.set("authorizer.class.name", "acl").set("allow.everyone.if.no.acl.found", true);
+    let mut source = options.set("message.max.bytes", 8 << 20).start()?;
+    run.check("access rules are copied, and a missing right is named", refuse(&source, cluster));
+    run.check("a topic that grows, and is then made anew", replace_topic(&source, cluster));
+    let promoted = promote(run, &mut source, cluster);
+    run.check("topics of a dead cluster are promoted", promoted);
+    Ok(())
+}
+
+/// `strandline` with words that are separated by spaces, for the brokers at `bootstrap`.
+fn ask(bootstrap: &str, words: &str) -> Result<String> {
+    Broker::command_line()?.args(words.split(' ')).args(["--bootstrap", bootstrap]).output()
+}
+
+fn refuse(source: &Broker, cluster: &Cluster) -> Result<()> {
+    let (admin, bootstrap) = (Admin::of(cluster)?, source.bootstrap());
+    logs::create(bootstrap, "orders-secret", 1, &CONFIGS)?;
+    logs::create(bootstrap, "orders-own", 1, &CONFIGS)?;
+    logs::create(cluster.bootstrap(), "orders-own", 1, &CONFIGS)?;
+    for rule in [
+        "allow * all --topic orders-secret",
+        "deny * read --topic orders-secret",
+        "allow alice read --group shop",
+    ] {
+        ask(bootstrap, &format!("acl {rule}"))?;
+    }
+    admin.manual(&["link create", "--acls"], bootstrap)?.output()?;
+    wait_for_problem(cluster, "needs the right Read for the topic")?;
+    wait_for_problem(cluster, "a topic orders-own exists here already")?;
+    let wanted = ask(bootstrap, "acl list")?;
+    ensure!(wanted.contains("alice"), "the rules of the source are\n{wanted}");
+    wait_until("the rules are here", TIMEOUT, || {
+        Ok(ask(cluster.bootstrap(), "acl list")? == wanted)
+    })?;
+    admin.manual(&["link delete"], "")?.output().map(drop)
+}
+
+/// Goal: new partitions and large batches come along, but not the records of another topic with the same name, although it has the
+/// same leader epochs, and although the broker that knew the first one is gone.
+fn replace_topic(source: &Broker, cluster: &mut Cluster) -> Result<()> {
+    let (admin, bootstrap) = (Admin::of(cluster)?, source.bootstrap());
+    let there = logs::create(bootstrap, "twice", 1, &CONFIGS)?;
+    let here = twin(&there, cluster.bootstrap());
+    logs::write(&there, "first", 100)?;
+    admin.run(&format!("link create twice --from {bootstrap} --topics twice"))?;
+    admin.wait_for_copies(&["twice"])?;
+    ask(bootstrap, "topic alter twice --partitions 2")?;
+    Wire::connect(bootstrap)?.produce_anywhere(&there.name, 1, &batch(1, 3 << 20, 1))?;
+    admin.wait_for_copies(&["twice"])?;
+    logs::compare_batches(&there, &here, 1, 0)?;
+
+    ask(bootstrap, "topic delete twice")?;
+    logs::write(&logs::create(bootstrap, "twice", 1, &CONFIGS)?, "second", 300)?;
+    let leader = Wire::connect(&here.bootstrap)?.placements(&here.name)?[0].leader;
+    cluster.kill(leader)?;
+    cluster.start_again(leader)?;
+    wait_for_problem(
+        cluster,
+        "twice-0: the source no longer has the log that was copied up to offset 100:",
+    )?;
+    admin.run("link delete twice").map(drop)
+}
+
+/// Goal: what a dead cluster has left is whole, and can be written to. Method: the source is killed in the middle of transactions,
+/// which nobody can end any more.
+fn promote(run: &Run, source: &mut Broker, cluster: &Cluster) -> Result<()> {
+    let admin = Admin::of(cluster)?;
+    let input = logs::create(source.bootstrap(), "input", PARTITIONS, &CONFIGS)?;
+    let output = logs::create(source.bootstrap(), "output", PARTITIONS, &CONFIGS)?;
+    admin.run(&format!(
+        "link create dead --from {} --prefix old- --topics output",
+        input.bootstrap
+    ))?;
+    let copier = Client::Java.copy(&input, &output.name, "copier")?;
+    logs::write(&input, "writer", run.amount(20_000, 100_000))?;
+    let here = Topic { bootstrap: cluster.bootstrap().to_owned(), name: "old-output".to_owned() };
+    wait_until("records arrive", TIMEOUT, || {
+        Ok(Client::read_committed(&here).is_ok_and(|readings| !readings.is_empty()))
+    })?;
+    source.kill()?;
+    drop(copier);
+    let said = admin.run("link promote old-output")?;
+    ensure!(said.contains("what it has not sent is missing"), "it says: {said}");
+    admin.run("link delete dead")?;
+    let count = 100;
+    Client::Confluent.produce(&here, "after", Span { first: 0, count }, &["none"])?;
+    // No record behind an open transaction is committed.
+    wait_until("new records are committed", TIMEOUT, || {
+        let committed = Client::read_committed(&here)?;
+        let written = committed.iter().map(Reading::identify).collect::<Result<Vec<Written>>>()?;
+        let after = written.iter().filter(|written| written.producer == "after").count() as u64;
+        ensure!(after <= count, "{after} new records");
+        Ok(after == count)
+    })
+}

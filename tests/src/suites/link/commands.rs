@@ -1,0 +1,73 @@
+//! The commands of `strandline link`, and those of the manual.
+
+use anyhow::{Context as _, Result};
+use serde_json::Value;
+use strandline_harness::broker::Broker;
+use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::command::Cmd;
+use strandline_harness::wait::wait_until;
+use strandline_harness::{http, workspace};
+
+use super::TIMEOUT;
+use crate::tidy::fenced_lines;
+
+/// The command of the manual that is the first with all of `words`. It has `source` for the other cluster.
+pub(super) fn from_manual(words: &[&str], source: &str) -> Result<Cmd> {
+    let page = std::fs::read_to_string(workspace::root().join("docs/operations/migrate.md"))?;
+    let lines = fenced_lines(&page);
+    let mut commands = lines.iter().filter_map(|line| line.trim().strip_prefix("strandline "));
+    let line = commands.find(|line| words.iter().all(|word| line.contains(word)));
+    let line = line.with_context(|| format!("the manual has no {words:?}"))?;
+    let line = line.replace("kafka-1:9092", source).replace("new-1:9092", source).replace('\'', "");
+    Ok(Broker::command_line()?.args(line.split(' ')).timeout(TIMEOUT))
+}
+
+/// The admin port of a broker.
+#[derive(Debug, Clone)]
+pub(super) struct Admin(pub(super) String);
+
+impl Admin {
+    pub(super) fn of(cluster: &Cluster) -> Result<Self> {
+        Ok(Self(cluster.admin_address(NODES[0])?.to_owned()))
+    }
+
+    /// `strandline` with words that are separated by spaces.
+    pub(super) fn command(&self, words: &str) -> Result<Cmd> {
+        Ok(Broker::command_line()?
+            .args(words.split(' '))
+            .args(["--admin", &self.0])
+            .timeout(TIMEOUT))
+    }
+
+    pub(super) fn run(&self, words: &str) -> Result<String> {
+        self.command(words)?.output()
+    }
+
+    /// See [`from_manual`].
+    pub(super) fn manual(&self, words: &[&str], source: &str) -> Result<Cmd> {
+        Ok(from_manual(words, source)?.args(["--admin", &self.0]))
+    }
+
+    /// Waits until these topics are linked and lack nothing.
+    pub(super) fn wait_for_copies(&self, names: &[&str]) -> Result<()> {
+        let mut page = String::new();
+        let copied = wait_until("the copies lack nothing", TIMEOUT, || {
+            page = http::get_ok(&self.0, "/links").unwrap_or_default();
+            let links: Vec<Value> = serde_json::from_str(&page).unwrap_or_default();
+            let topics = links.iter().filter_map(|link| link["topics"].as_array()).flatten();
+            let complete: Vec<_> = topics.filter(|topic| topic["lag"] == 0).collect();
+            Ok(names.iter().all(|name| complete.iter().any(|topic| topic["topic"] == *name)))
+        });
+        copied.context(page)
+    }
+}
+
+/// Waits until a broker reports a problem with `part` in it: the one that leads the partition knows.
+pub(super) fn wait_for_problem(cluster: &Cluster, part: &str) -> Result<()> {
+    let mut pages = String::new();
+    let reported = wait_until(&format!("a link says `{part}`"), TIMEOUT, || {
+        pages = cluster.live().filter_map(|node| cluster.admin(node, "/links").ok()).collect();
+        Ok(pages.contains(part))
+    });
+    reported.context(pages)
+}
