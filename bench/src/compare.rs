@@ -8,8 +8,8 @@ use crate::apache_kafka::ApacheKafka;
 use crate::chart;
 use crate::machine::Prepared;
 use crate::metrics::{
-    backlog, cluster, connections, consume, failover, growth, idle, partitions, produce, rebalance,
-    recovery, replication, start, tls, transactions,
+    backlog, cluster, connections, consume, failover, growth, idle, link, partitions, produce,
+    rebalance, recovery, replication, start, tls, transactions,
 };
 use crate::row::{Row, table};
 use crate::system::{Strandline, System};
@@ -127,6 +127,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("growth", growth::rows),
     ("cluster", cluster::rows),
     ("replication", replication::rows),
+    ("link", link::rows),
     ("failover", failover::rows),
     ("transactions", transactions::rows),
     ("rebalance", rebalance::rows),

@@ -13,6 +13,9 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often a starting process is looked at.
 const POLL: Duration = Duration::from_millis(1);
 
+/// Has the address of the admin port, in the directory of a single broker of ours.
+const ADMIN_FILE: &str = "admin.txt";
+
 /// A broker product that can be started on an empty or a used directory.
 pub(crate) trait System {
     /// Name in tables.
@@ -140,6 +143,16 @@ impl Strandline {
         Ok(Self { binary, name: "Strandline" })
     }
 
+    /// Runs a command for the admin port of the broker that was spawned on `dir`.
+    pub(crate) fn administer(&self, dir: &Path, arguments: &[&str]) -> Result<()> {
+        let command = strandline_harness::broker::Broker::command_of(&self.binary).args(arguments);
+        command
+            .arg("--admin")
+            .arg(std::fs::read_to_string(dir.join(ADMIN_FILE))?)
+            .output()
+            .map(drop)
+    }
+
     /// Makes `ca.pem` and `broker.pem` in `dir`.
     pub(crate) fn create_certificates(&self, dir: &Path) -> Result<()> {
         let command = strandline_harness::broker::Broker::command_of(&self.binary);
@@ -161,7 +174,9 @@ impl System for Strandline {
         let mut listeners = format!("listeners=PLAINTEXT://{bootstrap}");
         let mut command = Command::new(&self.binary);
         command.arg("server").arg("--data").arg(dir);
-        command.args(["--set", "admin.listener=127.0.0.1:0"]);
+        let admin = format!("127.0.0.1:{}", free_port()?);
+        std::fs::write(dir.join(ADMIN_FILE), &admin)?;
+        command.arg("--set").arg(format!("admin.listener={admin}"));
         if let Some(TlsListener { address, certificate }) = tls {
             listeners.push_str(&format!(",SSL://{address}"));
             let certificate = certificate.display();

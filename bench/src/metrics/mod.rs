@@ -7,6 +7,7 @@ pub(crate) mod consume;
 pub(crate) mod failover;
 pub(crate) mod growth;
 pub(crate) mod idle;
+pub(crate) mod link;
 pub(crate) mod partitions;
 pub(crate) mod produce;
 pub(crate) mod rebalance;
