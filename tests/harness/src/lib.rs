@@ -26,6 +26,7 @@ pub mod machine;
 pub mod minio;
 pub mod network;
 pub mod object_store;
+pub mod old_kafka;
 pub mod parallel;
 pub mod postgres;
 pub mod process;

@@ -2,7 +2,7 @@
 //!
 //! Producers, transactions and groups work on the source; brokers on both sides are killed. Then the topics are cut over, or
 //! promoted because the source is dead, and failed back. Every record must be where it was, and groups and producers go on here.
-//! The full form also has retention that overtakes the link.
+//! The full form has three brokers of Kafka, retention that overtakes the link, and Kafka 2.8 as a second source.
 
 mod bad_days;
 mod commands;
@@ -17,6 +17,7 @@ use anyhow::Result;
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::Cluster;
+use strandline_harness::old_kafka::OldKafka;
 
 use self::migration::Source;
 use crate::suite::{Run, Suite};
@@ -46,6 +47,9 @@ const KAFKA: [(&str, &str); 6] = [
     ("auto.create.topics.enable", "false"),
 ];
 
+const REPLICATED: [(&str, &str); 2] =
+    [("default.replication.factor", "3"), ("min.insync.replicas", "2")];
+
 /// Access rules can be listed, and keep nobody out.
 const WITH_RULES: [(&str, &str); 2] =
     [("authorizer.class.name", "acl"), ("super.users", "User:ANONYMOUS")];
@@ -55,8 +59,20 @@ fn run(run: &mut Run) -> Result<()> {
         client.install()?;
     }
     let mut cluster = Cluster::start(&run.dir().join("three"), &WITH_RULES)?;
+    if run.is_full() {
+        let settings = [&KAFKA[..], &REPLICATED].concat();
+        let mut three = ApacheKafka::start_cluster(&run.dir().join("kafkas"), "512m", &settings)?;
+        migration::check(
+            run,
+            "three brokers of Apache Kafka",
+            Source::of(&mut three),
+            &mut cluster,
+        );
+    }
     let mut kafka = [ApacheKafka::start(&run.dir().join("kafka"), "512m", &KAFKA)?];
-    migration::check(run, "Apache Kafka", Source::of(&mut kafka), &mut cluster);
+    if !run.is_full() {
+        migration::check(run, "Apache Kafka", Source::of(&mut kafka), &mut cluster);
+    }
     let noticed = bad_days::lose_records(run, &mut kafka[0], &cluster);
     run.check("a source that has lost records is noticed", noticed);
     drop(kafka);
@@ -64,5 +80,12 @@ fn run(run: &mut Run) -> Result<()> {
     let failed_back = failback::there_and_back(run, &cluster);
     run.check("failback saves what never arrived", failed_back);
     run.check("clean stop", cluster.stop());
+    if run.is_full() {
+        let old = OldKafka::start(&run.dir().join("old-kafka"), &KAFKA)?;
+        let mut cluster = Cluster::start(&run.dir().join("three-more"), &[])?;
+        let source = Source { bootstrap: old.bootstrap(), victims: &mut [] };
+        migration::check(run, "Kafka 2.8", source, &mut cluster);
+        run.check("clean stop after Kafka 2.8", cluster.stop());
+    }
     Ok(())
 }

@@ -39,6 +39,17 @@ pub fn kafka_jars() -> Result<PathBuf> {
     )
 }
 
+/// The folder with the jars of an old Apache Kafka and its ZooKeeper.
+///
+/// # Errors
+/// When they cannot be downloaded.
+pub fn old_kafka_jars() -> Result<PathBuf> {
+    let versions = versions()?;
+    let artifacts = [("org.apache.kafka", "kafka_2.13"), ("org.slf4j", "slf4j-simple")];
+    let pinned = artifacts.map(|(group, name)| Ok((group, name, versions.of("old-kafka", name)?)));
+    jars("old-kafka", &pinned.into_iter().collect::<Result<Vec<_>>>()?)
+}
+
 /// The folder with the jars of the Java client.
 ///
 /// # Errors

@@ -18,7 +18,7 @@ mod versions;
 
 pub use frameworks::{connect_plugins, framework_classes, mirror_maker_jars};
 pub use go::{go_client, minio, versitygw};
-pub use maven::{java, java_client_classes, java_client_jars, kafka_jars};
+pub use maven::{java, java_client_classes, java_client_jars, kafka_jars, old_kafka_jars};
 pub use operations::{aws_provider, curl, ip, packaging, prometheus, seaweedfs, terraform};
 pub use previous::previous_program;
 pub use scripts::{cargo_fuzz, node_client, python, python_client};
