@@ -14,6 +14,7 @@ mod discovery;
 mod discovery_reconciler;
 mod last_write;
 mod links;
+mod maintenance;
 mod metrics;
 mod start_error;
 
@@ -28,7 +29,7 @@ use strandline_metadata::{ClusterOptions, Metadata, MetadataOptions, Registratio
 use strandline_protocol::clock::{Clock, Stopwatch, SystemClock};
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_telemetry::Exporter;
-use strandline_tiering::{Scrubber, Tier, TierDriver, TierHost};
+use strandline_tiering::Tier;
 use strandline_transport::Link;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -43,13 +44,12 @@ use self::metrics::{
     TierMemoryReport,
 };
 pub use self::start_error::StartError;
-use strandline_backup::{RestorePoints, StoredTopics, UNFINISHED};
+use strandline_backup::{
+    FollowedManifests, RestorePoints, StoredTopics, TierMove, UNFINISHED, check_directory,
+};
 use strandline_link::Links;
 use strandline_metrics::Metrics;
-use strandline_replica::compaction::Compactor;
-use strandline_replica::tier::{
-    BrokerTier, DeletedTopics, TierInventory, TierMetrics, UntieredRetention,
-};
+use strandline_replica::tier::{BrokerTier, TierInventory, TierMetrics};
 use strandline_replica::{
     Applier, AuditTopic, Balancer, BrokerLoads, HighWatermarks, Partitions, Replication,
     TransactionMarkers,
@@ -62,8 +62,7 @@ use strandline_settings::broker_settings::{
 };
 use strandline_settings::own_settings::{
     ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, JOURNAL_DIRECT_IO,
-    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_SCRUB_INTERVAL,
-    TIME_RESET,
+    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIME_RESET,
 };
 
 use self::discovery_reconciler::DiscoveryReconciler;
@@ -104,6 +103,7 @@ pub struct Node {
 #[derive(Debug, Clone, Default)]
 struct AdminServices {
     restore_points: Arc<OnceLock<Arc<RestorePoints>>>,
+    tier_move: Arc<OnceLock<Arc<TierMove>>>,
     stored_topics: Arc<OnceLock<StoredTopics>>,
     links: Arc<OnceLock<Links>>,
 }
@@ -147,7 +147,7 @@ impl Node {
         authorizer: Option<Arc<dyn Authorizer>>,
     ) -> Result<Self, StartError> {
         check_super_users(&settings).map_err(StartError::Security)?;
-        prepare_directory(&settings.data_dir())?;
+        prepare_directory(&settings.data_dir(), settings.get(&TIER_READ_ONLY))?;
         let bound = bind(&settings).await?;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
         let audit = Audit::open(&settings, Arc::clone(&clock));
@@ -176,7 +176,7 @@ impl Node {
             Replication::start(own, link, partitions, metadata.clone(), clock)
         });
         let applier = parts.apply(&metadata, &journal, &partitions, replication.clone()).await?;
-        let tier = parts.open_tier(&metadata).await?;
+        let (tier, followed) = parts.open_tier(&metadata).await?;
         let loads = BrokerLoads::new(
             (parts.node_id, parts.settings.data_dir()),
             metadata.clone(),
@@ -214,6 +214,7 @@ impl Node {
             broker,
         };
         node.run(applier, acceptors);
+        node.follow_original(followed).await;
         node.write_audit_topic(audit_lines);
         if node.link.is_some() {
             node.balance(loads);
@@ -248,34 +249,11 @@ impl Node {
             let metrics = TierMetrics::new(Arc::clone(tier), host.clone());
             broker.metrics.add_source(Box::new(metrics));
         }
-        let retention = UntieredRetention::new(host.clone(), &broker.settings);
-        self.background.spawn(retention.run(self.stop_background.clone()));
-        let compactor = Compactor::new(
-            Arc::clone(&broker.partitions),
-            broker.metadata.clone(),
-            Arc::clone(&broker.settings),
-            Arc::clone(&broker.clock),
-            broker.tier.clone(),
-            (&broker.memory, &broker.metrics),
-        );
-        self.background.spawn(compactor.run(self.stop_background.clone()));
-        let (metadata, tier) = (broker.metadata.clone(), broker.tier.clone());
-        let deleted = DeletedTopics::new(host.clone(), metadata, tier, broker.node_id);
-        self.background.spawn(deleted.run(self.stop_background.clone()));
-        if let Some(tier) = &broker.tier {
-            self.back_up(tier, host.clone());
-            let host: Arc<dyn TierHost> = Arc::new(host.clone());
-            let (tier, clock) = (Arc::clone(tier), Arc::clone(&broker.clock));
-            let interval = broker.settings.get(&TIER_SCRUB_INTERVAL);
-            let scrubber =
-                Scrubber::new(Arc::clone(&tier), Arc::clone(&host), Arc::clone(&clock), interval);
-            self.background.spawn(scrubber.run(self.stop_tier.subscribe()));
-            let task = TierDriver::new(tier, host, clock)
-                .with_waker(broker.partitions.tier_waker().clone());
-            self.background.spawn(task.run(self.stop_tier.subscribe()));
+        if !broker.is_read_only {
+            self.maintain(&host);
+            self.link_topics(host);
+            self.write_dead_letters();
         }
-        self.link_topics(host);
-        self.write_dead_letters();
         self.export_telemetry();
         let serving = self.forwarding.clone().serve();
         self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(serving));
@@ -299,7 +277,7 @@ impl Node {
         let keeping =
             Arc::clone(&broker.gate).close_while_relieved(broker.metadata.fenced_by_disk_stall());
         self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(keeping));
-        self.readiness.set(true);
+        self.readiness.set(!broker.is_read_only);
     }
 
     /// Takes part in moving replicas between brokers.
@@ -386,7 +364,7 @@ fn reachable(mut address: SocketAddr) -> SocketAddr {
     address
 }
 
-fn prepare_directory(dir: &Path) -> Result<(), StartError> {
+fn prepare_directory(dir: &Path, is_read_only: bool) -> Result<(), StartError> {
     let failed = |source| StartError::Directory { dir: dir.to_owned(), source };
     if dir.join(UNFINISHED).exists() {
         return Err(StartError::UnfinishedRestore { dir: dir.to_owned() });
@@ -394,7 +372,8 @@ fn prepare_directory(dir: &Path) -> Result<(), StartError> {
     std::fs::create_dir_all(dir).map_err(failed)?;
     let probe = dir.join(".writable");
     std::fs::write(&probe, b"").map_err(failed)?;
-    std::fs::remove_file(&probe).map_err(failed)
+    std::fs::remove_file(&probe).map_err(failed)?;
+    check_directory(dir, is_read_only).map_err(StartError::Role)
 }
 
 async fn bind(settings: &Settings) -> Result<Vec<BoundListener>, StartError> {
@@ -476,6 +455,7 @@ impl Parts {
             metadata: Arc::clone(&self.admin_metadata),
             loads: Arc::clone(&self.admin_loads),
             restore_points: Arc::clone(&self.services.restore_points),
+            tier_move: Arc::clone(&self.services.tier_move),
             stored_topics: Arc::clone(&self.services.stored_topics),
             links: Arc::clone(&self.services.links),
             disk: DiskWatch {
@@ -667,7 +647,11 @@ impl Parts {
         }
     }
 
-    async fn open_tier(&self, metadata: &Metadata) -> Result<Option<Arc<Tier>>, StartError> {
+    async fn open_tier(
+        &self,
+        metadata: &Metadata,
+    ) -> Result<(Option<Arc<Tier>>, Option<Arc<FollowedManifests>>), StartError> {
+        let followed = self.settings.get(&TIER_READ_ONLY).then(Arc::<FollowedManifests>::default);
         let bytes = |pool| usize::try_from(self.memory.pool(pool).limit()).unwrap_or(usize::MAX);
         let tier = strandline_replica::tier::open(
             &self.settings,
@@ -675,6 +659,7 @@ impl Parts {
             Arc::clone(&self.clock),
             bytes(PoolName::ChunkCache),
             bytes(PoolName::ReadAhead),
+            followed.clone().map(|manifests| manifests as _),
         )
         .await?;
         if let Some(tier) = &tier {
@@ -684,6 +669,6 @@ impl Parts {
             // The tier is opened once, so the cell is empty.
             let _ = self.inventory.set(inventory);
         }
-        Ok(tier)
+        Ok((tier, followed))
     }
 }

@@ -82,6 +82,8 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         Command::NoteProgress(_)
         | Command::DisputeLeader(_)
         | Command::ReserveTopic(_)
+        | Command::SetTierLocation(_)
+        | Command::RaiseLeaderEpoch(_)
         | Command::CreateStoredTopic(_) => THIRD,
     }
 }

@@ -5,3 +5,6 @@ pub const TOPIC: i8 = 2;
 
 /// A link to another cluster. Kafka's protocol has none.
 pub const LINK: i8 = 100;
+
+/// The location of the object store after a move. Only `SetTierLocation` changes it.
+pub(crate) const TIER: i8 = 101;

@@ -241,6 +241,21 @@ impl BackupStore {
         format::decode(key, envelope::open(Kind::RestorePoint, key, &stored, POINT_BYTES_MAX)?)
     }
 
+    /// Writes and deletes an empty object, to see that this broker can.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn probe(&self) -> Result<(), TierError> {
+        let key = self.key(&format!("{}.probe", new_id()));
+        self.put(&key, PutPayload::new()).await?;
+        self.delete(&key).await
+    }
+
+    /// Whether a key is that of a tail object or a restore point.
+    pub fn has(&self, key: &Path) -> bool {
+        key.prefix_matches(&self.prefix())
+    }
+
     /// Gives the store to a restored cluster, which knows it by a new id: the former cluster writes to it no more.
     ///
     /// # Errors

@@ -4,9 +4,11 @@ use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 
+use crate::checksum::crc32c;
 use crate::error::TierError;
 use crate::format::{
-    self, ManifestPage, OwnerRecord, PageRef, SegmentEntry, SegmentFooter, TrashList,
+    self, EntryEpoch, FooterEpoch, ManifestPage, OwnerRecord, PageRef, SegmentEntry, SegmentFooter,
+    TrashList,
 };
 use crate::object::{Footer, TAIL_BYTES};
 use crate::store::classify::classify;
@@ -21,6 +23,41 @@ const READ_BYTES: i64 = 8 << 20;
 /// # Errors
 /// `Corrupt` if it is not a whole segment object, `Store` if the store fails.
 pub async fn read_footer(store: &dyn ObjectStore, key: &Path) -> Result<SegmentFooter, TierError> {
+    read_end(store, key).await.map(|(footer, ..)| footer)
+}
+
+/// The entry that a manifest has for a segment object.
+///
+/// # Errors
+/// As [`read_footer`].
+pub async fn read_entry(store: &dyn ObjectStore, key: &Path) -> Result<SegmentEntry, TierError> {
+    let (footer, object_bytes, stored) = read_end(store, key).await?;
+    let object_bytes = i64::try_from(object_bytes).unwrap_or(i64::MAX);
+    let epoch = |epoch: &FooterEpoch| EntryEpoch {
+        leader_epoch: epoch.leader_epoch,
+        start_offset: epoch.start_offset,
+    };
+    Ok(SegmentEntry {
+        object_id: footer.object_id,
+        leader_epoch: footer.leader_epoch,
+        base_offset: footer.base_offset,
+        end_offset: footer.end_offset,
+        data_bytes: footer.data_bytes,
+        object_bytes,
+        footer_position: object_bytes - stored.len() as i64,
+        footer_checksum: crc32c(&stored),
+        max_timestamp: footer.max_timestamp,
+        created_at_ms: footer.created_at_ms,
+        leader_epochs: footer.leader_epochs.iter().map(epoch).collect(),
+        ..SegmentEntry::default()
+    })
+}
+
+/// The footer, the length of the object, and its bytes from the footer on.
+async fn read_end(
+    store: &dyn ObjectStore,
+    key: &Path,
+) -> Result<(SegmentFooter, u64, Bytes), TierError> {
     let object_bytes = store.head(key).await.map_err(|error| classify("head", key, error))?.size;
     let mut tail_bytes = object_bytes.min(TAIL_BYTES);
     loop {
@@ -28,7 +65,9 @@ pub async fn read_footer(store: &dyn ObjectStore, key: &Path) -> Result<SegmentF
         let tail = get_exact(store, key, range, usize::MAX).await?.pop().unwrap_or_default();
         let needed = Footer::tail_bytes(key, object_bytes, &tail)?;
         if needed <= tail_bytes {
-            return Ok(Footer::from_tail(key, object_bytes, &tail)?.into_record());
+            let footer = Footer::from_tail(key, object_bytes, &tail)?.into_record();
+            let before = usize::try_from(tail_bytes - needed).unwrap_or(0);
+            return Ok((footer, object_bytes, tail.slice(before..)));
         }
         tail_bytes = needed;
     }

@@ -47,6 +47,7 @@ mod stats;
 pub mod store;
 mod sweep;
 mod tier;
+pub mod transfer;
 mod trash;
 mod upload_plan;
 mod uploader;

@@ -47,6 +47,8 @@ pub struct TierOptions {
     /// The machine since it was started, and the device with the data directory: another one for the clone of a disk.
     /// [`Uuid::ZERO`] if that is not known.
     pub machine: Uuid,
+    /// The store is that of another cluster, and only read.
+    pub is_read_only: bool,
     /// The bucket, if the store is in one.
     pub bucket: Option<Bucket>,
     /// Segments up to this size are one PUT; larger ones are uploaded in parts.
@@ -118,6 +120,7 @@ impl TierOptions {
             writer: cluster_id,
             start: cluster_id,
             machine: Uuid::ZERO,
+            is_read_only: false,
             bucket: None,
             put_bytes_max: 32 * MIB,
             part_bytes: 16 * MIB,

@@ -282,7 +282,7 @@ impl Tier {
     }
 
     /// A request to the store succeeded.
-    pub(crate) fn report_success(&self) {
+    pub fn report_success(&self) {
         if self.outage.ends() {
             tracing::info!("the object store works again");
         }

@@ -58,20 +58,62 @@ pub(crate) struct RestoredLog {
     pub(crate) missing: i64,
 }
 
+/// A log that is empty, and what comes first.
+struct Begun {
+    log: Arc<PartitionLog>,
+    start: i64,
+    first: Option<Bytes>,
+    /// Nothing was ever stored of it.
+    is_lost: bool,
+}
+
 impl LogRestore {
     /// Restores one log as far as the store has it without a gap. A log of which the store has nothing goes on where it
     /// ended, empty.
     pub(crate) async fn restore(&self, wanted: WantedLog) -> Result<RestoredLog, RestoreError> {
-        let tp = wanted.tp;
+        let log_start = self.tables.partition_state(&wanted.tp).log_start_offset;
+        let mut source = Source::new(self, &wanted);
+        let stored_end = if wanted.ends_there { 0 } else { self.tails.end(&wanted.tp) };
+        let newest = source.known_end.max(stored_end);
+        let Begun { log, start, first, is_lost } = self.begin(&mut source).await?;
+        self.extend(&log, &mut source, first).await?;
+        let (transactions, now) = (Arc::clone(&self.transactions), self.clock.unix_millis());
+        let is_tiered = wanted.is_tiered;
+        blocking(move || {
+            log.flush()?;
+            let reached = if is_lost { log_start } else { log.log_end_offset() };
+            transactions.end_unknown(&log, now)?;
+            let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
+            Ok(RestoredLog { offsets, missing: (newest - reached).max(0) })
+        })
+        .await
+    }
+
+    /// Lets a log begin anew behind its manifest, with what the store has. Open transactions stay open.
+    pub(crate) async fn copy(&self, wanted: &WantedLog) -> Result<(), RestoreError> {
+        let mut source = Source::new(self, wanted);
+        let Begun { log, first, .. } = self.begin(&mut source).await?;
+        self.extend(&log, &mut source, first).await?;
+        blocking(move || Ok(log.flush()?)).await
+    }
+
+    /// Appends to such a log what the store has got since.
+    pub(crate) async fn go_on(
+        &self,
+        log: &Arc<PartitionLog>,
+        wanted: &WantedLog,
+    ) -> Result<(), RestoreError> {
+        let mut source = Source::new(self, wanted);
+        let next = source.read(log.log_end_offset()).await?;
+        self.extend(log, &mut source, next).await
+    }
+
+    async fn begin(&self, source: &mut Source<'_>) -> Result<Begun, RestoreError> {
+        let (tp, known_end) = (source.wanted.tp, source.known_end);
         let state = self.tables.partition_state(&tp);
         let (log_start, tiered_end) = (state.log_start_offset, state.tiered_end_offset);
         let known = log_start.max(tiered_end);
-        let known_end = wanted.known_end.unwrap_or(known).max(known);
-        let limit = if wanted.ends_there { known_end } else { i64::MAX };
-        let newest = if wanted.ends_there { known_end } else { self.tails.end(&tp).max(known_end) };
-        let mut source = Source { restore: self, wanted: &wanted, limit, segments: None };
         let first = source.read(known).await?;
-        // Nothing was ever stored of it.
         let is_lost = first.is_none() && state.manifest_version == 0;
         let (start, checkpoint) = match &first {
             _ if tiered_end >= log_start && known > 0 => (log_start, self.checkpoint(tp).await?),
@@ -89,31 +131,33 @@ impl LogRestore {
         };
         let journal = Arc::clone(&self.journal);
         let log = blocking(move || {
-            let log = journal.create_log(tp, PartitionLogOptions::default())?;
-            if start.max(checkpoint.offset) > 0 {
+            let log = match journal.log(&tp) {
+                Some(log) => log,
+                None => journal.create_log(tp, PartitionLogOptions::default())?,
+            };
+            if start.max(checkpoint.offset).max(log.log_end_offset()) > 0 {
                 log.reset(start, &checkpoint)?;
             }
             Ok(log)
         })
         .await?;
-        let mut next = first;
+        Ok(Begun { log, start, first, is_lost })
+    }
+
+    async fn extend(
+        &self,
+        log: &Arc<PartitionLog>,
+        source: &mut Source<'_>,
+        mut next: Option<Bytes>,
+    ) -> Result<(), RestoreError> {
         while let Some(batches) = next {
-            let (appended, before) = (Arc::clone(&log), log.log_end_offset());
-            let transactions = Arc::clone(&self.transactions);
+            let (appended, before) = (Arc::clone(log), log.log_end_offset());
+            let (transactions, limit) = (Arc::clone(&self.transactions), source.limit);
             blocking(move || append(&appended, &batches, limit, &transactions)).await?;
             let reached = log.log_end_offset();
             next = if reached > before { source.read(reached).await? } else { None };
         }
-        let (transactions, now) = (Arc::clone(&self.transactions), self.clock.unix_millis());
-        let is_tiered = wanted.is_tiered;
-        blocking(move || {
-            log.flush()?;
-            let reached = if is_lost { log_start } else { log.log_end_offset() };
-            transactions.abort_unknown(&log, now)?;
-            let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
-            Ok(RestoredLog { offsets, missing: (newest - reached).max(0) })
-        })
-        .await
+        Ok(())
     }
 
     /// Without the last object of the manifest nothing is known of the producers: the first batch of each is taken as it is.
@@ -124,7 +168,10 @@ impl LogRestore {
     }
 
     /// `None` for an object that is missing or damaged, which is kept in mind.
-    fn readable<T>(&self, read: Result<T, TierError>) -> Result<Option<T>, RestoreError> {
+    pub(crate) fn readable<T>(
+        &self,
+        read: Result<T, TierError>,
+    ) -> Result<Option<T>, RestoreError> {
         match read {
             Ok(read) => Ok(Some(read)),
             Err(error) if is_damage(&error) => {
@@ -146,11 +193,21 @@ pub(crate) fn is_damage(error: &TierError) -> bool {
 struct Source<'a> {
     restore: &'a LogRestore,
     wanted: &'a WantedLog,
+    /// The log has reached this offset at least.
+    known_end: i64,
     limit: i64,
     segments: Option<NewerSegments>,
 }
 
-impl Source<'_> {
+impl<'a> Source<'a> {
+    fn new(restore: &'a LogRestore, wanted: &'a WantedLog) -> Self {
+        let state = restore.tables.partition_state(&wanted.tp);
+        let known = state.log_start_offset.max(state.tiered_end_offset);
+        let known_end = wanted.known_end.unwrap_or(known).max(known);
+        let limit = if wanted.ends_there { known_end } else { i64::MAX };
+        Self { restore, wanted, known_end, limit, segments: None }
+    }
+
     /// Whole batches from the one with `offset` on; `None` if the store has none.
     async fn read(&mut self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
         let (restore, tp) = (self.restore, self.wanted.tp);
@@ -210,7 +267,7 @@ fn append(
     Ok(())
 }
 
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, RestoreError> + Send + 'static,
 ) -> Result<T, RestoreError> {
     let done = tokio::task::spawn_blocking(work).await;

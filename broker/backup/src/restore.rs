@@ -4,6 +4,7 @@
 //! anew; no broker starts on a directory that has such a folder.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,27 +16,39 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 use strandline_log::{AppendError, Journal, JournalOptions, LogError, OsDisk};
-use strandline_metadata::{MetadataError, RestoredBy, RestoredMetadata, Tables, Topology};
+use strandline_metadata::{
+    MetadataError, ProposeError, RestoredBy, RestoredMetadata, Tables, Topology,
+};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::record_batch::BatchError;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
 use strandline_resources::random_id;
+use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
     BackupKind, BackupObject, BackupStore, CommitOutcome, ManifestChange, ManifestLog,
-    ManifestState, RestorePoint, StoreFaultClass, Tier, TierError, TierOptions, cluster_of,
+    ManifestState, RestoreEnd, RestorePoint, StoreFaultClass, Tier, TierError, TierOptions,
+    cluster_of,
 };
 use thiserror::Error;
 
+use crate::deleted_tails::carry_over;
 use crate::log_restore::{LogRestore, RestoredLog, WantedLog};
+use crate::segments_alone;
 use crate::tail_index::TailIndex;
 use crate::transactions::RestoredTransactions;
 
 /// The folder of a restore that is not complete.
 pub const UNFINISHED: &str = "restoring";
 
+/// What a restore makes in a data directory.
+const PARTS: [&str; 2] = ["journal", "metadata"];
+
 /// Logs that are restored at the same time.
 const LOGS: usize = 32;
+
+/// Restores since a point that are told apart: leader epochs have 31 bits.
+const HISTORIES_MAX: i32 = 1_000;
 
 /// Why nothing was restored.
 #[derive(Debug, Error)]
@@ -52,6 +65,12 @@ pub enum RestoreError {
     /// The data directory has something already.
     #[error("`{}` has data already: delete it if nobody needs it, or choose another directory", .0.display())]
     NotEmpty(PathBuf),
+    /// Another restore is writing to the data directory.
+    #[error("another restore into `{}` is running", .0.display())]
+    Running(PathBuf),
+    /// The metadata of a read-only replica does not take a change.
+    #[error("the metadata does not take a change: {0}")]
+    Refused(#[from] ProposeError),
     /// The data directory cannot be written.
     #[error("cannot write to `{}`: {source}", path.display())]
     Directory {
@@ -105,8 +124,9 @@ pub struct Progress {
 pub struct Restored {
     /// The cluster.
     pub cluster_id: Uuid,
-    /// When the restore point was made, in milliseconds since 1970.
-    pub created_ms: i64,
+    /// When the restore point was made, in milliseconds since 1970. `None` if the store has none, and the topics are made of
+    /// its segments.
+    pub created_ms: Option<i64>,
     /// Objects that are missing or damaged, with the reason.
     pub damaged: Vec<String>,
     /// Topics by tenant and name.
@@ -124,30 +144,32 @@ pub struct RestoredTopic {
     pub missing: i64,
 }
 
+/// What a restore begins with.
+struct Found {
+    /// The restore point, if the store has any.
+    object: Option<BackupObject>,
+    ends: PointEnds,
+    metadata: RestoredMetadata,
+    damaged: Vec<String>,
+    unfinished: PathBuf,
+    _lock: File,
+}
+
 impl Restore {
     /// Restores the cluster.
     ///
     /// # Errors
     /// See [`RestoreError`]. The store is not changed before everything else is done.
     pub async fn run(self, progress: impl Fn(Progress) + Sync) -> Result<Restored, RestoreError> {
-        let cluster_id = match cluster_of(self.store.as_ref()).await {
-            Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => {
-                return Err(RestoreError::NoPoint(
-                    "no cluster has written to this store".to_owned(),
-                ));
-            }
-            found => found?,
-        };
+        let cluster_id = cluster_in(self.store.as_ref()).await?;
         let backup = BackupStore::new(Arc::clone(&self.store), cluster_id, Uuid::ZERO);
         let objects = backup.list().await?;
-        let (object, point, damaged) = newest_point(&backup, &objects, self.at_ms).await?;
-        // Not before there is something to restore: no broker starts on a directory that has this folder.
-        let unfinished = self.prepare()?;
-        let damaged = Mutex::new(damaged);
-        let metadata = read_metadata(&unfinished, &point)?;
-        let is_own_tail =
-            |tail: &BackupObject| tail.kind == BackupKind::Tail && tail.store_id == object.store_id;
-        let tails = objects.into_iter().filter(is_own_tail).collect();
+        let Found { object, ends, metadata, damaged, unfinished, _lock } =
+            self.find(&backup, cluster_id, &objects).await?;
+        let (mut tails, damaged) = (TailIndex::default(), Mutex::new(damaged));
+        if let Some(object) = &object {
+            tails.update(&backup, (&objects, object.store_id), &damaged).await?;
+        }
         let tables = metadata.tables().clone();
         let manifests = Arc::new(Manifests(tables.clone()));
         let options = TierOptions::new(cluster_id);
@@ -156,7 +178,7 @@ impl Restore {
         let logs = LogRestore {
             store: Arc::clone(&self.store),
             cluster_id,
-            tails: TailIndex::read(&backup, tails, &damaged).await?,
+            tails,
             backup: backup.clone(),
             tier,
             transactions: Arc::new(RestoredTransactions::new(
@@ -168,58 +190,94 @@ impl Restore {
             clock: Arc::clone(&self.clock),
             damaged,
         };
-        let restored = self.restore_logs(&logs, &metadata, &point, &progress).await?;
+        let restored = self.restore_logs(&logs, &metadata, &ends, &progress).await?;
+        let store_id = random_id();
+        carry_over(&logs, &BackupStore::new(Arc::clone(&self.store), cluster_id, store_id)).await?;
         let mut damaged = logs.damaged.into_inner();
         damaged.dedup();
         close_journal(journal).await?;
         let topics = topics(metadata.topology(), &restored);
         let offsets = restored.iter().map(|(tp, log)| (*tp, log.offsets)).collect();
-        let store_id = random_id();
+        let created_ms = object.map(|object| object.created_ms);
+        let later = objects.iter().filter(|other| Some(other.created_ms) >= created_ms);
+        let histories = later.map(|other| other.store_id).collect::<HashSet<_>>().len();
         let broker = RestoredBy {
             broker_id: self.broker_id,
             directory_id: random_id(),
             tier_store_id: store_id,
+            histories: i32::try_from(histories).unwrap_or(i32::MAX).clamp(1, HISTORIES_MAX),
         };
         metadata.write(&unfinished.join("metadata"), broker, &offsets).await?;
         // From here on the former cluster does not write to the store any more.
         backup.take_over(store_id, self.clock.unix_millis()).await?;
         self.finish(&unfinished)?;
-        Ok(Restored { cluster_id, created_ms: object.created_ms, damaged, topics })
+        Ok(Restored { cluster_id, created_ms, damaged, topics })
     }
 
-    /// An empty folder for the restore. What a former one has left goes.
-    fn prepare(&self) -> Result<PathBuf, RestoreError> {
+    /// The metadata to restore. The folder for it is not made before there is any: no broker starts on a directory that has one.
+    async fn find(
+        &self,
+        backup: &BackupStore,
+        cluster_id: Uuid,
+        objects: &[BackupObject],
+    ) -> Result<Found, RestoreError> {
+        let has_points = objects.iter().any(|object| object.kind != BackupKind::Tail);
+        if !has_points && self.at_ms.is_none() {
+            let segments = segments_alone::list(self.store.as_ref(), cluster_id).await?;
+            if !segments.is_empty() {
+                let (unfinished, _lock) = self.prepare()?;
+                let (store, mut damaged) = ((&self.store, cluster_id), Vec::new());
+                let metadata =
+                    segments_alone::metadata(store, segments, &self.clock, &mut damaged).await?;
+                let ends = PointEnds::default();
+                return Ok(Found { object: None, ends, metadata, damaged, unfinished, _lock });
+            }
+        }
+        let (object, point, damaged) = newest_point(backup, objects, self.at_ms).await?;
+        let (unfinished, _lock) = self.prepare()?;
+        let metadata = read_metadata(&unfinished, &point)?;
+        let ends = PointEnds::new(&point, object.created_ms);
+        Ok(Found { object: Some(object), ends, metadata, damaged, unfinished, _lock })
+    }
+
+    pub(crate) fn check_empty(&self) -> Result<(), RestoreError> {
+        let has = |part: &str| self.data_dir.join(part).exists();
+        match !has(UNFINISHED) && PARTS.into_iter().any(has) {
+            true => Err(RestoreError::NotEmpty(self.data_dir.clone())),
+            false => Ok(()),
+        }
+    }
+
+    /// An empty folder for the restore, and the lock that keeps others away. What a former one has left goes.
+    fn prepare(&self) -> Result<(PathBuf, File), RestoreError> {
         let dir = &self.data_dir;
         let unfinished = dir.join(UNFINISHED);
         let failed = |source| RestoreError::Directory { path: dir.clone(), source };
-        let parts = ["journal", "metadata"].map(|part| dir.join(part));
-        if unfinished.exists() {
-            for path in parts.iter().chain([&unfinished]).filter(|path| path.exists()) {
-                std::fs::remove_dir_all(path).map_err(failed)?;
-            }
-        } else if parts.iter().any(|part| part.exists()) {
-            return Err(RestoreError::NotEmpty(dir.clone()));
+        let lock = std::fs::create_dir_all(dir).and_then(|()| File::open(dir)).map_err(failed)?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => RestoreError::Running(dir.clone()),
+            TryLockError::Error(source) => failed(source),
+        })?;
+        self.check_empty()?;
+        let parts = PARTS.map(|part| dir.join(part));
+        for path in parts.iter().chain([&unfinished]).filter(|path| path.exists()) {
+            std::fs::remove_dir_all(path).map_err(failed)?;
         }
         std::fs::create_dir_all(&unfinished).map_err(failed)?;
-        Ok(unfinished)
+        Ok((unfinished, lock))
     }
 
     async fn restore_logs(
         &self,
         logs: &LogRestore,
         metadata: &RestoredMetadata,
-        point: &RestorePoint,
+        ends: &PointEnds,
         progress: &(impl Fn(Progress) + Sync),
     ) -> Result<HashMap<TopicPartition, RestoredLog>, RestoreError> {
-        let (topology, ends) = (metadata.topology(), ends(point));
-        let tiered: HashSet<Uuid> =
-            point.ends.iter().filter(|end| end.is_tiered).map(|end| end.topic_id).collect();
+        let topology = metadata.topology();
         let wanted = |tp: TopicPartition| WantedLog {
-            tp,
-            known_end: ends.get(&tp).copied(),
             ends_there: self.at_ms.is_some(),
-            is_tiered: tiered.contains(&tp.topic_id),
-            leader_epochs: metadata.leader_epochs(&tp),
+            ..ends.wanted(tp, metadata, &logs.tails)
         };
         let (done, all) = (AtomicUsize::new(0), topology.partition_count());
         progress(Progress { done: 0, all });
@@ -237,12 +295,23 @@ impl Restore {
     /// Moves everything to its place. The metadata last: without it a directory is no broker's.
     fn finish(&self, unfinished: &Path) -> Result<(), RestoreError> {
         let failed = |source| RestoreError::Directory { path: self.data_dir.clone(), source };
-        for part in ["journal", "metadata"] {
+        for part in PARTS {
             std::fs::rename(unfinished.join(part), self.data_dir.join(part)).map_err(failed)?;
         }
-        let sync = || std::fs::File::open(&self.data_dir)?.sync_all();
+        let sync = || File::open(&self.data_dir)?.sync_all();
         sync().map_err(failed)?;
         std::fs::remove_dir(unfinished).and_then(|()| sync()).map_err(failed)
+    }
+}
+
+/// The cluster of which a store has the whole and newest state.
+pub(crate) async fn cluster_in(store: &dyn ObjectStore) -> Result<Uuid, RestoreError> {
+    check_complete(store).await?;
+    match cluster_of(store).await {
+        Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => {
+            Err(RestoreError::NoPoint("no cluster has written to this store".to_owned()))
+        }
+        found => Ok(found?),
     }
 }
 
@@ -265,18 +334,18 @@ pub(crate) async fn newest_point(
             Err(error) => return Err(error.into()),
         }
     }
-    Err(RestoreError::NoPoint(match points.first() {
-            None => "the store has no restore points: it was written by an older version, or for less than a minute. \
-                     The records are there, but not which topics they belong to"
-                .to_owned(),
-            Some(_) if !damaged.is_empty() => {
-                format!("no restore point can be read: {}", damaged.join("; "))
-            }
-            Some(first) => format!(
-                "the oldest restore point is of {}",
-                date(first.created_ms)
-            ),
-        }))
+    Err(RestoreError::NoPoint(match points.first().zip(points.last()) {
+        None => "the store has no restore points: it was written by an older version, or for a few seconds only".to_owned(),
+        Some(_) if !damaged.is_empty() => {
+            format!("no restore point can be read: {}", damaged.join("; "))
+        }
+        // Rounded up: a time is given in seconds, and must not be before the point.
+        Some((first, last)) => format!(
+            "there is no restore point that old: choose a time from {} to {}",
+            date(first.created_ms + 999),
+            date(last.created_ms + 999)
+        ),
+    }))
 }
 
 /// The metadata of a restore point. `dir` is for a file that is deleted again.
@@ -328,12 +397,46 @@ fn partitions(topology: &Topology) -> impl Iterator<Item = (TopicPartition, (Str
     })
 }
 
-pub(crate) fn ends(point: &RestorePoint) -> HashMap<TopicPartition, i64> {
-    let end = |end: &strandline_tiering::RestoreEnd| {
-        let tp = TopicPartition { topic_id: end.topic_id, partition: end.partition };
-        (tp, end.end_offset)
-    };
-    point.ends.iter().map(end).collect()
+/// Where the logs ended when a restore point was made.
+#[derive(Debug, Default)]
+pub(crate) struct PointEnds {
+    /// With whether the records go to the store.
+    ends: HashMap<TopicPartition, (i64, bool)>,
+    created_ms: i64,
+}
+
+impl PointEnds {
+    pub(crate) fn new(point: &RestorePoint, created_ms: i64) -> Self {
+        let end = |end: &RestoreEnd| {
+            let tp = TopicPartition { topic_id: end.topic_id, partition: end.partition };
+            (tp, (end.end_offset, end.is_tiered))
+        };
+        Self { ends: point.ends.iter().map(end).collect(), created_ms }
+    }
+
+    /// Whether the records of a partition went to the store; `None` if it had no leader to say so.
+    pub(crate) fn is_tiered(&self, tp: &TopicPartition) -> Option<bool> {
+        self.ends.get(tp).map(|(_, is_tiered)| *is_tiered)
+    }
+
+    /// A log up to the point. One that had no leader then has what its leaders had stored before.
+    pub(crate) fn wanted(
+        &self,
+        tp: TopicPartition,
+        metadata: &RestoredMetadata,
+        tails: &TailIndex,
+    ) -> WantedLog {
+        let told = self.ends.get(&tp).map(|(end, _)| *end);
+        let is_stored =
+            || tails.end(&tp) > 0 || metadata.tables().partition_state(&tp).tiered_end_offset > 0;
+        WantedLog {
+            tp,
+            known_end: told.or_else(|| tails.end_at(&tp, self.created_ms)),
+            ends_there: true,
+            is_tiered: self.is_tiered(&tp).unwrap_or_else(is_stored),
+            leader_epochs: metadata.leader_epochs(&tp),
+        }
+    }
 }
 
 fn topics(

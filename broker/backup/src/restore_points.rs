@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use strandline_metadata::{Metadata, Topology};
 use strandline_protocol::TopicPartition;
@@ -23,6 +23,7 @@ use strandline_transport::{Lane, Link, LinkError, Service, answer};
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
+use crate::log_restore::is_damage;
 use crate::records::{StoreAnswer, StoreRequest, StoredEnd};
 use crate::tail_uploads::TailUploads;
 
@@ -34,6 +35,9 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long the metadata may take to write a snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest that the deletion of a topic waits for its newest records.
+const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// The longest wait for the first point of a process.
 const FIRST: Duration = Duration::from_secs(3);
@@ -172,6 +176,23 @@ impl RestorePoints {
         Ok(now)
     }
 
+    /// Has the newest records stored before topics are deleted, so that they come back whole. A deletion does not depend on the
+    /// store: it waits for `patience` at most.
+    pub async fn store_before_deletion(&self, patience: Duration) {
+        let (topology, index) = (self.metadata.topology(), self.metadata.applied_index());
+        if !topology.supports_backup() {
+            return;
+        }
+        let storing = topology.live_brokers().map(|broker| self.store_at(broker.broker_id, index));
+        let storing = join_all(storing.collect::<Vec<_>>());
+        let stored = tokio::time::timeout(patience.min(DELETION_DELAY_MAX), storing).await;
+        if !stored.is_ok_and(|stored| stored.iter().all(Result::is_ok)) {
+            tracing::info!(
+                "the newest records of deleted topics are not in the store: undelete lacks them"
+            );
+        }
+    }
+
     /// The time of each point, oldest first.
     ///
     /// # Errors
@@ -184,6 +205,12 @@ impl RestorePoints {
 
     async fn store(&self, metadata_index: u64) -> Result<Vec<RestoreEnd>, TierError> {
         self.metadata.reached(metadata_index).await;
+        // A partition that is new here would be missing in the point.
+        self.uploads.roles_applied().await;
+        if !self.metadata.topology().tier_location().target.is_empty() {
+            // No move is completed to a store that one broker cannot use, even if it has nothing to write now.
+            self.tier.backup().probe().await?;
+        }
         self.uploads.upload().await
     }
 
@@ -231,7 +258,11 @@ impl RestorePoints {
             let ends = match known {
                 Some(ends) => ends,
                 None => {
-                    let ranges = backup.tail_ranges(tail).await?;
+                    let ranges = match backup.tail_ranges(tail).await {
+                        // Another broker has deleted it with its point. One that is damaged must not prevent all points.
+                        Err(error) if is_damage(&error) => continue,
+                        ranges => ranges?,
+                    };
                     let end = |range: &TailRange| (range.topic_partition(), range.end_offset);
                     let ends: Vec<_> = ranges.iter().map(end).collect();
                     self.tails.lock().insert(tail.key.to_string(), ends.clone());

@@ -25,13 +25,13 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
-use strandline_settings::topic_settings::LINK_NAME;
-use strandline_tiering::{BackupKind, SegmentSource, Tier, TierOptions};
+use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
+use strandline_tiering::{BackupObject, SegmentSource, Tier, TierOptions};
 use thiserror::Error;
 
 use crate::log_restore::{LogRestore, RestoredLog, WantedLog};
 use crate::restore::{
-    Manifests, RestoreError, close_journal, ends, newest_point, open_journal, read_metadata,
+    Manifests, PointEnds, RestoreError, close_journal, newest_point, open_journal, read_metadata,
 };
 use crate::restore_points::{RestorePointError, RestorePoints};
 use crate::tail_index::TailIndex;
@@ -159,24 +159,21 @@ impl StoredTopics {
             let time = crate::date(object.created_ms);
             StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
         })?;
-        let is_tiered = point.ends.iter().any(|end| end.topic_id == topic.id && end.is_tiered);
-        if !is_tiered {
-            return Err(not_stored(source.name));
-        }
-        let ends = ends(&point);
+        let index = i64::try_from(metadata.index()).unwrap_or(i64::MAX);
+        // The point may be older than a restore: then its tails are those of another history.
+        let history = (objects.as_slice(), object.store_id);
+        let logs = self.logs(metadata.tables().clone(), index, history, damaged).await?;
+        let ends = PointEnds::new(&point, object.created_ms);
         let sources = topic.partitions.iter().zip(0..).map(|(registration, partition)| {
             let tp = TopicPartition { topic_id: topic.id, partition };
-            let wanted = WantedLog {
-                tp,
-                known_end: ends.get(&tp).copied(),
-                ends_there: true,
-                is_tiered,
-                leader_epochs: metadata.leader_epochs(&tp),
-            };
+            let wanted = ends.wanted(tp, &metadata, &logs.tails);
             Source { wanted, leader_epoch: registration.leader_epoch, version: 0 }
         });
-        let index = i64::try_from(metadata.index()).unwrap_or(i64::MAX);
-        let logs = self.logs(metadata.tables().clone(), index, damaged).await?;
+        let sources: Vec<Source> = sources.collect();
+        if !sources.iter().any(|source| source.wanted.is_tiered) {
+            close_journal(logs.journal).await?;
+            return Err(not_stored(source.name));
+        }
         let id = random_id();
         let reserve = ReserveTopic {
             topic_id: id,
@@ -191,7 +188,7 @@ impl StoredTopics {
             replication_factor: topic.replication_factor(),
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
         };
-        self.create(logs, sources.collect(), target, object.created_ms).await
+        self.create(logs, sources, target, object.created_ms).await
     }
 
     /// Brings a deleted topic back under its name.
@@ -226,16 +223,22 @@ impl StoredTopics {
                 known_end: None,
                 ends_there: false,
                 is_tiered: true,
-                leader_epochs: 0..leader_epoch.saturating_add(1),
+                // Segments of earlier leaders that no manifest has may be of a history that a restore has given up.
+                leader_epochs: *leader_epoch..leader_epoch.saturating_add(1),
             };
             Source { wanted, leader_epoch: *leader_epoch, version }
         });
         let sources: Vec<Source> = sources.collect();
-        let logs = self.logs(tables, index, Vec::new()).await?;
+        let backup = self.tier.backup();
+        let objects = backup.list().await.map_err(RestoreError::from)?;
+        let logs = self.logs(tables, index, (&objects, backup.store_id()), Vec::new()).await?;
+        let is_tiered =
+            former.configs.get(REMOTE_STORAGE_ENABLE.name).is_some_and(|is| is == "true");
         let has_any = sources
             .iter()
             .any(|source| source.version > 0 || logs.tails.end(&source.wanted.tp) > 0);
-        if !has_any {
+        if !has_any && !is_tiered {
+            close_journal(logs.journal).await?;
             return Err(not_stored(topic.name));
         }
         let target = Target {
@@ -277,13 +280,10 @@ impl StoredTopics {
         &self,
         tables: Tables,
         metadata_index: i64,
+        history: (&[BackupObject], Uuid),
         damaged: Vec<String>,
     ) -> Result<LogRestore, RestoreError> {
         let backup = self.tier.backup();
-        let mut tails = backup.list().await?;
-        tails.retain(|object| {
-            object.kind == BackupKind::Tail && object.store_id == backup.store_id()
-        });
         let cluster_id = self.tier.options().cluster_id;
         let store = Arc::clone(backup.store());
         let manifests = Arc::new(Manifests(tables.clone()));
@@ -293,15 +293,19 @@ impl StoredTopics {
             manifests,
             Arc::clone(&self.clock),
         );
-        let damaged = Mutex::new(damaged);
+        let (mut tails, damaged) = (TailIndex::default(), Mutex::new(damaged));
+        tails.update(&backup, history, &damaged).await?;
         Ok(LogRestore {
             store,
             cluster_id,
-            tails: TailIndex::read(&backup, tails, &damaged).await?,
+            tails,
             backup,
             tier,
+            transactions: Arc::new(RestoredTransactions::without_coordinator(
+                &tables,
+                metadata_index,
+            )),
             tables,
-            transactions: Arc::new(RestoredTransactions::without_coordinator(metadata_index)),
             journal: open_journal(&self.options.dir, &self.options.journal, &self.clock).await?,
             clock: Arc::clone(&self.clock),
             damaged,
@@ -378,7 +382,8 @@ impl StoredTopics {
         let place = (source.leader_epoch, source.version);
         let root = self.tier.write_history(to, place, entries, &segments).await?;
         let history = StoredHistory {
-            leader_epoch: source.leader_epoch,
+            // A leader may have been elected between the metadata of a point and its records.
+            leader_epoch: source.leader_epoch.max(log.latest_leader_epoch()),
             log_start_offset: start,
             manifest_version: source.version + 1,
             root_start_offset: root.as_ref().map_or(0, |root| root.start_offset),

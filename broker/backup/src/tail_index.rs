@@ -1,12 +1,13 @@
 //! Where the newest records of each partition are in the store.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
+use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use parking_lot::Mutex;
-use strandline_protocol::TopicPartition;
-use strandline_tiering::{BackupObject, BackupStore, TailRange, TierError};
+use strandline_protocol::{TopicPartition, Uuid};
+use strandline_tiering::{BackupKind, BackupObject, BackupStore, TailRange, TierError};
 
 use crate::log_restore::is_damage;
 
@@ -17,33 +18,53 @@ const READS: usize = 16;
 #[derive(Debug, Default)]
 pub(crate) struct TailIndex {
     ranges: HashMap<TopicPartition, Vec<(Path, TailRange)>>,
+    /// The objects, and when they were made.
+    objects: HashMap<Path, i64>,
 }
 
 impl TailIndex {
-    /// Reads the directories of tail objects. `damaged` gets the reasons why some of them cannot be read.
-    pub(crate) async fn read(
+    /// Takes the tail objects of one history among `listed`, and reads the directories of those that are new. `damaged` gets
+    /// the reasons why some of them cannot be read.
+    pub(crate) async fn update(
+        &mut self,
         backup: &BackupStore,
-        tails: Vec<BackupObject>,
+        (listed, store_id): (&[BackupObject], Uuid),
         damaged: &Mutex<Vec<String>>,
-    ) -> Result<Self, TierError> {
-        let read = async |tail: BackupObject| match backup.tail_ranges(&tail).await {
-            Ok(ranges) => Ok::<_, TierError>((tail.key, ranges)),
-            Err(error) if is_damage(&error) => {
-                damaged.lock().push(error.explain());
-                Ok((tail.key, Vec::new()))
-            }
-            Err(error) => Err(error),
-        };
-        let directories: Vec<(Path, Vec<TailRange>)> =
-            stream::iter(tails).map(read).buffer_unordered(READS).try_collect().await?;
-        let mut index = Self::default();
-        for (key, ranges) in directories {
+    ) -> Result<(), TierError> {
+        let is_own =
+            |tail: &&BackupObject| tail.kind == BackupKind::Tail && tail.store_id == store_id;
+        let tails: Vec<&BackupObject> = listed.iter().filter(is_own).collect();
+        let keys: HashSet<&Path> = tails.iter().map(|tail| &tail.key).collect();
+        if self.objects.keys().any(|key| !keys.contains(key)) {
+            self.objects.retain(|key, _| keys.contains(key));
+            self.ranges.retain(|_, ranges| {
+                ranges.retain(|(key, _)| keys.contains(key));
+                !ranges.is_empty()
+            });
+        }
+        let new = tails.into_iter().filter(|tail| !self.objects.contains_key(&tail.key));
+        let reads: Vec<_> = new.map(|tail| directory(backup, tail, damaged).boxed()).collect();
+        let directories: Vec<_> = stream::iter(reads).buffered(READS).try_collect().await?;
+        for (tail, ranges) in directories {
+            self.objects.insert(tail.key.clone(), tail.created_ms);
             for range in ranges {
-                let of_partition = index.ranges.entry(range.topic_partition());
-                of_partition.or_default().push((key.clone(), range));
+                let of_partition = self.ranges.entry(range.topic_partition());
+                of_partition.or_default().push((tail.key.clone(), range));
             }
         }
-        Ok(index)
+        Ok(())
+    }
+
+    /// All ranges of a partition.
+    pub(crate) fn of(&self, tp: &TopicPartition) -> &[(Path, TailRange)] {
+        self.ranges.get(tp).map_or(&[], Vec::as_slice)
+    }
+
+    /// The highest end of the ranges of a partition that were stored by a time.
+    pub(crate) fn end_at(&self, tp: &TopicPartition, time_ms: i64) -> Option<i64> {
+        let is_there = |key: &Path| self.objects.get(key).is_some_and(|made| *made <= time_ms);
+        let ranges = self.of(tp).iter().filter(|(key, _)| is_there(key));
+        ranges.map(|(_, range)| range.end_offset).max()
     }
 
     /// The ranges with `offset`; first the one that reaches furthest.
@@ -51,14 +72,28 @@ impl TailIndex {
         let holds = |(_, range): &&(Path, TailRange)| {
             (range.start_offset..range.end_offset).contains(&offset)
         };
-        let mut ranges: Vec<_> = self.ranges.get(tp).into_iter().flatten().filter(holds).collect();
+        let mut ranges: Vec<_> = self.of(tp).iter().filter(holds).collect();
         ranges.sort_by_key(|(_, range)| std::cmp::Reverse(range.end_offset));
         ranges
     }
 
     /// The highest end of all ranges of a partition.
     pub(crate) fn end(&self, tp: &TopicPartition) -> i64 {
-        let ranges = self.ranges.get(tp).into_iter().flatten();
-        ranges.map(|(_, range)| range.end_offset).max().unwrap_or(0)
+        self.of(tp).iter().map(|(_, range)| range.end_offset).max().unwrap_or(0)
+    }
+}
+
+async fn directory(
+    backup: &BackupStore,
+    tail: &BackupObject,
+    damaged: &Mutex<Vec<String>>,
+) -> Result<(BackupObject, Vec<TailRange>), TierError> {
+    match backup.tail_ranges(tail).await {
+        Ok(ranges) => Ok((tail.clone(), ranges)),
+        Err(error) if is_damage(&error) => {
+            damaged.lock().push(error.explain());
+            Ok((tail.clone(), Vec::new()))
+        }
+        Err(error) => Err(error),
     }
 }

@@ -13,7 +13,7 @@ use strandline_tiering::{RestoreEnd, TailObject, Tier, TierError};
 use tokio_util::sync::CancellationToken;
 
 /// Records that wait are uploaded before the interval ends when there are more bytes than this, and an object holds no more.
-const OBJECT_BYTES: u64 = 16 << 20;
+pub(crate) const OBJECT_BYTES: u64 = 16 << 20;
 
 /// How often an interval is looked at whether that much waits.
 const LOOKS: u32 = 10;
@@ -45,6 +45,11 @@ impl TailUploads {
     #[must_use]
     pub fn written_bytes(&self) -> u64 {
         self.host.journal_bytes()
+    }
+
+    /// Waits until this broker leads what its metadata says.
+    pub(crate) async fn roles_applied(&self) {
+        self.host.roles_applied().await;
     }
 
     /// Uploads every `interval`, earlier when much waits, until `stop`.

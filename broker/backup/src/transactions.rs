@@ -20,6 +20,7 @@ use crate::restore::RestoreError;
 
 /// [`TransactionRecord::state`]: ongoing, and decided but without all markers.
 const ONGOING: i8 = 1;
+const COMMITTED: i8 = 2;
 const OPEN: std::ops::RangeInclusive<i8> = ONGOING..=3;
 
 /// The transactions of the restored metadata.
@@ -29,6 +30,8 @@ pub(crate) struct RestoredTransactions {
     open: HashMap<i64, Arc<TransactionRecord>>,
     /// The last entry of the metadata.
     metadata_index: i64,
+    /// Whether a coordinator goes on with these logs.
+    has_coordinator: bool,
 }
 
 impl RestoredTransactions {
@@ -37,12 +40,17 @@ impl RestoredTransactions {
         let is_open = |record: &TransactionRecord| OPEN.contains(&record.state);
         let records = shards.flat_map(|shard| tables.transactions_of_shard(shard, is_open));
         let open = records.map(|record| (record.producer_id, record)).collect();
-        Self { open, metadata_index }
+        Self { open, metadata_index, has_coordinator: true }
     }
 
     /// For a topic that no coordinator knows: nobody ends what is open.
-    pub(crate) fn without_coordinator(metadata_index: i64) -> Self {
-        Self { open: HashMap::new(), metadata_index }
+    pub(crate) fn without_coordinator(tables: &Tables, metadata_index: i64) -> Self {
+        Self { has_coordinator: false, ..Self::new(tables, metadata_index) }
+    }
+
+    /// For logs that follow a living cluster: every marker stays as it is.
+    pub(crate) fn unchanged() -> Self {
+        Self { open: HashMap::new(), metadata_index: i64::MAX, has_coordinator: true }
     }
 
     /// Whether the coordinator ends the transaction that a producer has open in a log.
@@ -76,18 +84,16 @@ impl RestoredTransactions {
         }
     }
 
-    /// Aborts the transactions in a log that nobody would end. Blocks.
-    pub(crate) fn abort_unknown(
-        &self,
-        log: &PartitionLog,
-        now_ms: i64,
-    ) -> Result<(), RestoreError> {
+    /// Ends the transactions in a log that nobody would end. Only those are committed that other logs may show as committed.
+    /// Blocks.
+    pub(crate) fn end_unknown(&self, log: &PartitionLog, now_ms: i64) -> Result<(), RestoreError> {
         let tp = log.topic_partition();
         for producer in log.producers() {
             let Some(first_offset) = producer.transaction_first_offset else {
                 continue;
             };
-            if self.ends(&producer, &tp) {
+            let known = self.open.get(&producer.producer_id).filter(|_| self.ends(&producer, &tp));
+            if known.is_some() && self.has_coordinator {
                 continue;
             }
             let marker = TransactionMarker {
@@ -97,7 +103,15 @@ impl RestoredTransactions {
                 first_offset,
             };
             let (id, epoch) = (producer.producer_id, producer.epoch);
-            let marker = self.abort(marker).to_batch(id, epoch, now_ms)?;
+            let marker = match known.filter(|record| record.state == COMMITTED) {
+                Some(record) => TransactionMarker {
+                    committed: true,
+                    decision_index: record.decision_index,
+                    ..marker
+                },
+                None => self.abort(marker),
+            };
+            let marker = marker.to_batch(id, epoch, now_ms)?;
             let leader_epoch = log.latest_leader_epoch();
             let marker = place(&marker, log.log_end_offset(), leader_epoch)?;
             log.append(marker, leader_epoch, AppendOrigin::Replica, None)?;
@@ -137,7 +151,7 @@ mod tests {
             ..TransactionRecord::default()
         };
         let open = HashMap::from([(producer_id, Arc::new(record))]);
-        RestoredTransactions { open, metadata_index: 60 }
+        RestoredTransactions { open, metadata_index: 60, has_coordinator: true }
     }
 
     #[test]

@@ -95,7 +95,8 @@ impl AdminPort {
         Ok(said.trim_end().to_owned())
     }
 
-    async fn request(
+    /// The answer as it comes.
+    pub(super) async fn request(
         &self,
         method: &str,
         path: &str,

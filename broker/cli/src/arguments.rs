@@ -10,11 +10,13 @@ use strandline_protocol::compression::Codec;
 mod access;
 mod link;
 mod replay;
+mod restore;
 mod tier;
 
 pub(super) use self::access::*;
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::replay::{Position, Replay};
+pub(super) use self::restore::Restore;
 pub(super) use self::tier::{Tier, TierCommand};
 use super::record_format::RecordFormat;
 use super::timestamp::timestamp;
@@ -203,6 +205,12 @@ pub(super) struct Server {
     /// Any setting, by Kafka's name or ours, e.g. num.partitions=4
     #[arg(long = "set", value_name = "NAME=VALUE")]
     pub(super) set: Vec<String>,
+    /// Serve consumers from the object store of another cluster, and never write there
+    #[arg(long)]
+    pub(super) read_only: bool,
+    /// That store: a directory, or s3://bucket/prefix?endpoint=URL [default: tier.url]
+    #[arg(long, value_name = "DIR-or-URL", requires = "read_only")]
+    pub(super) from: Option<String>,
     /// Write the ready line to this file as well
     #[arg(long, value_name = "FILE")]
     pub(super) ready_file: Option<PathBuf>,
@@ -630,21 +638,7 @@ pub(super) enum ClusterCommand {
     ///
     /// Topics, settings, records, offsets of groups, users, access rules and quotas come back. This broker gets a replica of
     /// every partition; others join it as usual. If you interrupt the command, run it again.
-    Restore {
-        /// The object store: a directory, or s3://bucket/prefix?endpoint=URL [default: tier.url]
-        #[arg(long, value_name = "DIR-or-URL")]
-        from: Option<String>,
-        /// As it was at this time: an age such as 2h, or a date in UTC [default: the newest state]
-        #[arg(long, value_name = "TIME", value_parser = timestamp)]
-        at: Option<i64>,
-        /// Do not ask
-        #[arg(long)]
-        yes: bool,
-        #[command(flatten)]
-        configured: Configured,
-        #[command(flatten)]
-        output: Output,
-    },
+    Restore(Restore),
     /// Show whether the upgrade of all brokers is complete, so that it can be finalized
     Upgrade {
         /// Allow what only the new version can do. After that no broker can go back to the former version

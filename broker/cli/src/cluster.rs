@@ -49,10 +49,7 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         ClusterCommand::Replace { node, unclean, bootstrap } => {
             client(cluster_remove::replace(node, unclean, bootstrap))
         }
-        ClusterCommand::Restore { from, at, yes, configured, output } => {
-            let output = output.output;
-            restore::run(restore::Arguments { from, at, yes, configured, output })
-        }
+        ClusterCommand::Restore(arguments) => restore::run(arguments),
         ClusterCommand::Recover { lost, yes, configured } => recover::run(&configured, &lost, yes),
         ClusterCommand::Upgrade { finalize, config, admin } => {
             client(upgrade(admin, config, finalize))

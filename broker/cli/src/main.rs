@@ -51,6 +51,7 @@ mod text_file;
 mod tier;
 mod tier_cat;
 mod tier_cost;
+mod tier_move;
 mod timestamp;
 mod topic;
 mod user;

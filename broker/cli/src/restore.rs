@@ -3,8 +3,11 @@
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use object_store::ObjectStore;
 use serde_json::json;
 use strandline_backup::{Progress, Restore, Restored, date};
 use strandline_broker::node::cluster::{init, own_node};
@@ -13,22 +16,16 @@ use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::NODE_ID;
 use strandline_settings::own_settings::{
-    CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, TIER_URL,
+    CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, TIER_CREATE_BUCKET, TIER_URL,
 };
-use strandline_tiering::{StoreLocation, StoreOptions, open_store};
+use strandline_tiering::StoreLocation;
+use strandline_tiering::transfer::{Copied, open_existing, open_new};
 
-use super::arguments::{Configured, DataFormat};
+use super::arguments::{DataFormat, Restore as Arguments};
 use super::cluster::settings;
 use super::directory_owner::give_to_owner;
 use super::output::{confirm, note, table};
-
-pub(super) struct Arguments {
-    pub(super) from: Option<String>,
-    pub(super) at: Option<i64>,
-    pub(super) yes: bool,
-    pub(super) configured: Configured,
-    pub(super) output: DataFormat,
-}
+use super::tier_move::{end_progress, show_copied};
 
 pub(super) fn run(arguments: Arguments) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -38,42 +35,79 @@ pub(super) fn run(arguments: Arguments) -> Result<ExitCode> {
 async fn restore(arguments: Arguments) -> Result<ExitCode> {
     let settings = settings(&arguments.configured)?;
     let configured = settings.get(&TIER_URL);
-    let from = arguments.from.clone().or_else(|| configured.clone());
-    let from = from.context("name the store with --from, or with tier.url in --config")?;
-    let location: StoreLocation = from.parse().map_err(explained)?;
-    if let StoreLocation::Directory(dir) = &location {
-        ensure!(dir.is_dir(), "there is no directory {}", dir.display());
-    }
+    let own =
+        arguments.from.clone().or_else(|| arguments.to.clone()).or_else(|| configured.clone());
+    let option = if arguments.copy_of.is_some() { "of the copy with --to" } else { "with --from" };
+    let own =
+        own.with_context(|| format!("name the store {option}, or with tier.url in --config"))?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
-    let opened = open_store(&location, &StoreOptions::default(), Arc::clone(&clock)).await;
-    note(format!(
-        "The cluster that wrote to {from} will be restored into {}. If a broker of it is still alive, it will not write to \
-         the store any more.",
-        settings.data_dir().display()
-    ));
+    let original = arguments.copy_of.as_ref().unwrap_or(&own);
+    let opened = open(original, &clock).await?;
+    let data_dir = settings.data_dir();
+    note(match arguments.copy_of {
+        Some(_) => format!(
+            "The objects of {original} will be copied to {own}, and a second cluster is made of them in {}.",
+            data_dir.display()
+        ),
+        None => format!(
+            "The cluster that wrote to {own} will be restored into {}. If a broker of it is still alive, it will not write \
+             to the store any more.",
+            data_dir.display()
+        ),
+    });
     if !arguments.yes && !confirm("Restore it?") {
         note("nothing was changed; without a terminal, --yes answers the question");
         return Ok(ExitCode::FAILURE);
     }
-    let restore = Restore {
-        store: opened.map_err(explained)?,
+    let mut restore = Restore {
+        store: Arc::clone(&opened),
         at_ms: arguments.at,
-        data_dir: settings.data_dir(),
+        data_dir,
         broker_id: broker_id(&settings),
         journal: journal(&settings),
-        clock,
+        clock: Arc::clone(&clock),
     };
-    let restored = restore.run(show).await?;
+    if arguments.copy_of.is_some() {
+        let (location, create) =
+            (own.parse().map_err(explained)?, settings.get(&TIER_CREATE_BUCKET));
+        restore.store = open_new(&location, create, clock).await.map_err(explained)?;
+        copy(&restore, opened).await?;
+        note(format!(
+            "The objects are copied. If what follows is interrupted, go on with --from {own}"
+        ));
+    }
+    let restored = Box::pin(restore.run(show)).await?;
     if settings.get(&CLUSTER_LISTENER).is_some() {
         // Others need certificates to join.
         init(&settings, Vec::new()).await?;
     }
     give_to_owner(&settings.data_dir())?;
-    report(arguments.output, &restored, arguments.at.is_some())?;
-    if configured.as_deref() != Some(from.as_str()) {
-        note(format!("Start the broker with tier.url={from}: most records are there."));
+    report(arguments.output.output, &restored, arguments.at.is_some())?;
+    if configured.as_deref() != Some(own.as_str()) {
+        note(format!("Start the broker with tier.url={own}: most records are there."));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn open(url: &str, clock: &Arc<dyn Clock>) -> Result<Arc<dyn ObjectStore>> {
+    let location: StoreLocation = url.parse().map_err(explained)?;
+    if let StoreLocation::Directory(dir) = &location {
+        ensure!(dir.is_dir(), "there is no directory {}", dir.display());
+    }
+    open_existing(&location, Arc::clone(clock)).await.map_err(explained)
+}
+
+async fn copy(restore: &Restore, original: Arc<dyn ObjectStore>) -> Result<()> {
+    let copied = Copied::default();
+    let mut copying = Box::pin(restore.copy_from(original, &copied));
+    loop {
+        let done = tokio::time::timeout(Duration::from_secs(1), &mut copying).await;
+        show_copied(copied.objects.load(Ordering::Relaxed), copied.bytes.load(Ordering::Relaxed));
+        if let Ok(done) = done {
+            end_progress();
+            return Ok(done?);
+        }
+    }
 }
 
 fn explained(error: strandline_tiering::TierError) -> anyhow::Error {
@@ -115,10 +149,18 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         })
         .collect();
     table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING"], &rows)?;
+    let Some(created_ms) = restored.created_ms else {
+        note(
+            "The store has no restore points, so that only the records in its segments are back, also those that were deleted \
+             in the last tier.trash.retention. Missing are newer records, partitions and topics without a segment, the names and \
+             settings of topics, offsets of groups, users, access rules and quotas. `strandline topic clone` gives a topic its name.",
+        );
+        return Ok(());
+    };
     note(format!(
         "Cluster {} is as it was at {}{}.",
         restored.cluster_id,
-        date(restored.created_ms),
+        date(created_ms),
         if is_former { "" } else { ", with the records that were stored since" }
     ));
     Ok(())

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use strandline_settings::broker_settings::DATA_DIR;
+use strandline_settings::own_settings::{TIER_READ_ONLY, TIER_URL};
 use strandline_settings::{Loader, Machine, Profile};
 
 use super::arguments::Server;
@@ -18,6 +19,12 @@ pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
     }
     if let Some(data) = &arguments.data {
         loader.flag("--data", DATA_DIR.setting(), &data.display().to_string())?;
+    }
+    if arguments.read_only {
+        loader.flag("--read-only", TIER_READ_ONLY.setting(), "true")?;
+    }
+    if let Some(from) = &arguments.from {
+        loader.flag("--from", TIER_URL.setting(), from)?;
     }
     for warning in loader.warnings() {
         note(format!("strandline: {warning}"));

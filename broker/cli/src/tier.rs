@@ -15,7 +15,7 @@ use super::arguments::{Bootstrap, DataFormat, Tier, TierCommand};
 use super::cluster::show_as;
 use super::home;
 use super::output::{changed, line, note, table};
-use super::{tier_cat, tier_cost};
+use super::{tier_cat, tier_cost, tier_move};
 
 /// `ListOffsets`: first offset on local disk (KIP-405).
 const EARLIEST_LOCAL: i64 = -4;
@@ -54,6 +54,9 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         }
         TierCommand::Adopt { execute, admin } => {
             adopt(&AdminPort::new(admin, config)?, execute).await
+        }
+        TierCommand::Move { url, cancel: _, admin } => {
+            tier_move::run(&AdminPort::new(admin, config)?, url).await
         }
         TierCommand::Snapshot { admin } => {
             AdminPort::new(admin, config)?.post(RESTORE_POINTS, SNAPSHOT).await?;

@@ -359,7 +359,11 @@ impl Client {
             let found = answer.responses.first().and_then(|of| of.partition_responses.first());
             let found =
                 found.ok_or_else(|| ClientError::Missing(format!("{topic}-{partition}")))?;
-            check(found.error_code, || format!("produce to {topic}-{partition}"))?;
+            // The code alone does not say which policy.
+            let is_policy = found.error_code == ErrorCode::PolicyViolation.code();
+            let policy = found.error_message.as_deref().filter(|_| is_policy);
+            let policy = policy.map_or_else(String::new, |text| format!(" ({text})"));
+            check(found.error_code, || format!("produce to {topic}-{partition}{policy}"))?;
             Ok(found.base_offset)
         })
         .await

@@ -11,6 +11,7 @@ use strandline_protocol::codec::Uuid;
 use strandline_protocol::{TopicPartition, panics};
 use strandline_resources::random_bytes;
 use strandline_settings::broker_settings::{PRODUCER_ID_EXPIRATION_MS, REPLICA_LAG_TIME_MAX_MS};
+use strandline_settings::own_settings::TIER_READ_ONLY;
 use strandline_settings::{Settings, TopicConfig};
 use tokio::sync::watch;
 
@@ -301,6 +302,10 @@ impl Applier {
         registration: &PartitionRegistration,
         config: &TopicConfig,
     ) -> Result<(), LogError> {
+        if self.settings.get(&TIER_READ_ONLY) {
+            // It is served when its log has caught up with the store.
+            return Ok(());
+        }
         match self.assigned_role(registration) {
             AssignedRole::Lead => return self.lead(partition, registration, config),
             AssignedRole::Follow(leader) => {

@@ -48,6 +48,7 @@ mod partition;
 mod partitions;
 pub mod purgatory;
 mod queue;
+mod read_only;
 mod records;
 mod rejected_batches;
 pub mod replica;

@@ -165,7 +165,7 @@ impl Partitions {
     }
 
     /// The image at this index, or a later one, is applied.
-    pub(super) fn applied_index(&self) -> u64 {
+    pub fn applied_index(&self) -> u64 {
         *self.applied.borrow()
     }
 

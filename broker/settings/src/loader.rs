@@ -12,7 +12,9 @@ use super::file;
 use super::kafka_only::{is_kafka_only, reason_without_meaning};
 use super::listeners::ADMIN;
 use super::machine::Machine;
-use super::own_settings::{TIER_DEFAULT_ENABLE, TIER_URL};
+use super::own_settings::{
+    AUDIT_TOPIC, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_DEFAULT_ENABLE, TIER_READ_ONLY, TIER_URL,
+};
 use super::registry::{
     broker_setting, broker_settings, name_of_listener, setting_of_listener, suggestion,
 };
@@ -354,7 +356,25 @@ fn check_together(settings: &Settings) -> Result<(), String> {
     if asked && settings.get(&TIER_DEFAULT_ENABLE) && !settings.tiering() {
         return Err(format!("{} needs {}", TIER_DEFAULT_ENABLE.name, TIER_URL.name));
     }
-    Ok(())
+    check_read_only(settings)
+}
+
+fn check_read_only(settings: &Settings) -> Result<(), String> {
+    if !settings.get(&TIER_READ_ONLY) {
+        return Ok(());
+    }
+    let unfit = [
+        (CLUSTER_LISTENER.name, settings.get(&CLUSTER_LISTENER).is_some()),
+        (CLUSTER_JOIN.name, !settings.get(&CLUSTER_JOIN).is_empty()),
+        (AUDIT_TOPIC.name, settings.get(&AUDIT_TOPIC).is_some()),
+    ];
+    match unfit.into_iter().find(|(_, is_set)| *is_set) {
+        Some((name, _)) => {
+            Err(format!("a read-only replica runs alone and writes to no topic: remove {name}"))
+        }
+        None if settings.tiering() => Ok(()),
+        None => Err(format!("a read-only replica needs a store: use --from, or {}", TIER_URL.name)),
+    }
 }
 
 #[cfg(test)]

@@ -281,6 +281,11 @@ settings! {
             default: Fallback::Text("0.023"),
             validator: PRICE,
         };
+    TIER_READ_ONLY: bool = BrokerStatic "tier.read.only",
+        "Whether this broker is a read-only replica: it serves consumers from what another cluster writes to tier.url, and \
+         never writes there." {
+            default: Fallback::Text("false"),
+        };
     TIER_RESTORE_INTERVAL: Duration = BrokerStatic "tier.restore.interval",
         "Time between two restore points, each a cut through the whole cluster. They stay as long as deleted objects do \
          (tier.trash.retention)." {
@@ -304,7 +309,7 @@ settings! {
         };
     TIER_TAIL_INTERVAL: Duration = BrokerStatic "tier.tail.interval",
         "The longest time before new records of tiered topics are in the object store, for a restore. Segments follow \
-         when they are sealed." {
+         when they are sealed. A read-only replica looks for new records ten times as often." {
             default: Fallback::Text("30000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(100),

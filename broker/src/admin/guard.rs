@@ -22,10 +22,10 @@ use strandline_security::{
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::LISTENER_SECURITY_PROTOCOL_MAP;
 use strandline_settings::listeners::ADMIN;
-use strandline_settings::own_settings::TENANT_USERS;
+use strandline_settings::own_settings::{TENANT_USERS, TIER_READ_ONLY};
 
 use super::listener::Peer;
-use crate::api::{SecurityProtocol, secured, security_protocol};
+use crate::api::{READ_ONLY, SecurityProtocol, secured, security_protocol};
 
 /// Pages without a login.
 const OPEN: [&str; 3] = ["/healthz", "/readyz", "/version"];
@@ -44,6 +44,7 @@ pub struct Guard {
     pub(super) tls: Option<Arc<ServerTls>>,
     authenticator: Option<Arc<Authenticator>>,
     users_have_tenants: bool,
+    is_read_only: bool,
     access: Arc<OnceLock<Access>>,
 }
 
@@ -57,8 +58,9 @@ impl Guard {
         let is_own = |item: &String| {
             item.split_once(':').is_some_and(|(name, _)| name.eq_ignore_ascii_case(ADMIN))
         };
+        let is_read_only = settings.get(&TIER_READ_ONLY);
         if !map.iter().any(is_own) {
-            return Ok(Self::default());
+            return Ok(Self { is_read_only, ..Self::default() });
         }
         let protocol = security_protocol(settings, ADMIN)?;
         if protocol == SecurityProtocol::SaslPlaintext {
@@ -66,7 +68,7 @@ impl Guard {
         }
         let (tls, authenticator) = secured(settings, ADMIN, protocol)?;
         let users_have_tenants = settings.get(&TENANT_USERS);
-        Ok(Self { tls, authenticator, users_have_tenants, access })
+        Ok(Self { tls, authenticator, users_have_tenants, is_read_only, access })
     }
 
     /// Its certificate; `None` if the port has no TLS.
@@ -96,6 +98,9 @@ impl Guard {
                 Ok(admitted) => user = admitted,
                 Err(refused) => return refused,
             }
+        }
+        if guard.is_read_only && !method.is_safe() {
+            return (StatusCode::FORBIDDEN, format!("{READ_ONLY}\n")).into_response();
         }
         let response = next.run(request).await;
         if !method.is_safe()

@@ -81,6 +81,8 @@ pub struct AdminState {
     pub metadata: Arc<OnceLock<Metadata>>,
     /// For `/tier/restore-points`; empty without a tier, and until it is open.
     pub restore_points: Arc<OnceLock<Arc<RestorePoints>>>,
+    /// For `/tier/move`; empty without a tier, and until it is open.
+    pub tier_move: Arc<OnceLock<Arc<strandline_backup::TierMove>>>,
     /// For `/topics`; empty without a tier, and until it is open.
     pub stored_topics: Arc<OnceLock<StoredTopics>>,
     /// For `/links`; empty until the broker serves clients.
@@ -149,6 +151,7 @@ impl AdminServer {
             .route("/tier/cost", get(tier_cost))
             .route("/tier/adopt", post(tier_adopt))
             .route("/tier/restore-points", get(restore_points_page).post(take_restore_point))
+            .merge(super::tier_move::routes())
             .route("/topics/clone", post(clone_topic))
             .route("/topics/undelete", post(undelete_topic))
             .merge(links::routes())
@@ -298,7 +301,7 @@ struct Objects {
     missing: bool,
 }
 
-const NO_STORE: &str = "this broker has no object store\n";
+pub(super) const NO_STORE: &str = "this broker has no object store\n";
 
 async fn tier_objects(
     State(state): State<AdminState>,
@@ -311,7 +314,7 @@ async fn tier_objects(
 }
 
 /// Lines as they come.
-fn streamed(lines: Receiver<String>) -> Body {
+pub(super) fn streamed(lines: Receiver<String>) -> Body {
     let next = |mut lines: Receiver<String>| async {
         let line = lines.recv().await?;
         Some((Ok::<_, Infallible>(line), lines))

@@ -14,6 +14,7 @@ mod moves;
 mod restore_points;
 mod status;
 mod tenants;
+mod tier_move;
 
 pub use cost::Prices;
 pub use guard::{Access, Guard};

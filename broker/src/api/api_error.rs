@@ -8,7 +8,7 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_security::quota::ControllerMutationQuota;
 
-use super::Broker;
+use super::{Broker, READ_ONLY};
 
 /// As Kafka's class of that name: the error of one entry of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,9 +22,9 @@ impl ApiError {
         Self { code, message: StrBytes::from(message.into()) }
     }
 
-    /// An error with Kafka's usual message.
+    /// An error with Kafka's usual message. The one policy that comes without a message of its own is that of a replica.
     pub(crate) fn plain(code: ErrorCode) -> Self {
-        Self::new(code, code.message())
+        Self::new(code, if code == ErrorCode::PolicyViolation { READ_ONLY } else { code.message() })
     }
 }
 

@@ -8,6 +8,10 @@ use strandline_security::{Operation, Resource, ResourceType};
 
 use super::{Broker, RequestContext};
 
+/// Why a read-only replica answers POLICY_VIOLATION.
+pub(crate) const READ_ONLY: &str =
+    "this broker is a read-only replica: send changes to the original cluster";
+
 /// Where a refusal shows in the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
@@ -244,6 +248,7 @@ pub fn is_allowed(
     let row = row_of(context, operation, resource.kind);
     let is_own = context.tenant.is_none() || row.is_some_and(|row| row.is_of_tenant);
     let is_allowed = is_own
+        && !is_refused_by_replica(broker, operation, resource.kind)
         && (context.is_broker || broker.authorizer.check(context.caller(), operation, resource));
     if is_allowed
         && row.is_some_and(Access::is_change)
@@ -273,6 +278,13 @@ pub fn require_any(
     Err(refused(broker, context, operation, Resource { kind, name: "*" }))
 }
 
+/// A read-only replica has groups of its own. Everything else is the original's.
+fn is_refused_by_replica(broker: &Broker, operation: Operation, kind: ResourceType) -> bool {
+    use Operation::{Alter, AlterConfigs, Create, Delete, Write};
+    let is_change = matches!(operation, Write | Create | Delete | Alter | AlterConfigs);
+    broker.is_read_only && is_change && kind != ResourceType::Group
+}
+
 /// The error of a refusal, which goes to the audit log.
 fn refused(
     broker: &Broker,
@@ -280,6 +292,9 @@ fn refused(
     operation: Operation,
     resource: Resource<'_>,
 ) -> ErrorCode {
+    if is_refused_by_replica(broker, operation, resource.kind) {
+        return ErrorCode::PolicyViolation;
+    }
     if context.freshness.misses() {
         broker.audit.denied(context.caller(), context.api_key, operation, resource);
     }

@@ -1,7 +1,8 @@
 //! The state that request handlers share.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use strandline_backup::RestorePoints;
 use strandline_coordinator::GroupCoordinator;
 use strandline_coordinator::share::{SharePartitions, ShareSessions};
 use strandline_coordinator::transaction::TransactionCoordinator;
@@ -38,6 +39,10 @@ pub struct Broker {
     pub share_sessions: ShareSessions,
     /// `None` without an object store.
     pub tier: Option<Arc<Tier>>,
+    /// Empty without an object store that this broker writes to.
+    pub restore_points: Arc<OnceLock<Arc<RestorePoints>>>,
+    /// `tier.read.only`.
+    pub is_read_only: bool,
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
     pub namespace: Namespace,

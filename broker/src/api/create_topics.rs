@@ -95,8 +95,12 @@ fn allow(broker: &Broker, context: &RequestContext, name: &str) -> Result<(), Ap
     if is_allowed(broker, context, Operation::Create, Resource::CLUSTER) {
         return Ok(());
     }
-    authorization::require(broker, context, Operation::Create, Resource::topic(name))
-        .map_err(|code| ApiError::new(code, "Authorization failed."))
+    authorization::require(broker, context, Operation::Create, Resource::topic(name)).map_err(
+        |code| match code {
+            ErrorCode::PolicyViolation => ApiError::plain(code),
+            _ => ApiError::new(code, "Authorization failed."),
+        },
+    )
 }
 
 /// Creates a topic for Metadata with the broker's defaults and waits until this broker serves it. The

@@ -84,6 +84,12 @@ pub async fn handle(
         asked.name.is_some()
     });
     let timeout = request.timeout_ms;
+    let is_tiered = |topic: &Arc<Topic>| broker.settings.topic(&topic.configs).tiered;
+    if let Some(points) = broker.restore_points.get()
+        && resolved.iter().any(|(_, outcome)| outcome.as_ref().is_ok_and(is_tiered))
+    {
+        Box::pin(points.store_before_deletion(super::api_error::timeout(timeout) / 2)).await;
+    }
     let jobs = resolved.into_iter().map(|(asked, outcome)| async move {
         let outcome = match outcome {
             Ok(topic) => delete(broker, context, &topic, timeout).await.map(|()| topic),

@@ -246,8 +246,11 @@ impl Asked<'_> {
     }
 
     fn tiered_end(&self, partition: &Partition) -> i64 {
-        let state = self.broker.metadata.tables();
-        state.partition_state(&partition.topic_partition()).tiered_end_offset
+        let tp = partition.topic_partition();
+        match &self.broker.tier {
+            Some(tier) => tier.tiered_end_offset(tp),
+            None => self.broker.metadata.tables().partition_state(&tp).tiered_end_offset,
+        }
     }
 
     /// The record with the largest timestamp. The object store is searched only if nothing is here: newer data

@@ -217,7 +217,7 @@ impl<'a> Answer<'a> {
         if check_topic_name(name).is_err() {
             return Err(ErrorCode::InvalidTopicException);
         }
-        if !self.may_create {
+        if !self.may_create || broker.is_read_only {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
         let cluster = Resource::CLUSTER;

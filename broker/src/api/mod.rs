@@ -108,6 +108,7 @@ pub mod update_features;
 mod voter_changes;
 pub mod write_txn_markers;
 
+pub(crate) use authorization::READ_ONLY;
 pub use broker::Broker;
 pub use context::{RequestContext, Software};
 use dispatch::{Reply, ResponseTo};

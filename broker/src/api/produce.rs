@@ -143,6 +143,9 @@ impl Append<'_> {
                     let appended = self.partition(tp, data).await;
                     appended.map_err(|rejected| (Some(tp), rejected))
                 }
+                Err(code @ ErrorCode::PolicyViolation) => {
+                    Err((None, Rejected::new(code, authorization::READ_ONLY)))
+                }
                 Err(code) => Err((None, Rejected::new(code, ""))),
             };
             partition_responses.push(match result {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strandline_backup::{
-    RestorePoints, RestorePointsOptions, StoredTopics, StoredTopicsOptions, TailUploads,
+    RestorePoints, RestorePointsOptions, StoredTopics, StoredTopicsOptions, TailUploads, TierMove,
 };
 use strandline_log::JournalOptions;
 use strandline_replica::tier::BrokerTier;
@@ -52,7 +52,11 @@ impl Node {
             Arc::clone(&points),
             Arc::clone(&broker.clock),
         );
+        let (metadata, clock) = (broker.metadata.clone(), Arc::clone(&broker.clock));
+        let moving =
+            TierMove::new(&broker.settings, metadata, Arc::clone(tier), Arc::clone(&points), clock);
         // The node starts once, so the cells are empty.
+        let _ = self.services.tier_move.set(Arc::new(moving));
         let _ = self.services.restore_points.set(points);
         let _ = self.services.stored_topics.set(stored_topics);
     }

@@ -15,7 +15,7 @@ use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Namespace,
 use strandline_settings::broker_settings::{
     GROUP_SHARE_MAX_SHARE_SESSIONS, MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS,
 };
-use strandline_settings::own_settings::THREADS;
+use strandline_settings::own_settings::{THREADS, TIER_READ_ONLY};
 use strandline_telemetry::ClientMetrics;
 use strandline_tiering::Tier;
 use tokio_util::sync::CancellationToken;
@@ -109,16 +109,15 @@ impl Parts {
         let client_metrics = Arc::new(ClientMetrics::new(&self.settings, Arc::clone(&self.clock)));
         self.metrics.add_source(Box::new(Arc::clone(&client_metrics)));
         let users = Users::new(metadata.clone());
-        let access = Access {
-            users: users.clone(),
-            authorizer: Arc::clone(&authorizer),
-            audit: Arc::clone(&audit),
-        };
+        let (rules, log) = (Arc::clone(&authorizer), Arc::clone(&audit));
+        let access = Access { users: users.clone(), authorizer: rules, audit: log };
         // The broker is made once, so the cell is empty.
         let _ = self.admin_access.set(access);
         Arc::new(Broker {
             node_id: self.node_id,
             users,
+            restore_points: self.services.restore_points,
+            is_read_only: self.settings.get(&TIER_READ_ONLY),
             settings: self.settings,
             metadata,
             journal,

@@ -20,6 +20,9 @@ pub enum StartError {
         dir.display()
     )]
     UnfinishedRestore { dir: PathBuf },
+    /// The data directory is that of a read-only replica and this is none, or the other way round.
+    #[error("{0}")]
+    Role(String),
     /// The audit log cannot be opened.
     #[error("cannot open the audit log (audit.file)")]
     Audit(#[source] std::io::Error),

@@ -24,6 +24,8 @@
 //! | `SetLogStart` | leader epoch; never backwards |
 //! | `CommitTier` | leader epoch, tiered end, version; no gap, no overlap, nothing lost (I18, I19) |
 //! | `SetTierStore` | the store that the caller saw is the remembered one |
+//! | `SetTierLocation` | the version that the caller saw is the current one |
+//! | `RaiseLeaderEpoch` | the topic exists; never backwards |
 //! | `SetLevel` | upwards only, within what every registered broker supports |
 //! | `FenceBroker` | the incarnation is the registered one |
 //! | `RemoveBroker` | the broker is fenced and no partition has only it in sync |
@@ -199,6 +201,8 @@ impl Image {
             Command::ReserveTopic(c) => self.reserve_topic(c),
             Command::CreateStoredTopic(c) => self.create_stored_topic(index, c),
             Command::SetTierStore(c) => self.set_tier_store(&c),
+            Command::SetTierLocation(c) => self.set_tier_location(&c),
+            Command::RaiseLeaderEpoch(c) => self.raise_leader_epoch(&c),
             Command::FenceBroker(c) => self.fence_broker(&c),
             Command::RemoveBroker(c) => self.remove_broker(&c),
             Command::AlterPartition(c) => self.alter_partition(broker_id, &c),

@@ -22,7 +22,7 @@ use super::limits::Limits;
 use crate::image::tables::partition_shard;
 use crate::image::{ManifestEntry, ManifestRoot, PartitionState};
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::records::{CommitTier, SetTierStore};
+use crate::records::{CommitTier, SetTierLocation, SetTierStore};
 
 impl Image {
     pub(super) fn commit_tier(&mut self, command: CommitTier) -> Outcome {
@@ -39,6 +39,15 @@ impl Image {
             entry.insert_entry(Arc::new(new));
             Ok(Reply::Tiered { version })
         })
+    }
+
+    pub(super) fn set_tier_location(&mut self, command: &SetTierLocation) -> Outcome {
+        if command.version != self.topology.tier_location().version {
+            return Err(Refusal::ManifestConflict);
+        }
+        self.topology.set_tier_location(command);
+        self.topology_changed = true;
+        Ok(Reply::Done)
     }
 
     pub(super) fn set_tier_store(&mut self, command: &SetTierStore) -> Outcome {

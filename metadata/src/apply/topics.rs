@@ -18,7 +18,7 @@ use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{
     ConfigChange, CreatePartitions, CreateStoredTopic, CreateTopic, DeleteTopic, ForgetTopic,
-    PartitionAssignment, ReserveTopic, SetConfigs, SetLogStart,
+    PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart,
 };
 use crate::resource_type;
 
@@ -143,6 +143,7 @@ impl Image {
         self.topology_changed = true;
         self.drop_topic_offsets(&topic.id);
         let mut tiered = Vec::new();
+        let may_come_back = level::remembers_deleted_topics(self.topology.level);
         for partition in 0..topic.partitions.len() {
             let partition = i32::try_from(partition).expect("the limit fits");
             let key = TopicPartition { topic_id: topic.id, partition };
@@ -151,8 +152,10 @@ impl Image {
                 continue;
             }
             let state = self.tables.change(shard, |shard| shard.partitions.remove(&key));
-            // A version above 0 means that objects were once committed, so some may still exist.
-            tiered.extend(state.filter(|state| state.manifest_version > 0).map(|s| (partition, s)));
+            // A version above 0 means that objects were once committed, so some may still exist. A topic that comes back needs
+            // its log starts as well.
+            let is_kept = |state: &Arc<PartitionState>| may_come_back || state.manifest_version > 0;
+            tiered.extend(state.filter(is_kept).map(|state| (partition, state)));
         }
         for origin in &*topic.origins {
             self.topology.clones.remove(&(*origin, topic.id));
@@ -164,14 +167,14 @@ impl Image {
             deleted_timestamp: self.timestamp,
             partitions: tiered,
             origins: topic.origins.clone(),
-            former: level::remembers_deleted_topics(self.topology.level).then(|| former(&topic)),
+            former: may_come_back.then(|| former(&topic)),
         };
         self.tables.change_deleted(|topics| topics.insert(topic.id, Arc::new(deleted)));
         Ok(Reply::Done)
     }
 
     /// A crash leaves nothing behind: what was written under the id goes like that of a deleted topic.
-    pub(super) fn reserve_topic(&mut self, command: ReserveTopic) -> Outcome {
+    pub(crate) fn reserve_topic(&mut self, command: ReserveTopic) -> Outcome {
         let topic_id = command.topic_id;
         if topic_id == Uuid::ZERO || self.topology.topic(&topic_id).is_some() {
             return Err(Refusal::TopicExists);
@@ -191,7 +194,7 @@ impl Image {
         Ok(Reply::Done)
     }
 
-    pub(super) fn create_stored_topic(
+    pub(crate) fn create_stored_topic(
         &mut self,
         index: u64,
         command: CreateStoredTopic,
@@ -235,6 +238,18 @@ impl Image {
             });
         }
         Ok(created)
+    }
+
+    pub(super) fn raise_leader_epoch(&mut self, command: &RaiseLeaderEpoch) -> Outcome {
+        let topic = self.topology.topics.get_mut(&command.topic_id).ok_or(Refusal::UnknownTopic)?;
+        for partition in &mut Arc::make_mut(topic).partitions {
+            if partition.leader_epoch < command.leader_epoch {
+                partition.leader_epoch = command.leader_epoch;
+                partition.partition_epoch += 1;
+            }
+        }
+        self.topology_changed = true;
+        Ok(Reply::Done)
     }
 
     pub(super) fn forget_topic(&mut self, command: &ForgetTopic) -> Outcome {

@@ -91,6 +91,10 @@ commands! {
     CreateStoredTopic,
     /// Remembers the object store that the manifests refer to.
     SetTierStore,
+    /// Takes a step of a move to another object store.
+    SetTierLocation,
+    /// Lets a read-only replica lead in a higher epoch.
+    RaiseLeaderEpoch,
     /// Takes everything from a broker that does not answer.
     FenceBroker,
     /// Forgets a broker.

@@ -5,6 +5,7 @@ mod balancer;
 #[cfg(test)]
 mod balancer_test;
 mod clocks;
+mod following;
 mod leadership;
 mod liveness;
 mod placement;
@@ -14,6 +15,7 @@ mod voters;
 
 pub use balancer::{Disk, Load, Move, balance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks};
+pub use following::follow;
 pub(crate) use leadership::{
     allows_unclean, appoint, assign_shards, depose, elect, has_leader, leave_isr, lose_records,
 };

@@ -10,6 +10,7 @@ pub(crate) mod quotas;
 pub(crate) mod reassignment;
 pub(crate) mod sharded;
 pub(crate) mod tables;
+mod tier_location;
 pub(crate) mod topology;
 pub(crate) mod transaction;
 

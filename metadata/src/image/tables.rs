@@ -42,7 +42,7 @@ pub struct DeletedTopic {
     pub name: StrBytes,
     /// Cluster time of the deletion, milliseconds.
     pub deleted_timestamp: i64,
-    /// What was known about the data of those partitions that had some in the tier.
+    /// What was known about the data of its partitions; before level 3 only of those that had some in the tier.
     pub partitions: Vec<(i32, Arc<PartitionState>)>,
     /// Other topics whose objects it refers to.
     pub origins: Arc<[Uuid]>,

@@ -254,6 +254,11 @@ impl Topology {
         level::supports_leaving_tier(self.level)
     }
 
+    /// Whether deleted topics can come back, and the store can move: all brokers store their newest records on request.
+    pub fn supports_backup(&self) -> bool {
+        level::remembers_deleted_topics(self.level)
+    }
+
     /// Whether the partitions of a broker are to move to others.
     pub fn is_draining(&self, broker_id: i32) -> bool {
         let configs = self.configs(BROKER_RESOURCE, "", &broker_id.to_string());

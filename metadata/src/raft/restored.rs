@@ -23,13 +23,18 @@ use crate::image::group_offsets::GroupOffsets;
 use crate::image::sharded::SHARDS;
 use crate::image::tables::{GroupEntry, TableShard, partition_shard};
 use crate::image::{
-    COORDINATOR_SHARDS, NO_BROKER, PartitionRegistration, ShardOwner, Tables, Topology,
-    TransactionState,
+    BrokerRegistration, COORDINATOR_SHARDS, NO_BROKER, PartitionRegistration, ShardOwner, Tables,
+    Topology, TransactionState,
 };
+use crate::level;
 use crate::metadata::lock;
-use crate::records::{EndTransaction, GroupRecord, TransactionRecord};
+use crate::outcome::Refusal;
+use crate::records::{
+    CreateStoredTopic, EndTransaction, GroupRecord, PartitionAssignment, ReserveTopic,
+    SnapshotHeader, TransactionRecord,
+};
 use crate::snapshot::reserve::AvailableSpace;
-use crate::snapshot::{Capture, Header, SnapshotStore, read_snapshot};
+use crate::snapshot::{Capture, Header, RaftPosition, SnapshotStore, read_snapshot};
 
 /// Elections of a partition, or of the group, that the former cluster can have held since.
 const ELECTIONS: i32 = 100_000;
@@ -52,6 +57,8 @@ pub struct RestoredBy {
     pub directory_id: Uuid,
     /// The id that its object store has from now on.
     pub tier_store_id: Uuid,
+    /// Clusters that have written to the store since the point, its own included. Each restore has begun another one.
+    pub histories: i32,
 }
 
 /// The offsets of a partition that could be restored.
@@ -79,6 +86,41 @@ impl RestoredMetadata {
     /// If it is damaged, or of a level that this build does not support.
     pub fn read(snapshot: &Path) -> io::Result<Self> {
         let (header, image) = read_snapshot(snapshot)?;
+        Ok(Self { image, header })
+    }
+
+    /// The metadata of a cluster of which nothing is left but these topics. Their replicas are those of the restore.
+    ///
+    /// # Errors
+    /// If a topic is not valid.
+    pub fn of_topics(cluster_id: Uuid, topics: Vec<CreateStoredTopic>) -> Result<Self, Refusal> {
+        let position = RaftPosition { term: 1, node_id: 0, index: 1 };
+        let topology = Topology { cluster_id, level: level::MAX, index: 1, ..Topology::default() };
+        let mut image = Image { topology, ..Image::default() };
+        let nobody = BrokerRegistration {
+            broker_id: 0,
+            incarnation: Uuid::ZERO,
+            broker_epoch: 0,
+            rack: None,
+            listeners: Vec::new(),
+            levels: (level::MIN, level::MAX),
+            is_fenced: true,
+            journal_id: Uuid::ZERO,
+            data_directory: Uuid::ZERO,
+            progress: None,
+        };
+        image.topology.brokers.insert(0, Arc::new(nobody));
+        for mut stored in topics {
+            stored.topic.partitions =
+                vec![PartitionAssignment { replicas: vec![0] }; stored.histories.len()];
+            image.reserve_topic(ReserveTopic {
+                topic_id: stored.topic.topic_id,
+                ..Default::default()
+            })?;
+            image.create_stored_topic(position.index, stored)?;
+        }
+        let record = SnapshotHeader::default();
+        let header = Header { last_log_id: Some(position), membership_log_id: None, record };
         Ok(Self { image, header })
     }
 
@@ -114,7 +156,7 @@ impl RestoredMetadata {
         broker: RestoredBy,
         offsets: &HashMap<TopicPartition, RestoredOffsets>,
     ) -> Result<(), MetadataError> {
-        self.take_over(broker.broker_id, broker.tier_store_id);
+        self.take_over(broker);
         for (tp, restored) in offsets {
             self.image.tables.change(partition_shard(tp), |shard| begin(shard, tp, restored.start));
         }
@@ -124,7 +166,7 @@ impl RestoredMetadata {
         let is_tiered =
             |(tp, log): (&TopicPartition, &RestoredOffsets)| log.is_tiered.then_some(tp.topic_id);
         self.keep_tiered(&offsets.iter().filter_map(is_tiered).collect());
-        self.image.next_producer_id += PRODUCER_IDS;
+        self.image.next_producer_id += PRODUCER_IDS * i64::from(broker.histories);
         self.abort_transactions();
         self.retire_producers();
         let io = |source| MetadataError::Io { dir: dir.to_path_buf(), source };
@@ -207,9 +249,20 @@ impl RestoredMetadata {
         }
     }
 
-    fn take_over(&mut self, broker_id: i32, tier_store_id: Uuid) {
+    fn take_over(&mut self, broker: RestoredBy) {
+        let RestoredBy { broker_id, tier_store_id, histories, .. } = broker;
+        // Segments are told apart by their epochs: two restores of one point must not go on with the same.
+        let elections = ELECTIONS.saturating_mul(histories);
+        self.image.tables.change_deleted(|topics| {
+            let formers =
+                topics.values_mut().filter_map(|note| Arc::make_mut(note).former.as_mut());
+            formers
+                .flat_map(|former| &mut former.leader_epochs)
+                .for_each(|epoch| *epoch += elections);
+        });
         let topology = &mut self.image.topology;
         topology.tier_store_id = tier_store_id;
+        topology.forget_tier_location();
         topology.brokers.clear();
         for owner in &mut topology.shards {
             *owner = ShardOwner { broker_id: NO_BROKER, epoch: owner.epoch + ELECTIONS };
@@ -223,7 +276,7 @@ impl RestoredMetadata {
             for partition in &mut Arc::make_mut(topic).partitions {
                 *partition = PartitionRegistration {
                     leader: NO_BROKER,
-                    leader_epoch: partition.leader_epoch + ELECTIONS,
+                    leader_epoch: partition.leader_epoch + elections,
                     partition_epoch: partition.partition_epoch + ELECTIONS,
                     incarnation: Uuid::ZERO,
                     replicas: Arc::clone(&replicas),

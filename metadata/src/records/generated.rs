@@ -3290,6 +3290,142 @@ impl SetShareOffsets {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct RaiseLeaderEpoch {
+    pub topic_id: Uuid,
+    pub leader_epoch: i32,
+}
+
+impl RaiseLeaderEpoch {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.leader_epoch = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.i32(s.leader_epoch);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RaiseLeaderEpoch {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.leader_epoch = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for RaiseLeaderEpoch {
+    const NAME: &'static str = "RaiseLeaderEpoch";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl RaiseLeaderEpoch {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 50;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SetTierLocation {
+    pub version: i64,
+    pub url: StrBytes,
+    pub target: StrBytes,
+    pub leaving: StrBytes,
+    pub former: Vec<StrBytes>,
+}
+
+impl SetTierLocation {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.version = r.i64()?;
+        s.url = r.string(f, "url")?;
+        s.target = r.string(f, "target")?;
+        s.leaving = r.string(f, "leaving")?;
+        s.former = r.array(f, "former", |r| Ok(r.string(f, "former")?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.version);
+        w.string(f, &s.url)?;
+        w.string(f, &s.target)?;
+        w.string(f, &s.leaving)?;
+        w.array(f, &s.former, |w, x| { w.string(f, x)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SetTierLocation {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.version = g.i64();
+        s.url = g.string();
+        s.target = g.string();
+        s.leaving = g.string();
+        s.former = (0..g.count()).map(|_| g.string()).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for SetTierLocation {
+    const NAME: &'static str = "SetTierLocation";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl SetTierLocation {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 51;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct AddAcls {
     pub tenant: StrBytes,
     pub acls: Vec<AclRecord>,

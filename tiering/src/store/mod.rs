@@ -4,6 +4,7 @@
 //! uploader, readers ──> dyn ObjectStore (object_store)
 //!                          InstrumentedStore   requests, bytes, errors per operation
 //!                          DeadlineStore       no request without an end
+//!                          MovingStore         the location that the metadata names; two during a move
 //!                          AmazonS3 | LocalFileSystem (fsync) | InMemory
 //! ```
 //!
@@ -12,18 +13,23 @@
 
 mod bucket;
 pub mod classify;
+pub(crate) mod copy;
 mod credentials;
 pub mod deadline;
 mod get;
 pub mod instrument;
 mod location;
+mod moving;
 mod open;
 pub mod owner;
 mod owner_challenge;
 pub mod preflight;
+mod read_only;
 mod s3;
 
 pub use bucket::Bucket;
 pub use get::{get_all, get_exact};
 pub use location::StoreLocation;
+pub use moving::{Locations, Locator, MovingStore};
 pub use open::{StoreOptions, open_store};
+pub use read_only::ReadOnlyStore;

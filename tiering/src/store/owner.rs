@@ -66,6 +66,7 @@ pub(crate) struct Ownership {
     cluster_id: Uuid,
     own: WriterIdentity,
     bucket: Option<Bucket>,
+    is_read_only: bool,
     state: Mutex<State>,
     /// One claim at a time.
     claiming: tokio::sync::Mutex<()>,
@@ -197,6 +198,7 @@ impl Ownership {
                 machine: options.machine,
             },
             bucket: options.bucket.clone(),
+            is_read_only: options.is_read_only,
             state: Mutex::default(),
             claiming: tokio::sync::Mutex::default(),
         }
@@ -249,6 +251,11 @@ impl Ownership {
     }
 
     async fn acquire(&self, adopt: bool) -> Result<(), TierError> {
+        if self.is_read_only {
+            return Err(TierError::Invalid(
+                "a read-only replica does not write to the store".into(),
+            ));
+        }
         let mut last = None;
         for _ in 0..ATTEMPTS {
             let observed = match self.observe().await {
@@ -398,6 +405,10 @@ impl Ownership {
     /// `StoreReplaced`, `PrefixOwned` or `PrefixInUse` if the prefix is not ours any more: it has to be claimed again.
     /// `Store` if the store does not answer.
     pub(crate) async fn confirm(&self) -> Result<(), TierError> {
+        if self.is_read_only {
+            // Only a reader asks, who has missed an object. The prefix is never ours.
+            return Ok(());
+        }
         let observed = self.checked().await?;
         let held = self.state.lock().held;
         let is_waiting = matches!(observed.challenger, Challenger::Own | Challenger::Sibling);

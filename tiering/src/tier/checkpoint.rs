@@ -18,7 +18,8 @@ impl Tier {
     pub async fn checkpoint(&self, tp: TopicPartition) -> Result<Checkpoint, TierError> {
         let offset = self.tiered_end_offset(tp);
         let manifest = self.reader.manifests().manifest(tp)?;
-        if manifest.is_empty() {
+        // Objects below the log start stay in the manifest for a while, and cannot be read.
+        if manifest.is_empty() || manifest.log_start_offset >= offset {
             return Ok(Checkpoint { offset, ..Checkpoint::default() });
         }
         let object = self.reader.object_at(tp, offset - 1).await?;

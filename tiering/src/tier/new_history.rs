@@ -36,4 +36,18 @@ impl Tier {
         }
         self.writer.write_new(tp, leader_epoch, version, &entries).await
     }
+
+    /// Writes a first manifest over objects whose metadata is lost, before the prefix is taken over: pages that nothing refers
+    /// to harm nobody.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn write_manifest(
+        &self,
+        tp: TopicPartition,
+        leader_epoch: i32,
+        entries: &[SegmentEntry],
+    ) -> Result<Option<RootEntry>, TierError> {
+        self.writer.write_new(tp, leader_epoch, 0, entries).await
+    }
 }

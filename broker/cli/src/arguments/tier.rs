@@ -78,6 +78,20 @@ pub(crate) enum TierCommand {
         /// The topic
         topic: String,
     },
+    /// Copy all objects to another store while clients go on, and switch to it
+    ///
+    /// If it is interrupted, run it again. Until the move is completed or cancelled, brokers write to both stores.
+    Move {
+        /// An empty place: s3://bucket/prefix?endpoint=URL, or a directory that all brokers have
+        #[arg(required_unless_present = "cancel")]
+        url: Option<String>,
+        /// Give up the move that is under way
+        #[arg(long, conflicts_with = "url")]
+        cancel: bool,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
     /// Make a restore point now
     Snapshot {
         /// Admin port of any broker [default: 127.0.0.1:9644]

@@ -68,8 +68,11 @@ impl DeletedTopics {
         let notes = self.metadata.tables().deleted_topics();
         let here = self.host.topics_with_logs();
         for topic in notes.values() {
-            let tiered = !topic.partitions.is_empty();
-            let keep = trash.filter(|_| tiered).unwrap_or_default().max(NOTE_MIN);
+            let can_come_back = topic.former.is_some();
+            let mut states = topic.partitions.iter();
+            let tiered = states.any(|(_, state)| !can_come_back || state.manifest_version > 0);
+            // Without a segment it comes back from tail objects.
+            let keep = trash.filter(|_| tiered || can_come_back).unwrap_or_default().max(NOTE_MIN);
             let keep = i64::try_from(keep.as_millis()).unwrap_or(i64::MAX);
             let age = now.saturating_sub(topic.deleted_timestamp);
             // Without a store the topic's objects cannot be deleted, so the note stays.

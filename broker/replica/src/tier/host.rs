@@ -47,6 +47,11 @@ impl BrokerTier {
         self.led().collect()
     }
 
+    /// Waits until this broker's partitions have the roles that its metadata gives them now.
+    pub async fn roles_applied(&self) {
+        self.partitions.applied(self.metadata.topology().index).await;
+    }
+
     /// Bytes that this broker's journal has written.
     pub fn journal_bytes(&self) -> u64 {
         self.journal.stats().bytes_written

@@ -12,12 +12,14 @@ use strandline_settings::Settings;
 use strandline_settings::own_settings::{
     TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION, TIER_URL,
 };
+use strandline_tiering::store::{Locator as _, MovingStore, ReadOnlyStore};
 use strandline_tiering::{
-    Bucket, ChunkCacheOptions, StoreLocation, StoreOptions, Tier, TierError, TierOptions,
-    open_store,
+    Bucket, ChunkCacheOptions, ManifestLog, StoreFaultClass, StoreLocation, StoreOptions, Tier,
+    TierError, TierOptions, cluster_of, open_store,
 };
 use thiserror::Error;
 
+use super::locator::StoreLocator;
 use super::manifests::MetadataManifests;
 use super::untiered_retention::retention_interval;
 
@@ -47,7 +49,7 @@ pub enum TierOpenError {
 }
 
 /// Opens the tier, or `None` if no store is configured. `chunk_memory` and `read_ahead` are the
-/// bytes that the memory budget gives.
+/// bytes that the memory budget gives. A read-only replica has the manifests that it has `followed`.
 ///
 /// # Errors
 /// If the setting names no store, a directory cannot be used or created, or the store says at once
@@ -59,6 +61,7 @@ pub async fn open(
     clock: Arc<dyn Clock>,
     chunk_memory: usize,
     read_ahead: usize,
+    followed: Option<Arc<dyn ManifestLog>>,
 ) -> Result<Option<Arc<Tier>>, TierOpenError> {
     let Some(url) = settings.get(&TIER_URL) else {
         if metadata.tables().has_tiered_partitions() {
@@ -69,11 +72,16 @@ pub async fn open(
         }
         return Ok(None);
     };
+    let locator = StoreLocator::new(metadata.clone(), url);
+    let url = locator.locations().current;
+    if url != locator.configured() {
+        tracing::warn!("the object store has moved to {url}, which is used: change tier.url");
+    }
     let location: StoreLocation = url.parse().map_err(|error: TierError| {
         TierOpenError::Location { url: url.clone(), reason: error.explain() }
     })?;
     let failed = |error| TierOpenError::Store { url: url.clone(), error };
-    let options = StoreOptions { create_missing: true, ..StoreOptions::default() };
+    let options = StoreOptions { create_missing: followed.is_none(), ..StoreOptions::default() };
     let store = open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?;
     let create = settings.get(&TIER_CREATE_BUCKET);
     let bucket = matches!(location, StoreLocation::S3 { .. })
@@ -96,8 +104,21 @@ pub async fn open(
         orphan_grace: settings.get(&TIER_ORPHAN_RETENTION),
         ..TierOptions::new(cluster_id)
     };
+    if let Some(manifests) = followed {
+        let cluster_id =
+            cluster_of(store.as_ref()).await.map_err(|error| match error.store_class() {
+                Some(StoreFaultClass::NotFound) => {
+                    let reason = "no cluster has written to this store".to_owned();
+                    TierOpenError::Location { url: url.clone(), reason }
+                }
+                _ => failed(error),
+            })?;
+        let options = TierOptions { cluster_id, is_read_only: true, ..options };
+        return Ok(Some(Tier::open(Arc::new(ReadOnlyStore(store)), options, manifests, clock)));
+    }
+    let store = MovingStore::new((url.clone(), store), Arc::new(locator), Arc::clone(&clock));
     let manifests = Arc::new(MetadataManifests::new(metadata.clone(), settings));
-    let tier = Tier::open(store, options, manifests, clock);
+    let tier = Tier::open(Arc::new(store), options, manifests, clock);
     match tokio::time::timeout(CLAIM_TIMEOUT, tier.claim()).await {
         Ok(Err(error @ TierError::PrefixOwned { .. })) => Err(failed(error)),
         _ => Ok(Some(tier)),

@@ -1,0 +1,392 @@
+//! A read-only replica: a broker that serves consumers from the store of another cluster.
+//!
+//! ```text
+//! newest restore point ──> topics, users, access rules and quotas in its own metadata; manifests in memory
+//! tail objects         ──> local logs that go on behind the manifests
+//! ```
+//!
+//! The local logs are a cache. Each begins anew after a start, and when the original has gone on with another history. A partition
+//! is served when its log has caught up, so that no consumer takes an end for lost that it has seen before.
+
+use std::collections::{BTreeSet, HashMap};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::FutureExt as _;
+use futures::stream::{self, StreamExt as _};
+use parking_lot::{Mutex, RwLock};
+use strandline_log::Journal;
+use strandline_metadata::controller::follow;
+use strandline_metadata::records::ForgetTopic;
+use strandline_metadata::{Command, Metadata, RestoredMetadata, Tables, Topic};
+use strandline_protocol::clock::Clock;
+use strandline_protocol::{TopicPartition, Uuid};
+use strandline_replica::tier::manifest;
+use strandline_replica::{Partition, Partitions};
+use strandline_tiering::transfer::check_complete;
+use strandline_tiering::{
+    BackupKind, BackupObject, CommitOutcome, ManifestChange, ManifestLog, ManifestState, Tier,
+    TierError,
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::log_restore::{LogRestore, blocking};
+use crate::restore::{PointEnds, RestoreError, newest_point, read_metadata};
+use crate::tail_index::TailIndex;
+use crate::transactions::RestoredTransactions;
+
+/// The folder that tells the data directory of a replica from others. A restore point is there while it is read.
+const FOLDER: &str = "read-only";
+
+/// Logs that catch up at the same time, each with up to 16 MiB of memory.
+const LOGS: usize = 8;
+
+/// Looks at the store in one `tier.tail.interval`.
+const LOOKS: u32 = 10;
+
+/// Manifest versions of one history. Two histories may reach the same version, and the tier takes that for the same manifest.
+const VERSIONS: i64 = 1 << 40;
+
+/// Keeps a replica from using the data directory of a broker, whose topics it would delete, and the other way round.
+///
+/// # Errors
+/// What is wrong, and what to do.
+pub fn check_directory(dir: &Path, is_read_only: bool) -> Result<(), String> {
+    let (folder, shown) = (dir.join(FOLDER), dir.display());
+    match (is_read_only, folder.exists()) {
+        (false, true) => Err(format!(
+            "`{shown}` is the data directory of a read-only replica: start it with --read-only, or choose another one"
+        )),
+        (true, false) if dir.join("metadata").exists() || dir.join("journal").exists() => {
+            Err(format!(
+                "`{shown}` has the data of a broker: give the read-only replica a directory of its own"
+            ))
+        }
+        (true, false) => std::fs::create_dir(&folder)
+            .and_then(|()| std::fs::File::open(dir)?.sync_all())
+            .map_err(|error| format!("cannot write to `{shown}`: {error}")),
+        _ => Ok(()),
+    }
+}
+
+/// The manifests of the newest restore point.
+#[derive(Debug, Default)]
+pub struct FollowedManifests {
+    /// With the number of histories before theirs.
+    tables: RwLock<(Tables, i64)>,
+}
+
+#[async_trait]
+impl ManifestLog for FollowedManifests {
+    async fn commit(
+        &self,
+        _: TopicPartition,
+        _: ManifestChange,
+    ) -> Result<CommitOutcome, TierError> {
+        Ok(CommitOutcome::Fenced)
+    }
+
+    fn state(&self, tp: TopicPartition) -> ManifestState {
+        let (tables, histories) = &*self.tables.read();
+        let state = manifest(&tables.partition_state(&tp));
+        ManifestState { version: state.version + histories * VERSIONS, ..state }
+    }
+
+    fn refers_to_objects(&self) -> bool {
+        true
+    }
+
+    fn store_id(&self) -> Uuid {
+        Uuid::ZERO
+    }
+
+    async fn set_store_id(&self, _: Uuid, _: Uuid) -> Result<(), TierError> {
+        Err(TierError::Closed)
+    }
+}
+
+/// The parts of the broker that a replica fills.
+#[derive(Debug)]
+pub struct ReadOnlyOptions {
+    /// Its data directory.
+    pub data_dir: PathBuf,
+    /// `tier.tail.interval`.
+    pub tail_interval: Duration,
+    /// Its own metadata.
+    pub metadata: Metadata,
+    /// Its journal.
+    pub journal: Arc<Journal>,
+    /// Its partitions.
+    pub partitions: Arc<Partitions>,
+    /// Reads the store through `manifests`.
+    pub tier: Arc<Tier>,
+    /// See [`FollowedManifests`].
+    pub manifests: Arc<FollowedManifests>,
+    /// The time of this machine.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// Follows a cluster by its store.
+pub struct ReadOnlyReplica {
+    options: ReadOnlyOptions,
+    logs: LogRestore,
+    point: Option<Point>,
+    /// The newest point that was listed; it may be damaged.
+    listed: Option<BackupObject>,
+    /// What each local log is a part of.
+    histories: HashMap<TopicPartition, History>,
+    /// The last failure that was logged.
+    failure: String,
+}
+
+/// The restore point that is followed.
+struct Point {
+    store_id: Uuid,
+    metadata: RestoredMetadata,
+    ends: PointEnds,
+    /// Topics whose records are in the store.
+    topics: BTreeSet<Uuid>,
+}
+
+/// While this stays the same, an offset of a partition keeps its record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct History {
+    /// Another one after a restore.
+    store_id: Uuid,
+    /// Another one after an undelete.
+    created_index: u64,
+    unclean_epoch: i32,
+}
+
+impl Point {
+    fn history(&self, tp: &TopicPartition) -> Option<History> {
+        let topic = self.metadata.topology().topic(&tp.topic_id);
+        let topic = topic.filter(|topic| self.topics.contains(&topic.id))?;
+        let unclean_epoch = topic.partition(tp.partition)?.unclean_epoch;
+        Some(History { store_id: self.store_id, created_index: topic.created_index, unclean_epoch })
+    }
+}
+
+impl std::fmt::Debug for ReadOnlyReplica {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ReadOnlyReplica").field("listed", &self.listed).finish_non_exhaustive()
+    }
+}
+
+impl ReadOnlyReplica {
+    /// Catches up with the store. Waits while that is away or has no restore point, and says why.
+    pub async fn start(options: ReadOnlyOptions) -> Self {
+        let backup = options.tier.backup();
+        let logs = LogRestore {
+            store: Arc::clone(backup.store()),
+            cluster_id: options.tier.options().cluster_id,
+            backup,
+            tier: Arc::clone(&options.tier),
+            tables: Tables::default(),
+            tails: TailIndex::default(),
+            transactions: Arc::new(RestoredTransactions::unchanged()),
+            journal: Arc::clone(&options.journal),
+            clock: Arc::clone(&options.clock),
+            damaged: Mutex::default(),
+        };
+        let (histories, failure) = Default::default();
+        let mut replica = Self { options, logs, point: None, listed: None, histories, failure };
+        // One partition that cannot be read does not keep the others from being served.
+        while !replica.look().await && replica.histories.is_empty() {
+            tokio::time::sleep(replica.options.tail_interval / LOOKS).await;
+        }
+        replica
+    }
+
+    /// Follows until `stop`.
+    pub async fn run(mut self, stop: CancellationToken) {
+        let following = async {
+            loop {
+                tokio::time::sleep(self.options.tail_interval / LOOKS).await;
+                self.look().await;
+            }
+        };
+        stop.run_until_cancelled(following).await;
+        self.options.tier.close().await;
+    }
+
+    /// One look at the store. False if it failed.
+    async fn look(&mut self) -> bool {
+        let Err(error) = self.catch_up().boxed().await else {
+            self.options.tier.report_success();
+            self.failure.clear();
+            return true;
+        };
+        match error {
+            RestoreError::Store(error @ TierError::Store(_)) => {
+                self.options.tier.report(None, &error)
+            }
+            error => {
+                let failure = error.to_string();
+                if failure != self.failure {
+                    tracing::warn!("the replica does not follow the original: {failure}");
+                }
+                self.failure = failure;
+            }
+        }
+        false
+    }
+
+    async fn catch_up(&mut self) -> Result<(), RestoreError> {
+        check_complete(self.logs.store.as_ref()).await?;
+        let objects = self.logs.backup.list().await?;
+        let newest = objects.iter().rfind(|object| object.kind != BackupKind::Tail);
+        if newest.is_none() || newest != self.listed.as_ref() {
+            self.take_point(&objects).await?;
+            self.listed = newest.cloned();
+        }
+        let Some(point) = &self.point else {
+            return Ok(());
+        };
+        let logs = &mut self.logs;
+        logs.tails.update(&logs.backup, (&objects, point.store_id), &logs.damaged).await?;
+        let partitions = self.options.partitions.all().into_iter();
+        let work: Vec<_> =
+            partitions.map(|partition| self.follow(point, partition).boxed()).collect();
+        let done: Vec<_> = stream::iter(work).buffer_unordered(LOGS).collect().await;
+        for damaged in std::mem::take(self.logs.damaged.get_mut()) {
+            // Mostly a tail that was deleted after the listing. A segment will have its records in any case.
+            tracing::debug!("left out: {damaged}");
+        }
+        let mut result = Ok(());
+        for done in done {
+            match done {
+                Ok(begun) => self.histories.extend(begun),
+                Err(error) => result = Err(error),
+            }
+        }
+        result
+    }
+
+    /// Goes on to the newest point that can be read.
+    async fn take_point(&mut self, objects: &[BackupObject]) -> Result<(), RestoreError> {
+        let (object, stored, damaged) = newest_point(&self.logs.backup, objects, None).await?;
+        for damaged in damaged {
+            tracing::warn!("a restore point is left out: {damaged}");
+        }
+        let (ends, dir) =
+            (PointEnds::new(&stored, object.created_ms), self.options.data_dir.join(FOLDER));
+        let metadata = blocking(move || read_metadata(&dir, &stored)).await?;
+        let former = self.point.as_ref().filter(|former| former.store_id == object.store_id);
+        // Two points can be made at once. Local data is gone that the manifests of the older one lack.
+        if former.is_some_and(|former| former.metadata.index() > metadata.index()) {
+            return Ok(());
+        }
+        let is_new_history = former.is_none();
+        let own = self.options.metadata.topology();
+        let is_stored = |topic: &&Arc<Topic>| {
+            (0..).zip(&topic.partitions).any(|(partition, _)| {
+                let tp = TopicPartition { topic_id: topic.id, partition };
+                let has_segments = metadata.tables().partition_state(&tp).tiered_end_offset > 0;
+                has_segments
+                    || ends.is_tiered(&tp).unwrap_or_else(|| own.topic(&topic.id).is_some())
+            })
+        };
+        let topics = metadata.topology().topics().filter(is_stored).map(|topic| topic.id).collect();
+        let point = Point { store_id: object.store_id, metadata, ends, topics };
+        // Before the manifests change: no consumer gets records of two histories in one log.
+        self.histories.retain(|tp, history| {
+            let stays = point.history(tp) == Some(*history);
+            if let Some(partition) = self.options.partitions.get(tp).filter(|_| !stays) {
+                partition.resign();
+            }
+            stays
+        });
+        let (original, broker_id) = (point.metadata.topology(), self.options.metadata.broker_id());
+        self.change(follow(&own, original, &point.topics, broker_id)).await?;
+        self.logs.tables = point.metadata.tables().clone();
+        let mut followed = self.options.manifests.tables.write();
+        *followed = (self.logs.tables.clone(), followed.1 + i64::from(is_new_history));
+        drop(followed);
+        self.point = Some(point);
+        Ok(())
+    }
+
+    /// Changes the replica's own metadata, and waits until its partitions are as that says.
+    async fn change(&self, commands: Vec<Command>) -> Result<(), RestoreError> {
+        let metadata = &self.options.metadata;
+        for command in commands {
+            let is_deletion = matches!(command, Command::DeleteTopic(_));
+            metadata.propose(command).await?;
+            if is_deletion {
+                // The same id may be created next.
+                self.applied().await;
+            }
+        }
+        self.applied().await;
+        // Their logs are deleted, and the objects are not ours.
+        let deleted: Vec<Uuid> = metadata.tables().deleted_topics().keys().copied().collect();
+        for topic_id in deleted {
+            metadata.propose(ForgetTopic { topic_id }).await?;
+        }
+        Ok(())
+    }
+
+    async fn applied(&self) {
+        let (partitions, index) =
+            (&self.options.partitions, self.options.metadata.topology().index);
+        while partitions.applied_index() < index {
+            partitions.applied(index).await;
+        }
+    }
+
+    /// Lets one log catch up, and serves it. Gives its history if it has begun anew.
+    async fn follow(
+        &self,
+        point: &Point,
+        mut partition: Arc<Partition>,
+    ) -> Result<Option<(TopicPartition, History)>, RestoreError> {
+        let (tp, log) = (partition.topic_partition(), Arc::clone(partition.log()));
+        let own = self.options.metadata.topology();
+        let Some((history, registration)) =
+            point.history(&tp).zip(own.partition(&tp.topic_id, tp.partition))
+        else {
+            return Ok(None);
+        };
+        let tails = &self.logs.tails;
+        let mut wanted = point.ends.wanted(tp, &point.metadata, tails);
+        wanted.known_end = wanted.known_end.max(Some(tails.end(&tp)));
+        let state = self.logs.tables.partition_state(&tp);
+        let (start, known) =
+            (state.log_start_offset, state.log_start_offset.max(state.tiered_end_offset));
+        let is_served =
+            self.histories.get(&tp) == Some(&history) && partition.leader_epoch().is_some();
+        // What a manifest has is not fetched from segments: consumers read it there.
+        if is_served
+            && (log.log_end_offset() >= known || !tails.find(&tp, log.log_end_offset()).is_empty())
+        {
+            self.logs.go_on(&log, &wanted).await?;
+        }
+        // The second happens when a topic has left the tier and come back.
+        let has_gap = log.log_end_offset() < known
+            || log.local_log_start_offset() > known.max(log.log_start_offset());
+        let begins_anew = !is_served || has_gap;
+        if begins_anew {
+            partition.resign();
+            self.logs.copy(&wanted).await?;
+            partition = self.options.partitions.renew(&partition);
+        }
+        let is_outdated =
+            log.log_start_offset() < start || log.queued_local_log_start_offset() < known;
+        if is_outdated && known <= log.log_end_offset() {
+            let index = self.options.metadata.applied_index();
+            blocking(move || {
+                log.flush()?;
+                log.set_log_start_offset(start, index)?;
+                Ok(log.drop_local_below(known, index)?)
+            })
+            .await?;
+        }
+        if partition.leader_epoch() != Some(registration.leader_epoch) {
+            partition.lead_read_only(registration);
+        }
+        Ok(begins_anew.then_some((tp, history)))
+    }
+}

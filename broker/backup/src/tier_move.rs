@@ -1,0 +1,252 @@
+//! `strandline tier move`: another object store, while clients go on.
+//!
+//! ```text
+//! target set ──> brokers write to both ──> copy ──> switch ──> copy what is still missing ──> the old store says where to look
+//! ```
+//!
+//! The steps are in the metadata, and what is copied is in the new store: any broker can go on with a move. Until the switch the old
+//! store is the backup, from then on the new one. A restore point serves as barrier: it is complete when every live broker has applied
+//! the step before it.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use strandline_metadata::records::SetTierLocation;
+use strandline_metadata::{Metadata, ProposeError};
+use strandline_protocol::clock::Clock;
+use strandline_protocol::codec::StrBytes;
+use strandline_replica::tier::StoreLocator;
+use strandline_settings::Settings;
+use strandline_settings::own_settings::{TIER_CREATE_BUCKET, TIER_URL};
+use strandline_tiering::store::Locator as _;
+use strandline_tiering::transfer::{Copied, Transfer, open_existing, open_new};
+use strandline_tiering::{StoreLocation, Tier, TierError};
+use thiserror::Error;
+use tokio::sync::mpsc;
+
+use crate::restore_points::{RestorePointError, RestorePoints};
+
+/// The longest URL, in bytes.
+const URL_BYTES_MAX: usize = 2_048;
+
+/// Former locations that are remembered.
+const FORMER_MAX: usize = 16;
+
+/// Time between two lines of progress.
+const PROGRESS: Duration = Duration::from_secs(1);
+
+/// Why a move does not go on.
+#[derive(Debug, Error)]
+pub enum TierMoveError {
+    /// It is not possible.
+    #[error("{0}")]
+    Invalid(String),
+    /// One of the stores fails.
+    #[error("{}", .0.explain())]
+    Store(#[from] TierError),
+    /// A broker does not do its part.
+    #[error(transparent)]
+    Point(#[from] RestorePointError),
+    /// The metadata does not take a step.
+    #[error(
+        "the step was not taken, perhaps because somebody else has gone on with the move or cancelled it: {0}"
+    )]
+    Refused(#[from] ProposeError),
+}
+
+/// Moves the objects of the cluster to another store.
+#[derive(Debug)]
+pub struct TierMove {
+    metadata: Metadata,
+    tier: Arc<Tier>,
+    points: Arc<RestorePoints>,
+    locator: StoreLocator,
+    create_bucket: bool,
+    clock: Arc<dyn Clock>,
+    /// One at a time.
+    working: tokio::sync::Mutex<()>,
+}
+
+impl TierMove {
+    /// Moves the store of `tier`.
+    #[must_use]
+    pub fn new(
+        settings: &Settings,
+        metadata: Metadata,
+        tier: Arc<Tier>,
+        points: Arc<RestorePoints>,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
+        let locator =
+            StoreLocator::new(metadata.clone(), settings.get(&TIER_URL).unwrap_or_default());
+        let create_bucket = settings.get(&TIER_CREATE_BUCKET);
+        Self { metadata, tier, points, locator, create_bucket, clock, working: Default::default() }
+    }
+
+    /// Begins a move or goes on with it, for as long as somebody takes the lines: `copied OBJECTS BYTES` every second, and at last
+    /// `end` or `failed: REASON`.
+    pub fn lines(self: Arc<Self>, url: String) -> mpsc::Receiver<String> {
+        let (lines, taken) = mpsc::channel(1);
+        tokio::spawn(async move {
+            let copied = Copied::default();
+            let progress = || {
+                let [objects, bytes] =
+                    [&copied.objects, &copied.bytes].map(|n| n.load(Ordering::Relaxed));
+                format!("copied {objects} {bytes}\n")
+            };
+            let reporting = async {
+                while lines.send(progress()).await.is_ok() {
+                    tokio::time::sleep(PROGRESS).await;
+                }
+            };
+            let last = tokio::select! {
+                () = reporting => return,
+                moved = self.run(&url, &copied).boxed() => match moved {
+                    Ok(()) => format!("{}end\n", progress()),
+                    Err(error) => format!("failed: {}\n", error.to_string().replace('\n', " ")),
+                }
+            };
+            // Nobody may be there any more.
+            let _ = lines.send(last).await;
+        });
+        taken
+    }
+
+    /// Gives up a move that has not switched yet, or the last steps of one that has. Says what has happened.
+    ///
+    /// # Errors
+    /// If the metadata does not take it.
+    pub async fn cancel(&self) -> Result<String, TierMoveError> {
+        let state = self.state().await;
+        let (target, leaving) = (state.target.clone(), state.leaving.clone());
+        if target.is_empty() && leaving.is_empty() {
+            return Ok("no move is under way".to_owned());
+        }
+        let url = self.locator.locations().current;
+        let none = StrBytes::default;
+        self.metadata.propose(SetTierLocation { target: none(), leaving: none(), ..state }).await?;
+        if target.is_empty() {
+            return Ok(format!(
+                "the cluster has switched to {url} already; {leaving} is left as it is"
+            ));
+        }
+        // It says so already, unless the move was about to switch. A store that is away is a reason to cancel.
+        if let Ok(transfer) = self.transfer(&url, &target).await {
+            let _ = transfer.mark_incomplete().await;
+        }
+        Ok(format!("the cluster stays at {url}; delete what was copied to {target}"))
+    }
+
+    async fn run(&self, url: &str, copied: &Copied) -> Result<(), TierMoveError> {
+        let _one = self.working.lock().await;
+        let (location, state) = (parse(url)?, self.state().await);
+        let url = location.to_string();
+        if !self.metadata.topology().supports_backup() {
+            let text = "not all brokers can follow a move: run `strandline cluster upgrade --finalize` first";
+            return Err(TierMoveError::Invalid(text.to_owned()));
+        }
+        let under_way = if state.leaving.is_empty() { &state.target } else { &state.url };
+        if !under_way.is_empty() && **under_way != *url {
+            return Err(TierMoveError::Invalid(format!(
+                "a move to {under_way} is under way: complete it, or give it up with --cancel"
+            )));
+        }
+        if *state.url != *url {
+            self.copy_and_switch(state, &location, copied).await?;
+        }
+        self.leave(copied).await
+    }
+
+    async fn copy_and_switch(
+        &self,
+        mut state: SetTierLocation,
+        location: &StoreLocation,
+        copied: &Copied,
+    ) -> Result<(), TierMoveError> {
+        self.tier.claim().await?;
+        let (old, new) = (self.locator.locations().current, location.to_string());
+        open_new(location, self.create_bucket, Arc::clone(&self.clock)).await?;
+        let (transfer, store_id) =
+            (self.transfer(&old, &new).await?, self.tier.backup().store_id());
+        let was_about_to_switch = !state.target.is_empty() && transfer.has_owner(store_id).await?;
+        if !was_about_to_switch {
+            transfer.reserve(self.clock.unix_millis()).await?;
+        }
+        if state.target.is_empty() {
+            state.target = new.as_str().into();
+            self.metadata.propose(state.clone()).await?;
+            state.version += 1;
+        }
+        self.points.take().await?;
+        transfer.copy(|_| true, copied).await?;
+        // A broker may have come back meanwhile that cannot use the new store.
+        self.points.take().await?;
+        if self.state().await.version != state.version {
+            return Err(TierMoveError::Invalid(
+                "somebody else has completed or cancelled the move".to_owned(),
+            ));
+        }
+        transfer.copy_owner(store_id).await?;
+        transfer.complete().await?;
+        let left = [old.as_str(), self.locator.configured()].map(StrBytes::from);
+        let mut former: Vec<StrBytes> = left.into_iter().chain(state.former).collect();
+        former.dedup();
+        former.truncate(FORMER_MAX);
+        let (url, leaving) = (new.as_str().into(), old.as_str().into());
+        let (version, target) = (state.version, StrBytes::default());
+        self.metadata.propose(SetTierLocation { version, url, target, leaving, former }).await?;
+        tracing::info!("the object store has moved to {new}");
+        Ok(())
+    }
+
+    /// The steps after the switch, if there are any left.
+    async fn leave(&self, copied: &Copied) -> Result<(), TierMoveError> {
+        let state = self.state().await;
+        if state.leaving.is_empty() {
+            return Ok(());
+        }
+        self.points.take().await?;
+        let (transfer, backup) =
+            (self.transfer(&state.leaving, &state.url).await?, self.tier.backup());
+        // A write that began before the move and ended without an answer may have arrived after the listing.
+        transfer.copy(|key| !backup.has(key), copied).await?;
+        transfer.leave(backup.store_id(), &state.url, self.clock.unix_millis()).await?;
+        self.metadata.propose(SetTierLocation { leaving: StrBytes::default(), ..state }).await?;
+        Ok(())
+    }
+
+    async fn state(&self) -> SetTierLocation {
+        self.metadata.catch_up().await;
+        self.metadata.topology().tier_location()
+    }
+
+    async fn transfer(&self, from: &str, to: &str) -> Result<Transfer, TierError> {
+        let (cluster_id, store_id) =
+            (self.tier.options().cluster_id, self.tier.backup().store_id());
+        let (from, to): (StoreLocation, StoreLocation) = (from.parse()?, to.parse()?);
+        if from == StoreLocation::Memory {
+            return Err(TierError::Invalid("a store in memory cannot be moved".to_owned()));
+        }
+        Ok(Transfer {
+            from: open_existing(&from, Arc::clone(&self.clock)).await?,
+            to: open_existing(&to, Arc::clone(&self.clock)).await?,
+            cluster_id,
+            purpose: format!("the move of cluster {cluster_id} (store {store_id})"),
+        })
+    }
+}
+
+fn parse(url: &str) -> Result<StoreLocation, TierMoveError> {
+    let invalid = |text: String| Err(TierMoveError::Invalid(text));
+    if url.len() > URL_BYTES_MAX || url.contains(char::is_control) {
+        return invalid(format!("a location is one line of {URL_BYTES_MAX} bytes at most"));
+    }
+    match url.parse()? {
+        StoreLocation::Directory(dir) if dir.is_relative() => invalid(format!(
+            "`{url}` is neither s3://BUCKET/PREFIX nor an absolute path that all brokers have"
+        )),
+        location => Ok(location),
+    }
+}

@@ -1,0 +1,39 @@
+//! Partitions of a read-only replica. Consumers find a leader, and its log takes batches as that of a follower does: with the
+//! offsets and epochs that they have in the original.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_metadata::PartitionRegistration;
+
+use crate::{Leadership, Partition, Partitions};
+
+impl Partition {
+    /// Serves consumers, and takes no records of producers.
+    pub fn lead_read_only(&self, registration: &PartitionRegistration) {
+        self.stop_appends_for_shutdown();
+        let leadership = Leadership {
+            node_id: registration.leader,
+            leader_epoch: registration.leader_epoch,
+            partition_epoch: registration.partition_epoch,
+            replicas: &registration.replicas,
+            isr: &registration.isr,
+            replication_factor: 1,
+            reassignment: None,
+            successor: None,
+            min_insync: 1,
+            lag_max: Duration::ZERO,
+        };
+        self.lead(leadership, Duration::ZERO);
+    }
+}
+
+impl Partitions {
+    /// Replaces a partition whose log has begun anew: a high watermark never goes back.
+    pub fn renew(&self, former: &Partition) -> Arc<Partition> {
+        let (topic, log) = (Arc::clone(former.topic()), Arc::clone(former.log()));
+        let partition = Partition::new(topic, log, self.wakers().clone());
+        self.insert(Arc::clone(&partition));
+        partition
+    }
+}

@@ -1,0 +1,64 @@
+//! What changes logs and objects in the background. A read-only replica does none of it: it follows a cluster that does.
+
+use std::sync::Arc;
+
+use strandline_backup::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
+use strandline_replica::compaction::Compactor;
+use strandline_replica::tier::{BrokerTier, DeletedTopics, UntieredRetention};
+use strandline_settings::own_settings::{TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL};
+use strandline_tiering::{Scrubber, TierDriver, TierHost};
+
+use super::Node;
+
+impl Node {
+    /// Starts retention, compaction, uploads and the backup.
+    pub(super) fn maintain(&self, host: &BrokerTier) {
+        let broker = &self.broker;
+        let retention = UntieredRetention::new(host.clone(), &broker.settings);
+        self.background.spawn(retention.run(self.stop_background.clone()));
+        let compactor = Compactor::new(
+            Arc::clone(&broker.partitions),
+            broker.metadata.clone(),
+            Arc::clone(&broker.settings),
+            Arc::clone(&broker.clock),
+            broker.tier.clone(),
+            (&broker.memory, &broker.metrics),
+        );
+        self.background.spawn(compactor.run(self.stop_background.clone()));
+        let (metadata, tier) = (broker.metadata.clone(), broker.tier.clone());
+        let deleted = DeletedTopics::new(host.clone(), metadata, tier, broker.node_id);
+        self.background.spawn(deleted.run(self.stop_background.clone()));
+        if let Some(tier) = &broker.tier {
+            self.back_up(tier, host.clone());
+            let host: Arc<dyn TierHost> = Arc::new(host.clone());
+            let (tier, clock) = (Arc::clone(tier), Arc::clone(&broker.clock));
+            let interval = broker.settings.get(&TIER_SCRUB_INTERVAL);
+            let scrubber =
+                Scrubber::new(Arc::clone(&tier), Arc::clone(&host), Arc::clone(&clock), interval);
+            self.background.spawn(scrubber.run(self.stop_tier.subscribe()));
+            let task = TierDriver::new(tier, host, clock)
+                .with_waker(broker.partitions.tier_waker().clone());
+            self.background.spawn(task.run(self.stop_tier.subscribe()));
+        }
+    }
+
+    /// Makes a read-only replica ready.
+    pub(super) async fn follow_original(&self, manifests: Option<Arc<FollowedManifests>>) {
+        let broker = &self.broker;
+        let Some((manifests, tier)) = manifests.zip(broker.tier.clone()) else {
+            return;
+        };
+        let starting = ReadOnlyReplica::start(ReadOnlyOptions {
+            data_dir: broker.settings.data_dir(),
+            tail_interval: broker.settings.get(&TIER_TAIL_INTERVAL),
+            metadata: broker.metadata.clone(),
+            journal: Arc::clone(&broker.journal),
+            partitions: Arc::clone(&broker.partitions),
+            tier,
+            manifests,
+            clock: Arc::clone(&broker.clock),
+        });
+        self.background.spawn(Box::pin(starting).await.run(self.stop_background.clone()));
+        self.readiness.set(true);
+    }
+}

@@ -1,0 +1,158 @@
+//! What a read-only replica has to change in its own metadata to show what the original has. Groups are its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strandline_protocol::codec::{StrBytes, Uuid};
+
+use crate::command::Command;
+use crate::image::{Topic, Topology};
+use crate::records::{
+    AclRecord, AddAcls, AlterScramCredentials, ConfigChange, CreatePartitions, CreateTopic,
+    DeleteTopic, PartitionAssignment, QuotaChange, RaiseLeaderEpoch, RemoveAcls,
+    ScramCredentialRecord, SetConfigs, SetQuotas, config_values,
+};
+use crate::resource_type;
+
+/// Clients refuse records of a later epoch than that of their leader, and the newest records are younger than the metadata of the
+/// original that is known. So the replica stays this many elections ahead at least.
+const EPOCHS_AHEAD: i32 = 25_000;
+
+/// Rules or credentials in one command.
+const AT_ONCE: usize = 100;
+
+/// The settings of every topic on a replica: its records are in the store, and nothing goes there.
+const FIXED: [&str; 2] = ["remote.storage.enable", "remote.log.copy.disable"];
+
+/// The commands after which `own` has the users, access rules and quotas of `original`, and those of its topics that are
+/// `followed`, on one broker. Rules come first: no topic is there without its protection.
+pub fn follow(
+    own: &Topology,
+    original: &Topology,
+    followed: &BTreeSet<Uuid>,
+    broker_id: i32,
+) -> Vec<Command> {
+    let mut commands = Vec::new();
+    acls(own, original, &mut commands);
+    credentials(own, original, &mut commands);
+    quotas(own, original, &mut commands);
+    // Before others take their names.
+    let gone = own.topics().filter(|topic| !followed.contains(&topic.id));
+    commands.extend(gone.map(|topic| Command::from(DeleteTopic { topic_id: topic.id })));
+    for wanted in original.topics().filter(|topic| followed.contains(&topic.id)) {
+        topic(own.topic(&wanted.id).map(|own| &**own), wanted, broker_id, &mut commands);
+    }
+    commands
+}
+
+fn topic(own: Option<&Topic>, original: &Topic, broker_id: i32, commands: &mut Vec<Command>) {
+    let (topic_id, count) = (original.id, original.partitions.len());
+    let placed = |count| vec![PartitionAssignment { replicas: vec![broker_id] }; count];
+    let (tenant, name) = (original.tenant.clone(), original.name.clone());
+    let mut configs = BTreeMap::clone(&original.configs);
+    configs.extend(FIXED.map(|name| (name.to_owned(), "true".to_owned())));
+    // A restore to an earlier time can take partitions away.
+    if own.is_some_and(|own| own.partitions.len() > count) {
+        commands.push(DeleteTopic { topic_id }.into());
+    }
+    let own = own.filter(|own| own.partitions.len() <= count);
+    let has = own.map_or(0, |own| own.partitions.len());
+    match own {
+        None => {
+            let (partitions, configs) = (placed(count), config_values(&configs));
+            commands.push(CreateTopic { tenant, name, topic_id, partitions, configs }.into());
+        }
+        Some(own) if *own.configs != configs => {
+            let names: BTreeSet<&String> = own.configs.keys().chain(configs.keys()).collect();
+            let change = |name: &String| ConfigChange {
+                name: name.as_str().into(),
+                value: configs.get(name).map(|value| value.as_str().into()),
+            };
+            let changes = names.into_iter().map(change).collect();
+            let resource_type = resource_type::TOPIC;
+            commands
+                .push(SetConfigs { resource_type, tenant, resource_name: name, changes }.into());
+        }
+        Some(_) => {}
+    }
+    if (1..count).contains(&has) {
+        let current_total = i32::try_from(has).unwrap_or(i32::MAX);
+        let partitions = placed(count - has);
+        commands.push(CreatePartitions { topic_id, current_total, partitions }.into());
+    }
+    let newest = original.partitions.iter().map(|partition| partition.leader_epoch).max();
+    let needed = newest.unwrap_or(0).saturating_add(EPOCHS_AHEAD);
+    let is_behind = |own: &Topic| own.partitions.iter().any(|own| own.leader_epoch < needed);
+    if has < count || own.is_some_and(is_behind) {
+        let leader_epoch = needed.saturating_add(EPOCHS_AHEAD);
+        commands.push(RaiseLeaderEpoch { topic_id, leader_epoch }.into());
+    }
+}
+
+fn acls(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
+    let tenants: BTreeSet<&StrBytes> = own.acls.keys().chain(original.acls.keys()).collect();
+    for tenant in tenants {
+        let rules = |of: &Topology| -> BTreeMap<_, AclRecord> {
+            let patterns = of.acls(tenant).into_iter().flat_map(|acls| acls.iter());
+            let rules = patterns.flat_map(|(at, rules)| rules.iter().map(move |rule| (at, rule)));
+            rules
+                .map(|(at, rule)| {
+                    let key = (at.resource_type, at.pattern_type, at.name.to_owned(), rule.clone());
+                    (key, at.record(rule))
+                })
+                .collect()
+        };
+        let (has, wants) = (rules(own), rules(original));
+        let only = |these: &BTreeMap<_, AclRecord>, others: &BTreeMap<_, AclRecord>| {
+            let only = these.iter().filter(|(key, _)| !others.contains_key(*key));
+            only.map(|(_, record)| record.clone()).collect::<Vec<_>>()
+        };
+        // New rules first: a resource that has none for a moment may be open to everybody.
+        for acls in only(&wants, &has).chunks(AT_ONCE) {
+            commands.push(AddAcls { tenant: tenant.clone(), acls: acls.to_vec() }.into());
+        }
+        for acls in only(&has, &wants).chunks(AT_ONCE) {
+            commands.push(RemoveAcls { tenant: tenant.clone(), acls: acls.to_vec() }.into());
+        }
+    }
+}
+
+fn credentials(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
+    let records = |of: &Topology| -> BTreeMap<_, _> {
+        let records = of.credentials.records();
+        records.map(|record| ((record.user.clone(), record.mechanism), record)).collect()
+    };
+    let (has, wants) = (records(own), records(original));
+    let gone = has.keys().filter(|key| !wants.contains_key(*key)).map(|(user, mechanism)| {
+        ScramCredentialRecord { user: user.clone(), mechanism: *mechanism, ..Default::default() }
+    });
+    let new = wants.iter().filter(|(key, record)| has.get(*key) != Some(*record));
+    let changes: Vec<_> = gone.chain(new.map(|(_, record)| record.clone())).collect();
+    let keys = [original, own].map(|of| of.credentials.decoy_key());
+    let decoy_key = keys.into_iter().find(|key| !key.is_empty()).cloned().unwrap_or_default();
+    for credentials in changes.chunks(AT_ONCE) {
+        let (decoy_key, credentials) = (decoy_key.clone(), credentials.to_vec());
+        commands.push(AlterScramCredentials { decoy_key, credentials }.into());
+    }
+}
+
+fn quotas(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
+    // What the original lacks goes, and what differs is set.
+    for (these, others, remove) in [(own, original, true), (original, own, false)] {
+        for (tenant, quotas) in &these.quotas {
+            for (entity, limits) in quotas.iter() {
+                let other = others.quotas(tenant).and_then(|quotas| quotas.get(entity));
+                let change = |(name, value): (&StrBytes, &f64)| {
+                    let other = other.and_then(|limits| limits.get(name));
+                    let differs = other.is_none_or(|other| !remove && other != value);
+                    differs.then(|| QuotaChange { name: name.clone(), value: *value, remove })
+                };
+                let changes: Vec<_> = limits.iter().filter_map(change).collect();
+                if !changes.is_empty() {
+                    let [user, client_id, ip] = entity.parts().map(|part| part.map(StrBytes::from));
+                    let tenant = tenant.clone();
+                    commands.push(SetQuotas { tenant, user, client_id, ip, changes }.into());
+                }
+            }
+        }
+    }
+}

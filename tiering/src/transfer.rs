@@ -1,0 +1,261 @@
+//! Copies the objects of a cluster to another store: for a move, and for a copy of the cluster.
+//!
+//! Two objects beside `owner` keep a restore from taking a part or an old state for the whole:
+//!
+//! ```text
+//! incomplete   in the new store, until it has everything; says whose objects come
+//! moved        in the store that a cluster has left; has the new URL
+//! ```
+//!
+//! What is copied is the only state, so that an interrupted transfer goes on where it was.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{FutureExt as _, TryStreamExt as _};
+use object_store::path::Path;
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode};
+use strandline_protocol::Uuid;
+use strandline_protocol::clock::Clock;
+
+use crate::backup::BackupStore;
+use crate::error::{StoreFaultClass, TierError};
+use crate::format;
+use crate::ids::Ids;
+use crate::object::Keys;
+use crate::store::classify::classify;
+use crate::store::copy::{copy_object, delete, length};
+use crate::store::deadline::DeadlineStore;
+use crate::store::{Bucket, StoreLocation, StoreOptions, get_all, open_store};
+
+const INCOMPLETE: &str = "incomplete";
+const MOVED: &str = "moved";
+
+/// Upper bound of these two, and of the owner object.
+const NOTE_BYTES_MAX: u64 = 64 << 10;
+
+/// Objects that are copied at the same time, each with 8 MiB of memory.
+const OBJECTS: usize = 8;
+
+/// How long a store may be silent.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How far a transfer is.
+#[derive(Debug, Default)]
+pub struct Copied {
+    /// Objects that were copied.
+    pub objects: AtomicU64,
+    /// Their bytes.
+    pub bytes: AtomicU64,
+}
+
+/// The objects of one cluster on their way between two stores.
+#[derive(Debug)]
+pub struct Transfer {
+    /// The store that has them.
+    pub from: Arc<dyn ObjectStore>,
+    /// The store that gets them.
+    pub to: Arc<dyn ObjectStore>,
+    /// The cluster.
+    pub cluster_id: Uuid,
+    /// What it is good for. Only a transfer with the same words goes on with an interrupted one.
+    pub purpose: String,
+}
+
+/// Opens a store outside of a tier, with an end to every request.
+///
+/// # Errors
+/// As [`open_store`].
+pub async fn open_existing(
+    location: &StoreLocation,
+    clock: Arc<dyn Clock>,
+) -> Result<Arc<dyn ObjectStore>, TierError> {
+    let store = Box::pin(open_store(location, &StoreOptions::default(), clock)).await?;
+    Ok(Arc::new(DeadlineStore::new(store, REQUEST_TIMEOUT)))
+}
+
+/// Opens a store that a cluster is to use, and tries whether it can do what that takes.
+///
+/// # Errors
+/// The first thing that it cannot do.
+pub async fn open_new(
+    location: &StoreLocation,
+    create_bucket: bool,
+    clock: Arc<dyn Clock>,
+) -> Result<Arc<dyn ObjectStore>, TierError> {
+    let options = StoreOptions { create_missing: true, ..StoreOptions::default() };
+    match location {
+        StoreLocation::Memory => {
+            return Err(TierError::Invalid("name a directory or a bucket".to_owned()));
+        }
+        StoreLocation::Directory(_) => {}
+        StoreLocation::S3 { .. } => {
+            let bucket = Bucket::new(location.clone(), options.clone(), create_bucket);
+            if create_bucket {
+                Box::pin(bucket.create()).await?;
+            }
+            Box::pin(bucket.check()).await?;
+        }
+    }
+    let store = Box::pin(open_store(location, &options, clock)).await?;
+    Ok(Arc::new(DeadlineStore::new(store, REQUEST_TIMEOUT)))
+}
+
+/// Checks that a store has the whole and the newest state of its cluster.
+///
+/// # Errors
+/// `Invalid` if it has not, `Store` if it does not answer.
+pub async fn check_complete(store: &dyn ObjectStore) -> Result<(), TierError> {
+    if let Some(purpose) = read(store, &Path::from(INCOMPLETE)).await? {
+        let purpose = String::from_utf8_lossy(&purpose);
+        return Err(TierError::Invalid(format!(
+            "this store has only a part of the objects: {purpose} is not complete"
+        )));
+    }
+    let Some(url) = read(store, &Path::from(MOVED)).await? else {
+        return Ok(());
+    };
+    Err(TierError::Invalid(format!(
+        "the cluster has moved to {}. To use the older state that is left here, delete the object `{MOVED}`",
+        String::from_utf8_lossy(&url)
+    )))
+}
+
+impl Transfer {
+    /// Takes the new store, so that no other cluster begins to use it.
+    ///
+    /// # Errors
+    /// `Invalid` if it is used for anything else, `Store` if it fails.
+    pub async fn reserve(&self, now_ms: i64) -> Result<(), TierError> {
+        let has_owner = length(self.to.as_ref(), &Keys::owner()).await?.is_some();
+        match read(self.to.as_ref(), &Path::from(INCOMPLETE)).await? {
+            Some(purpose) if purpose == self.purpose => {}
+            None if !has_owner => self.mark_incomplete().await?,
+            _ => {
+                let text =
+                    "the new location has objects of a cluster already: choose an empty prefix";
+                return Err(TierError::Invalid(text.to_owned()));
+            }
+        }
+        if !has_owner {
+            self.lock_out(&self.to, now_ms).await?;
+        }
+        Ok(())
+    }
+
+    /// Says in the new store that it has only a part.
+    ///
+    /// # Errors
+    /// `Store` if it fails, or says so already.
+    pub async fn mark_incomplete(&self) -> Result<(), TierError> {
+        let key = Path::from(INCOMPLETE);
+        let put = self.to.put_opts(&key, self.purpose.clone().into(), PutMode::Create.into()).await;
+        put.map(drop).map_err(|error| classify("put", &key, error))
+    }
+
+    /// Copies those objects of the cluster that `is_wanted` selects and the new store lacks.
+    ///
+    /// # Errors
+    /// `Store` if one of the two fails, `Corrupt` if a copy differs.
+    pub async fn copy(
+        &self,
+        is_wanted: impl Fn(&Path) -> bool + Send + Sync,
+        copied: &Copied,
+    ) -> Result<(), TierError> {
+        let prefix = Keys::new(self.cluster_id).cluster();
+        let listed = self.from.list(Some(&prefix));
+        let listed = listed.map_err(|error| classify("list", &prefix, error));
+        let copy = |object: ObjectMeta| {
+            let is_wanted = is_wanted(&object.location);
+            async move {
+                match is_wanted {
+                    true => self.copy_one(&object.location, object.size, copied).await,
+                    false => Ok(()),
+                }
+            }
+            .boxed()
+        };
+        listed.try_for_each_concurrent(OBJECTS, copy).boxed().await
+    }
+
+    /// Copies an object of this length, unless the new store has it: a key never gets other bytes.
+    ///
+    /// # Errors
+    /// As [`Self::copy`].
+    pub async fn copy_one(&self, key: &Path, bytes: u64, copied: &Copied) -> Result<(), TierError> {
+        if length(self.to.as_ref(), key).await? != Some(bytes)
+            && let Some(bytes) = copy_object(self.from.as_ref(), self.to.as_ref(), key).await?
+        {
+            copied.objects.fetch_add(1, Ordering::Relaxed);
+            copied.bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Gives the new store the owner object of the old one, so that brokers take it for the same store.
+    ///
+    /// # Errors
+    /// `Invalid` if the old one is not `store_id` any more, `Store` if one of the two fails.
+    pub async fn copy_owner(&self, store_id: Uuid) -> Result<(), TierError> {
+        let Some(owner) = owner_if(self.from.as_ref(), store_id).await? else {
+            return Err(TierError::Invalid("the old store is not this cluster's any more".into()));
+        };
+        put(self.to.as_ref(), &Keys::owner(), owner).await
+    }
+
+    /// Whether [`Self::copy_owner`] was done.
+    ///
+    /// # Errors
+    /// `Store` if the new store fails.
+    pub async fn has_owner(&self, store_id: Uuid) -> Result<bool, TierError> {
+        Ok(owner_if(self.to.as_ref(), store_id).await?.is_some())
+    }
+
+    /// Says that the new store has everything.
+    ///
+    /// # Errors
+    /// `Store` if it fails.
+    pub async fn complete(&self) -> Result<(), TierError> {
+        delete(self.to.as_ref(), &Path::from(INCOMPLETE)).await
+    }
+
+    /// Says in the old store, if it is still `store_id`, where the cluster is now. A broker that looks there does not write to it.
+    ///
+    /// # Errors
+    /// `Store` if it fails.
+    pub async fn leave(&self, store_id: Uuid, url: &str, now_ms: i64) -> Result<(), TierError> {
+        if owner_if(self.from.as_ref(), store_id).await?.is_some() {
+            put(self.from.as_ref(), &Path::from(MOVED), url.to_owned().into()).await?;
+            self.lock_out(&self.from, now_ms).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes an owner object with a store id that no broker knows.
+    async fn lock_out(&self, store: &Arc<dyn ObjectStore>, now_ms: i64) -> Result<(), TierError> {
+        let backup = BackupStore::new(Arc::clone(store), self.cluster_id, Uuid::ZERO);
+        backup.take_over(Ids::new(None).next(), now_ms).await
+    }
+}
+
+/// The owner object, if it names `store_id`.
+async fn owner_if(store: &dyn ObjectStore, store_id: Uuid) -> Result<Option<Bytes>, TierError> {
+    let key = Keys::owner();
+    let Some(stored) = read(store, &key).await? else {
+        return Ok(None);
+    };
+    Ok((format::decode_owner(&key, stored.clone())?.store_id == store_id).then_some(stored))
+}
+
+async fn read(store: &dyn ObjectStore, key: &Path) -> Result<Option<Bytes>, TierError> {
+    match get_all(store, key, NOTE_BYTES_MAX).await {
+        Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => Ok(None),
+        read => read.map(Some),
+    }
+}
+
+async fn put(store: &dyn ObjectStore, key: &Path, bytes: Bytes) -> Result<(), TierError> {
+    store.put(key, bytes.into()).await.map(drop).map_err(|error| classify("put", key, error))
+}
