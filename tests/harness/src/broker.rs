@@ -32,6 +32,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct BrokerOptions {
     data: PathBuf,
     tier: Option<String>,
+    is_read_only: bool,
     listeners: Option<String>,
     settings: Vec<(String, String)>,
     variables: Vec<(String, String)>,
@@ -58,6 +59,7 @@ impl BrokerOptions {
         Self {
             data,
             tier: None,
+            is_read_only: false,
             listeners: None,
             settings: Vec::new(),
             variables: Vec::new(),
@@ -71,6 +73,14 @@ impl BrokerOptions {
     pub fn tier(mut self, location: impl Into<String>) -> Self {
         self.tier = Some(location.into());
         self
+    }
+
+    /// `strandline server --read-only` instead, which follows the cluster that writes to `location`. It takes no more of the disk
+    /// than `dev`.
+    #[must_use]
+    pub fn read_only(self, location: impl Into<String>) -> Self {
+        let options = Self { is_read_only: true, ..self.tier(location) };
+        options.set("journal.prealloc", 256 << 20).set("tier.cache.size", 256 << 20)
     }
 
     /// Listeners as in the setting of that name, instead of one without TLS on a free port. Their ports must be fixed.
@@ -118,15 +128,19 @@ impl BrokerOptions {
 
     fn command(&self, listen: &str) -> Result<Cmd> {
         let mut command = Broker::command_line()?
-            .args(["dev", "--data"])
+            .args(if self.is_read_only { &["server", "--read-only"][..] } else { &["dev"] })
+            .arg("--data")
             .arg(&self.data)
             .args(["--set", "admin.listener=127.0.0.1:0"]);
         command = match &self.listeners {
             Some(listeners) => command.args(["--set", &format!("listeners={listeners}")]),
+            None if self.is_read_only => {
+                command.args(["--set", &format!("listeners=PLAINTEXT://{listen}")])
+            }
             None => command.args(["--listen", listen]),
         };
         if let Some(tier) = &self.tier {
-            command = command.args(["--tier", tier]);
+            command = command.args([if self.is_read_only { "--from" } else { "--tier" }, tier]);
         }
         for (name, value) in &self.settings {
             command = command.args(["--set".to_owned(), format!("{name}={value}")]);

@@ -177,7 +177,7 @@ fn clone_and_undelete(run: &Run, broker: &mut Broker, source: &Topic) -> Result<
 }
 
 /// Objects of segments, the largest first.
-fn segments(store: &Path) -> Result<Vec<PathBuf>> {
+pub(super) fn segments(store: &Path) -> Result<Vec<PathBuf>> {
     let listed = Cmd::new("find").arg(store).args(["-name", "*.segment", "-printf", "%s %p\n"]);
     let listed = listed.output()?;
     let mut found: Vec<(u64, PathBuf)> = listed
@@ -221,27 +221,63 @@ fn cat(store: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Runs what the manual shows. What goes back in time would need a broker that is older.
+/// Runs what the manual shows, with directories for its buckets, and now for the times that it goes back to.
 fn manual(run: &Run, broker: &Broker, store: &Path) -> Result<()> {
     let page = workspace::root().join("docs/operations/backup.md");
     let commands = fenced_lines(&std::fs::read_to_string(page)?);
-    let commands = commands.iter().filter_map(|line| line.strip_prefix("strandline "));
-    let mut number = 0;
-    strandline(broker, &["topic", "create", "orders"])?.output()?;
+    let mut commands: Vec<_> =
+        commands.iter().filter_map(|line| line.strip_prefix("strandline ")).collect();
+    ensure!(commands.len() >= 15, "the page has {} commands", commands.len());
+    // A restore takes the store from the broker, and after a move that is another one.
+    let is_restore = |command: &str| command.starts_with("cluster restore --from");
+    commands.sort_by_key(|command| (is_restore(command), command.starts_with("tier move")));
+    strandline(broker, &["topic", "create", "orders", "-p", "1"])?.output()?;
+    strandline(broker, &["topic", "create", "orders-again"])?.output()?;
     strandline(broker, &["produce", "orders"])?.input("a record\n").output()?;
-    for command in commands.filter(|command| !command.contains("--at ")) {
-        let command = command.replace("s3://my-bucket/tier", &store.display().to_string());
-        let mut run_it = strandline(broker, &command.split_whitespace().collect::<Vec<_>>())?;
-        if command.starts_with("cluster restore") {
-            let data = run.dir().join("restored");
-            run_it = run_it.args(["--yes", "--set"]).arg(format!("data.dir={}", data.display()));
-        } else if !command.starts_with("topic delete") {
-            run_it = run_it.args(["--admin", broker.admin()]);
+    let dir = run.dir().join("manual");
+    std::fs::create_dir_all(&dir)?;
+    let segment = segments(store)?.pop().context("the store has no segment")?;
+    for (number, command) in commands.into_iter().enumerate() {
+        let (data, moved) = (dir.join(number.to_string()), dir.join("other-bucket/tier"));
+        let line = command
+            .replace("s3://my-bucket/tier/KEY", &segment.to_string_lossy())
+            .replace(
+                "s3://my-bucket/tier",
+                &if is_restore(command) { &moved } else { store }.to_string_lossy(),
+            )
+            .replace("s3://", &format!("{}/", dir.display()));
+        let mut words: Vec<&str> = line.split_whitespace().collect();
+        if let Some(at) = words.iter().position(|word| *word == "--at") {
+            words[at + 1] = "0s";
         }
-        run_it.output().with_context(|| command.clone())?;
-        number += 1;
+        let run_it = strandline(broker, &words)?.dir(&dir);
+        let data = ["--set".to_owned(), format!("data.dir={}", data.display())];
+        let done = match words[..2] {
+            ["server", _] => serve(run_it.args(data)),
+            ["cluster", _] => run_it.arg("--yes").args(data).output().map(drop),
+            ["replay", _] | [_, "delete" | "cat"] => run_it.output().map(drop),
+            _ => run_it.args(["--admin", broker.admin()]).output().map(drop),
+        };
+        done.with_context(|| line.clone())?;
     }
-    ensure!(number >= 5, "the page has {number} commands");
+    Ok(())
+}
+
+/// Starts a replica, and reads the record of the manual's topic from it.
+fn serve(command: Cmd) -> Result<()> {
+    let settings = [
+        "listeners=PLAINTEXT://127.0.0.1:0",
+        "admin.listener=127.0.0.1:0",
+        "journal.prealloc=268435456",
+    ];
+    let command = command.args(settings.into_iter().flat_map(|setting| ["--set", setting]));
+    let mut replica = Process::start("the replica", command)?;
+    let bootstrap = replica.wait_for("it was ready", TIMEOUT, |line| {
+        Some(line.strip_prefix("ready bootstrap=")?.split(' ').next()?.to_owned())
+    })?;
+    let end = Wire::connect(&bootstrap)?.list_offset("orders", 0, -1)?;
+    ensure!(end == 1, "orders ends at {end}");
+    ensure!(replica.stop(TIMEOUT)?.success(), "it said: {:?}", replica.lines());
     Ok(())
 }
 

@@ -3,22 +3,32 @@
 //! A writer appends to a topic, and a group copies it in transactions. Half of the restores go back to the last restore point
 //! that was asked for, the others take the newest state. After the restore every partition is a prefix of its
 //! history with everything that was acknowledged before the last restore point; the copy has exactly what the offsets of
-//! the group say; and the group goes on where it was.
+//! the group say; and the group goes on where it was. Clones and deleted topics go through each restore as well, and a read-only
+//! replica follows the cluster before and after it.
+
+mod bad_days;
+mod moving;
+mod replica;
+mod stored_topics;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 use strandline_harness::broker::{Broker, BrokerOptions};
-use strandline_harness::clients::{Client, Span, Topic};
+use strandline_harness::clients::{Client, From, Span, Topic};
 use strandline_harness::cluster::Cluster;
+use strandline_harness::command::Cmd;
 use strandline_harness::http::metric_sum;
 use strandline_harness::minio::Minio;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
+use self::replica::Replica;
+use self::stored_topics::StoredTopics;
 use super::eos::{Contents, by_partition, compare, ends, wait_for_copy};
 use super::witnesses::pause;
 use crate::suite::{Run, Suite};
@@ -58,8 +68,62 @@ fn run(run: &mut Run) -> Result<()> {
         let restored = destroy_and_restore(run, &minio, round, &mut random);
         run.check(format_args!("destroyed and restored, {round}"), restored);
     }
+    let moved = moving::run(run, &minio);
+    run.check("a store moves while clients go on, whatever interrupts it", moved);
+    bad_days::run(run)?;
     let again = restore_again_and_again(run);
     run.check("everything that was stored is there, one restore after the other", again);
+    Ok(())
+}
+
+/// The program, with access to MinIO.
+fn strandline(arguments: &[&str]) -> Result<Cmd> {
+    let command = Broker::command_line()?.args(arguments);
+    Ok(Minio::credentials()
+        .into_iter()
+        .fold(command, |command, (name, value)| command.env(name, value)))
+}
+
+/// `cluster restore` into `data`.
+fn restore(data: &Path, arguments: &[&str]) -> Result<Cmd> {
+    let data = format!("data.dir={}", data.display());
+    Ok(strandline(&["cluster", "restore", "--yes", "--set", &data])?.args(arguments))
+}
+
+/// A broker with access to MinIO.
+fn broker(data: &Path) -> BrokerOptions {
+    let options = BrokerOptions::new(data).allow_warnings();
+    Minio::credentials()
+        .into_iter()
+        .fold(options, |options, (name, value)| options.env(name, value))
+}
+
+fn topic(bootstrap: &str, name: &str) -> Topic {
+    Topic { bootstrap: bootstrap.to_owned(), name: name.to_owned() }
+}
+
+/// All of a topic that was written without transactions. The client starts much faster than Java's.
+fn read(topic: &Topic) -> Result<Contents> {
+    by_partition(&Client::FranzGo.read(topic, From::Earliest)?)
+}
+
+/// Checks that a command fails, and says why.
+fn fails(command: Cmd, why: &str) -> Result<()> {
+    let finished = command.finish()?;
+    ensure!(
+        !finished.is_success() && finished.all().contains(why),
+        "not `{why}`: {}",
+        finished.all()
+    );
+    Ok(())
+}
+
+/// Each partition of `part` is the beginning of that of `whole`.
+fn check_prefix(part: &Contents, whole: &Contents) -> Result<()> {
+    for (partition, records) in part {
+        let is_prefix = whole.get(partition).is_some_and(|whole| whole.starts_with(records));
+        ensure!(is_prefix, "the {} records of partition {partition} are no prefix", records.len());
+    }
     Ok(())
 }
 
@@ -123,34 +187,34 @@ fn destroy_and_restore(run: &Run, minio: &Minio, round: u32, random: &mut SmallR
     let writer = Client::FranzGo.produce_until_told(&from, "writer", RATE)?;
     let copier = Client::FranzGo.copy_together(&from, &to.name, "first", 2, "consumer")?;
     copier.wait_for_copy(TIMEOUT)?;
+    let mut replica = Replica::start(&run.dir().join(format!("replica-{round}")), &store)?;
     pause(random.random_range(CALM));
-    let stored = writer.acknowledged()?;
     let admin = cluster.admin_address(1 + random.random_range(0..3))?.to_owned();
-    Broker::command_line()?.args(["tier", "snapshot", "--admin", &admin]).output()?;
-    let snapshot = UNIX_EPOCH.elapsed()?.as_millis();
+    let topics = StoredTopics::make((&from, &to), &admin, &writer.acknowledged()?, random)?;
+    let stored = writer.acknowledged()?;
+    strandline(&["tier", "snapshot", "--admin", &admin])?.output()?;
+    let snapshot = UNIX_EPOCH.elapsed()?.as_millis().to_string();
     pause(random.random_range(CALM));
     cluster.cut_power()?;
     drop((writer, copier));
     std::fs::remove_dir_all(cluster.data())?;
+    let followed = replica.check_alone(minio, &stored).context("the replica")?;
 
     let data = run.dir().join(format!("one-{round}"));
-    let mut command = Broker::command_line()?
-        .args(["cluster", "restore", "--yes", "--from", &store, "--set"])
-        .arg(format!("data.dir={}", data.display()));
-    if random.random_bool(0.5) {
-        command = command.args(["--at", &snapshot.to_string()]);
-    }
-    let mut options = BrokerOptions::new(&data).tier(&store).allow_warnings();
-    for (name, value) in Minio::credentials() {
-        command = command.env(name, value);
-        options = options.env(name, value);
-    }
-    let said = command.output().context("restore")?;
-    let mut broker = options.start()?;
+    let goes_back = random.random_bool(0.5);
+    let at = ["--at", &snapshot].into_iter().filter(|_| goes_back);
+    let said = restore(&data, &["--from", &store])?.args(at).output().context("restore")?;
+    let options = broker(&data).tier(&store);
+    let mut broker = INTERVALS
+        .into_iter()
+        .fold(options, |options, (name, value)| options.set(name, value))
+        .start()?;
     let on_restored = |topic: Topic| Topic { bootstrap: broker.bootstrap().to_owned(), ..topic };
     let (from, to) = (on_restored(from), on_restored(to));
-    let input = by_partition(&Client::read_committed(&from)?)?;
+    let input = read(&from)?;
     check_stored(&input, &stored).with_context(|| format!("the restore said:\n{said}"))?;
+    let (part, whole) = if goes_back { (&input, &followed) } else { (&followed, &input) };
+    check_prefix(part, whole).context("what the replica had, and what is restored")?;
     let committed = Wire::connect(&from.bootstrap)?.committed_offsets(&to.name, &from.name)?;
     compare(&copied(&input, &committed)?, &to).context("the copy")?;
 
@@ -158,8 +222,13 @@ fn destroy_and_restore(run: &Run, minio: &Minio, round: u32, random: &mut SmallR
     wait_for_copy(&to.name, &from, &ends(&input), || copier.diagnostics())?;
     copier.end()?;
     compare(&input, &to).context("the rest of the copy")?;
+    replica.check_restored(&input).context("the replica of the restored cluster")?;
+    topics.check(&broker, &input, random)?;
     broker.stop()?;
-    broker.check_diagnostics()
+    broker.check_diagnostics()?;
+    // Twenty rounds would fill a small disk.
+    [data.as_path(), replica.data()].into_iter().try_for_each(std::fs::remove_dir_all)?;
+    Ok(())
 }
 
 /// Everything that was acknowledged before the restore point is where it was, and nothing is missing before it.
