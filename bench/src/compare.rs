@@ -118,6 +118,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("produce", produce::rows),
     ("consume", consume::rows),
     ("backlog", backlog::rows),
+    ("history", crate::metrics::history::rows),
     ("tls", tls::rows),
     ("connections", connections::rows),
     ("start", start::rows),

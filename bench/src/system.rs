@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal};
+use strandline_harness::command::Cmd;
+use strandline_harness::minio::Minio;
 
 /// Longest start that is waited for; Kafka needs about two seconds.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -151,6 +153,14 @@ impl Strandline {
             .arg(std::fs::read_to_string(dir.join(ADMIN_FILE))?)
             .output()
             .map(drop)
+    }
+
+    /// The program, with access to MinIO.
+    pub(crate) fn command(&self) -> Cmd {
+        let command = strandline_harness::broker::Broker::command_of(&self.binary);
+        Minio::credentials()
+            .into_iter()
+            .fold(command, |command, (name, value)| command.env(name, value))
     }
 
     /// Makes `ca.pem` and `broker.pem` in `dir`.

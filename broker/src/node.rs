@@ -62,7 +62,8 @@ use strandline_settings::broker_settings::{
 };
 use strandline_settings::own_settings::{
     ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, JOURNAL_DIRECT_IO,
-    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIME_RESET,
+    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_READ_ONLY,
+    TIME_RESET,
 };
 
 use self::discovery_reconciler::DiscoveryReconciler;

@@ -6,6 +6,7 @@ pub(crate) mod connections;
 pub(crate) mod consume;
 pub(crate) mod failover;
 pub(crate) mod growth;
+pub(crate) mod history;
 pub(crate) mod idle;
 pub(crate) mod link;
 pub(crate) mod partitions;
