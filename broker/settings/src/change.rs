@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::group_settings::CLIENT_METRICS_INTERVAL_MS;
 use super::kafka_only::{is_kafka_only, stored_name};
 use super::registry::{
     broker_setting, client_metrics_setting, group_setting, nearest, topic_setting,
@@ -143,7 +144,13 @@ pub fn apply(
             continue;
         }
         let setting = resource.setting(change.name)?;
-        apply_one(settings, setting, change, &mut after)?;
+        apply_one(settings, setting, change, &mut after).map_err(|error| match error {
+            // As in Kafka.
+            ChangeError::InvalidConfig(text) if setting.name == CLIENT_METRICS_INTERVAL_MS.name => {
+                ChangeError::InvalidRequest(text)
+            }
+            error => error,
+        })?;
     }
     if resource == Resource::Group {
         super::group_limits::check(settings, stored, &after).map_err(ChangeError::InvalidConfig)?;

@@ -150,9 +150,7 @@ impl Target<'_> {
         let kept = if replaces { &link } else { &before };
         let after = change::apply(self.settings, resource, kept, changes).map_err(|error| {
             let code = match error {
-                ChangeError::InvalidConfig(_)
-                    if matches!(kind, ResourceType::Topic | ResourceType::Group) =>
-                {
+                ChangeError::InvalidConfig(_) if kind != ResourceType::Broker => {
                     ErrorCode::InvalidConfig
                 }
                 ChangeError::InvalidConfig(_) | ChangeError::InvalidRequest(_) => {

@@ -87,7 +87,8 @@ impl StreamsGroup {
         if let Some(former) = replaced {
             self.remove(&former);
         }
-        if request.shutdown_application {
+        // As in Kafka, the member that begins a group has nobody to tell.
+        if request.shutdown_application && !self.unsaved.all {
             self.shutdown_by.get_or_insert_with(|| id.clone());
         }
         let is_warm = self.note_offsets(&id, request, now);
