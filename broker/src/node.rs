@@ -10,6 +10,7 @@ mod apply_metadata;
 mod backup;
 mod broker;
 pub mod cluster;
+mod console;
 mod discovery;
 mod discovery_reconciler;
 mod last_write;
@@ -61,9 +62,7 @@ use strandline_settings::broker_settings::{
     BROKER_RACK, BROKER_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP, NODE_ID,
 };
 use strandline_settings::own_settings::{
-    ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, JOURNAL_DIRECT_IO,
-    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_READ_ONLY,
-    TIME_RESET,
+    ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, CONSOLE_ENABLE, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_READ_ONLY, TIME_RESET,
 };
 
 use self::discovery_reconciler::DiscoveryReconciler;
@@ -107,6 +106,7 @@ struct AdminServices {
     tier_move: Arc<OnceLock<Arc<TierMove>>>,
     stored_topics: Arc<OnceLock<StoredTopics>>,
     links: Arc<OnceLock<Links>>,
+    console: Arc<OnceLock<strandline_console::Console>>,
 }
 
 /// The parts of a node before its [`Broker`] exists.
@@ -190,9 +190,8 @@ impl Node {
         let high_watermarks =
             HighWatermarks::new(parts.node_id, Arc::clone(&partitions), link.clone());
         let reach = (partitions, markers, high_watermarks);
-        let security = (authorizer, Arc::new(audit));
-        let services = parts.services.clone();
-        let broker = parts.broker(metadata, journal, reach, tier, security);
+        let (services, warnings) = (parts.services.clone(), parts.warnings.clone());
+        let broker = parts.broker(metadata, journal, reach, tier, (authorizer, Arc::new(audit)));
         let listeners = bound.iter().map(|b| (b.listener().name.clone(), b.listener().bound));
         let listeners = listeners.collect();
         if let Some(link) = &link {
@@ -214,7 +213,7 @@ impl Node {
             services,
             broker,
         };
-        node.run(applier, acceptors);
+        node.run(applier, acceptors, warnings);
         node.follow_original(followed).await;
         node.write_audit_topic(audit_lines);
         if node.link.is_some() {
@@ -236,7 +235,8 @@ impl Node {
         }
     }
 
-    fn run(&self, applier: Applier, acceptors: Vec<Acceptor>) {
+    fn run(&self, applier: Applier, acceptors: Vec<Acceptor>, warnings: Warnings) {
+        self.open_console(&acceptors, warnings);
         let broker = &self.broker;
         let (partitions, stop) = (Arc::clone(&broker.partitions), self.stop_background.clone());
         self.background.spawn(apply_metadata_changes(applier, partitions, stop));
@@ -459,6 +459,7 @@ impl Parts {
             tier_move: Arc::clone(&self.services.tier_move),
             stored_topics: Arc::clone(&self.services.stored_topics),
             links: Arc::clone(&self.services.links),
+            console: self.settings.get(&CONSOLE_ENABLE).then(|| Arc::clone(&self.services.console)),
             disk: DiskWatch {
                 writing: Arc::clone(&self.writing),
                 write_timeout: self.settings.get(&BROKER_SESSION_TIMEOUT_MS),

@@ -1,52 +1,17 @@
 //! `strandline acl`: who may do what.
 
-use anyhow::{Context as _, Result, ensure};
-use clap::ValueEnum as _;
+use anyhow::{Result, ensure};
 use serde_json::Value;
+use strandline_admin::acls::{
+    self, ALLOW, CLUSTER, DENY, GROUP, Resource, Rule, TOPIC, TRANSACTIONAL_ID, delete, is_host,
+    principal,
+};
 use strandline_client::Client;
-use strandline_metadata::{PatternType, WILDCARD};
-use strandline_protocol::codec::StrBytes;
-use strandline_protocol::messages::create_acls_request::AclCreation;
-use strandline_protocol::messages::delete_acls_request::DeleteAclsFilter;
-use strandline_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
-use strandline_security::{ANY_HOST, AddressRange, ResourceType};
 
-use super::answer::check;
 use super::arguments::{Acl, AclCommand, AclOperation, AclResources, AclRule, DataFormat};
 use super::output::{changed, table};
 
-/// Kafka's numbers.
-const ANY: i8 = 1;
-const TOPIC: i8 = ResourceType::Topic as i8;
-const GROUP: i8 = ResourceType::Group as i8;
-const CLUSTER: i8 = ResourceType::Cluster as i8;
-const TRANSACTIONAL_ID: i8 = ResourceType::TransactionalId as i8;
-const RESOURCE_TYPES: [&str; 8] =
-    ["", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
-const DENY: i8 = 2;
-const ALLOW: i8 = 3;
-const LITERAL: i8 = PatternType::Literal as i8;
-const PREFIXED: i8 = PatternType::Prefixed as i8;
-
 const COLUMNS: [&str; 6] = ["PERMISSION", "USER", "OPERATION", "RESOURCE", "NAME", "HOST"];
-
-/// What a rule is about.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Resource {
-    kind: i8,
-    pattern: i8,
-    name: String,
-}
-
-/// A rule as Kafka stores it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Rule {
-    permission: i8,
-    principal: String,
-    operation: i8,
-    resource: Resource,
-    host: String,
-}
 
 pub(super) async fn run(arguments: Acl) -> Result<()> {
     let client = arguments.bootstrap.connect().await?;
@@ -58,10 +23,12 @@ pub(super) async fn run(arguments: Acl) -> Result<()> {
         }
         AclCommand::Allow(rule) => create(&client, format, ALLOW, &rule).await,
         AclCommand::Deny(rule) => create(&client, format, DENY, &rule).await,
-        AclCommand::Delete { user, operations, resources, dry_run } => {
+        AclCommand::Delete { user, operations, resources, host, permission, dry_run } => {
             let mut rules = find(&client, user.as_deref(), &resources).await?;
             let is_selected = |rule: &Rule| {
-                operations.is_empty() || operations.iter().any(|of| *of as i8 == rule.operation)
+                (operations.is_empty() || operations.iter().any(|of| *of as i8 == rule.operation))
+                    && host.as_ref().is_none_or(|host| *host == rule.host)
+                    && permission.is_none_or(|permission| permission as i8 == rule.permission)
             };
             rules.retain(is_selected);
             ensure!(!rules.is_empty(), "there is no such rule; see: strandline acl list");
@@ -82,25 +49,8 @@ async fn create(
     arguments: &AclRule,
 ) -> Result<()> {
     let rules = rules(permission, arguments)?;
-    let creations = rules.iter().map(|rule| AclCreation {
-        resource_type: rule.resource.kind,
-        resource_name: rule.resource.name.as_str().into(),
-        resource_pattern_type: rule.resource.pattern,
-        principal: rule.principal.as_str().into(),
-        host: rule.host.as_str().into(),
-        operation: rule.operation,
-        permission_type: rule.permission,
-    });
-    let answer = client.request(&CreateAclsRequest { creations: creations.collect() }).await?;
-    for result in &answer.results {
-        check(result.error_code, result.error_message.as_deref(), "cannot add the rule")?;
-    }
+    acls::create(client, &rules).await?;
     show(format, &rules)
-}
-
-/// Whether a rule can be about this host: `*`, an address or a range of them.
-fn is_host(text: &str) -> bool {
-    text == ANY_HOST || AddressRange::parse(text).is_some()
 }
 
 /// The rules of a command.
@@ -147,20 +97,9 @@ fn rules(permission: i8, arguments: &AclRule) -> Result<Vec<Rule>> {
     Ok(rules)
 }
 
-/// Users are most of Kafka's principals.
-fn principal(user: &str) -> String {
-    if user.contains(':') { user.to_owned() } else { format!("User:{user}") }
-}
-
 fn resources(arguments: &AclResources) -> Vec<Resource> {
     let named = |kind, names: &[String]| {
-        let resource = move |name: &String| match name.strip_suffix(WILDCARD) {
-            Some(prefix) if !prefix.is_empty() => {
-                Resource { kind, pattern: PREFIXED, name: prefix.to_owned() }
-            }
-            _ => Resource { kind, pattern: LITERAL, name: name.clone() },
-        };
-        names.iter().map(resource).collect::<Vec<_>>()
+        names.iter().map(|name| Resource::named(kind, name)).collect::<Vec<_>>()
     };
     let mut resources = named(TOPIC, &arguments.topic);
     resources.extend(named(GROUP, &arguments.group));
@@ -173,80 +112,16 @@ fn resources(arguments: &AclResources) -> Vec<Resource> {
 
 /// The rules for a user and resources; all of them if none are given.
 async fn find(client: &Client, user: Option<&str>, arguments: &AclResources) -> Result<Vec<Rule>> {
-    let request = DescribeAclsRequest {
-        resource_type_filter: ANY,
-        resource_name_filter: None,
-        pattern_type_filter: ANY,
-        principal_filter: user.map(|user| principal(user).into()),
-        host_filter: None,
-        operation: ANY,
-        permission_type: ANY,
-    };
-    let answer = client.request(&request).await?;
-    check(answer.error_code, answer.error_message.as_deref(), "cannot list rules")?;
     let wanted = resources(arguments);
-    let mut rules = Vec::new();
-    for of in &answer.resources {
-        let name = of.resource_name.to_string();
-        let resource = Resource { kind: of.resource_type, pattern: of.pattern_type, name };
-        if wanted.is_empty() || wanted.contains(&resource) {
-            rules.extend(of.acls.iter().map(|acl| Rule {
-                permission: acl.permission_type,
-                principal: acl.principal.to_string(),
-                operation: acl.operation,
-                resource: resource.clone(),
-                host: acl.host.to_string(),
-            }));
-        }
-    }
-    rules.sort_by_cached_key(row_of_texts);
+    let mut rules = acls::list(client, user).await?;
+    rules.retain(|rule| wanted.is_empty() || wanted.contains(&rule.resource));
     Ok(rules)
-}
-
-async fn delete(client: &Client, rules: &[Rule]) -> Result<()> {
-    let filters = rules.iter().map(|rule| DeleteAclsFilter {
-        resource_type_filter: rule.resource.kind,
-        resource_name_filter: Some(rule.resource.name.as_str().into()),
-        pattern_type_filter: rule.resource.pattern,
-        principal_filter: Some(rule.principal.as_str().into()),
-        host_filter: Some(StrBytes::from(rule.host.as_str())),
-        operation: rule.operation,
-        permission_type: rule.permission,
-    });
-    let answer = client.request(&DeleteAclsRequest { filters: filters.collect() }).await?;
-    let mut results = answer.filter_results.iter();
-    results.try_for_each(|result| {
-        check(result.error_code, result.error_message.as_deref(), "cannot delete the rule")
-    })?;
-    let deleted: usize =
-        answer.filter_results.iter().map(|result| result.matching_acls.len()).sum();
-    (deleted == rules.len()).then_some(()).context("somebody else has changed the rules")
 }
 
 fn show(format: DataFormat, rules: &[Rule]) -> Result<()> {
     let rows: Vec<Vec<Value>> =
-        rules.iter().map(|rule| row_of_texts(rule).map(Value::from).into()).collect();
+        rules.iter().map(|rule| rule.texts().map(Value::from).into()).collect();
     Ok(table(format, &COLUMNS, &rows)?)
-}
-
-/// A rule as a line of the table: names as the commands take them.
-fn row_of_texts(rule: &Rule) -> [String; COLUMNS.len()] {
-    let permission = if rule.permission == DENY { "deny" } else { "allow" };
-    let user = rule.principal.strip_prefix("User:").unwrap_or(&rule.principal);
-    let operation = AclOperation::value_variants().iter().find(|of| **of as i8 == rule.operation);
-    let operation = operation.and_then(AclOperation::to_possible_value);
-    let operation =
-        operation.map_or_else(|| rule.operation.to_string(), |of| of.get_name().to_owned());
-    let kind = usize::try_from(rule.resource.kind).ok().and_then(|at| RESOURCE_TYPES.get(at));
-    let star = if rule.resource.pattern == PREFIXED { WILDCARD } else { "" };
-    [
-        permission.to_owned(),
-        user.to_owned(),
-        operation,
-        kind.copied().unwrap_or_default().to_owned(),
-        format!("{}{star}", rule.resource.name),
-        rule.host.clone(),
-    ]
 }
 
 #[cfg(test)]
@@ -264,7 +139,7 @@ mod tests {
             AclCommand::Deny(rule) => (DENY, rule),
             other => panic!("{other:?}"),
         };
-        Ok(rules(permission, &rule)?.iter().map(|rule| row_of_texts(rule).join(" ")).collect())
+        Ok(rules(permission, &rule)?.iter().map(|rule| rule.texts().join(" ")).collect())
     }
 
     #[test]
@@ -285,6 +160,14 @@ mod tests {
                 "deny * delete cluster kafka-cluster 10.0.0.0/8"
             ]
         );
+    }
+
+    #[test]
+    fn operations_have_the_names_that_the_console_shows() {
+        for (code, name) in acls::OPERATIONS {
+            let parsed = <AclOperation as clap::ValueEnum>::from_str(name, false);
+            assert_eq!(parsed.map(|operation| operation as i8), Ok(code));
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@ use clap_complete::Shell;
 use strandline_protocol::compression::Codec;
 
 mod access;
+mod filter;
 mod link;
 mod replay;
 mod restore;
@@ -420,6 +421,8 @@ pub(super) struct Consume {
     /// Read as a member of this group, and commit the offsets of printed records
     #[arg(long, conflicts_with = "partition")]
     pub(super) group: Option<String>,
+    #[command(flatten)]
+    pub(super) filter: filter::Filter,
     /// Kafka's name of the default
     #[arg(long, hide = true, conflicts_with_all = ["from_offset", "from_timestamp"])]
     pub(super) from_beginning: bool,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
+use strandline_admin::record_filter::RecordFilter;
 use strandline_client::{Client, ClientError, EARLIEST, GroupConsumer, LATEST};
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::RecordView;
@@ -45,6 +46,7 @@ pub(super) async fn run(arguments: Consume) -> Result<()> {
             (DataFormat::Text, None) => Style::Values,
         },
         until: Until { offset: arguments.until_offset, timestamp: arguments.until_timestamp },
+        filter: arguments.filter.build(),
         left: arguments.max_records.unwrap_or(u64::MAX),
         progress: Progress::new(is_printing),
     };
@@ -218,6 +220,7 @@ pub(super) struct Printer<W> {
     topic: String,
     style: Style,
     until: Until,
+    filter: RecordFilter,
     /// Number of records that may still be printed.
     left: u64,
     progress: Progress,
@@ -241,7 +244,15 @@ impl Printer<io::Stdout> {
         };
         let progress = Progress::new(io::stdout().is_terminal());
         let (topic, until) = (String::new(), Until::default());
-        Self { out: io::stdout(), topic, style, until, left: u64::MAX, progress }
+        Self {
+            out: io::stdout(),
+            topic,
+            style,
+            until,
+            filter: RecordFilter::default(),
+            left: u64::MAX,
+            progress,
+        }
     }
 }
 
@@ -271,6 +282,9 @@ impl<W: io::Write> Printer<W> {
                 if is_finished || self.left == 0 {
                     out.flush()?;
                     return Ok(Printed { next: record.offset, is_finished });
+                }
+                if !self.filter.selects(&record) {
+                    continue;
                 }
                 self.left -= 1;
                 self.progress.add(1);
@@ -333,6 +347,7 @@ mod tests {
 
     fn printer(left: u64) -> Printer<Vec<u8>> {
         Printer {
+            filter: RecordFilter::default(),
             out: Vec::new(),
             topic: "t".to_owned(),
             style: Style::Values,

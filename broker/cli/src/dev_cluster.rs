@@ -337,6 +337,7 @@ impl Brokers {
         }
         if arguments.exec.is_empty() {
             serve::suggest(&bootstrap);
+            serve::name_console(&load(data, 1)?, admin.split(',').next().unwrap_or_default());
         }
         tokio::select! {
             code = serve::command(&arguments.exec, &bootstrap), if !arguments.exec.is_empty() => code,

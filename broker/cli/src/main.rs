@@ -8,14 +8,12 @@
 mod acl;
 mod add_scram;
 mod admin;
-mod answer;
 mod arguments;
 mod cluster;
 mod cluster_drain;
 mod cluster_remove;
 mod command_config;
 mod config;
-mod configs;
 mod consume;
 mod descriptors;
 mod dev;
@@ -26,7 +24,6 @@ mod heap;
 mod home;
 mod join;
 mod journal;
-mod json_record;
 mod lines;
 mod link;
 mod orphans;
@@ -52,7 +49,6 @@ mod tier;
 mod tier_cat;
 mod tier_cost;
 mod tier_move;
-mod timestamp;
 mod topic;
 mod user;
 
@@ -61,6 +57,7 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
+use strandline_admin::{answer, configs, json_record, timestamp};
 
 use arguments::{Arguments, Command};
 

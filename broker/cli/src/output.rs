@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use serde_json::Value;
+pub(super) use strandline_admin::answer::assignment;
 use strandline_client::ClientError;
 
 use super::arguments::{BOOTSTRAP, DataFormat};
@@ -118,14 +119,4 @@ pub(super) fn bootstrap_option(bootstrap: &str) -> String {
         return String::new();
     }
     format!(" -b {bootstrap}")
-}
-
-/// Splits `NAME=VALUE`.
-///
-/// # Errors
-/// If there is no `=`.
-pub(super) fn assignment(text: &str) -> anyhow::Result<(&str, &str)> {
-    text.split_once('=').ok_or_else(|| {
-        anyhow::anyhow!("`{text}` is not NAME=VALUE, for example retention.ms=3600000")
-    })
 }

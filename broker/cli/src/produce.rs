@@ -5,6 +5,7 @@ use std::io::Read;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use strandline_admin::partitioner::by_key;
 use strandline_client::{ACKS_ALL, ACKS_LEADER, Client, ClientError};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::clock::{Clock as _, SystemClock};
@@ -187,53 +188,5 @@ impl<'a> Batches<'a> {
             }
         }
         Ok(any)
-    }
-}
-
-/// The partition of a key in Kafka's default partitioner (murmur2).
-fn by_key(key: &[u8], partitions: usize) -> usize {
-    const M: u32 = 0x5bd1_e995;
-    let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
-    let mut hash = 0x9747_b28c ^ length;
-    let mut chunks = key.chunks_exact(4);
-    for chunk in &mut chunks {
-        let mut k = u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]);
-        k = k.wrapping_mul(M);
-        k ^= k >> 24;
-        k = k.wrapping_mul(M);
-        hash = hash.wrapping_mul(M) ^ k;
-    }
-    let rest = chunks.remainder();
-    if !rest.is_empty() {
-        for (index, byte) in rest.iter().enumerate() {
-            hash ^= u32::from(*byte) << (8 * index);
-        }
-        hash = hash.wrapping_mul(M);
-    }
-    hash ^= hash >> 13;
-    hash = hash.wrapping_mul(M);
-    hash ^= hash >> 15;
-    (hash & 0x7fff_ffff) as usize % partitions
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_go_where_kafka_puts_them() {
-        // Values from Kafka's unit test of `Utils.murmur2`.
-        let expected: [(&[u8], i32); 6] = [
-            (b"21", -973_932_308),
-            (b"foobar", -790_332_482),
-            (b"a-little-bit-long-string", -985_981_536),
-            (b"a-little-bit-longer-string", -1_486_304_829),
-            (b"lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8", -58_897_971),
-            (b"abc", 479_470_107),
-        ];
-        for (key, hash) in expected {
-            let positive = (hash & 0x7fff_ffff).cast_unsigned() as usize;
-            assert_eq!(by_key(key, usize::MAX), positive);
-        }
     }
 }

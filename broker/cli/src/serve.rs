@@ -10,7 +10,8 @@ use strandline_broker::diagnostics;
 use strandline_broker::node::Node;
 use strandline_resources::end_on_panic;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::THREADS;
+use strandline_settings::broker_settings::LISTENER_SECURITY_PROTOCOL_MAP;
+use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_ENABLE, THREADS};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::output::{bootstrap_option, line, note};
@@ -70,6 +71,7 @@ pub(super) fn serve(settings: Settings, around: &Around) -> Result<ExitCode> {
         service::notify("READY=1");
         if around.suggest {
             suggest(&bootstrap);
+            name_console(&node.broker().settings, &node.admin());
         }
         let code = tokio::select! {
             code = command(&around.exec, &bootstrap), if !around.exec.is_empty() => code?,
@@ -121,6 +123,18 @@ pub(super) async fn command(words: &[String], bootstrap: &str) -> Result<ExitCod
     // Ended by a signal.
     let code = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(128);
     Ok(ExitCode::from(code))
+}
+
+/// Prints the address of the console, if the admin port at `admin` has one.
+pub(super) fn name_console(settings: &Settings, admin: &str) {
+    if settings.get(&CONSOLE_ENABLE) && settings.get(&ADMIN_LISTENER).is_some() {
+        let map = settings.get(&LISTENER_SECURITY_PROTOCOL_MAP);
+        let has_tls = map
+            .iter()
+            .map(|item| item.to_uppercase())
+            .any(|item| item.starts_with("ADMIN:") && item.ends_with("SSL"));
+        note(format!("The console: {}://{admin}/\n", if has_tls { "https" } else { "http" }));
+    }
 }
 
 /// Prints three example commands.

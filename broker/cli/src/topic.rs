@@ -2,36 +2,25 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Error, Result, ensure};
+use anyhow::{Error, Result, ensure};
 use serde_json::{Map, Value, json};
+use strandline_admin::topics::{self, SET_ON_TOPIC, config, delete};
 use strandline_client::Client;
-use strandline_protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use strandline_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use strandline_protocol::messages::delete_topics_request::DeleteTopicState;
-use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::metadata_response::{
     MetadataResponsePartition, MetadataResponseTopic,
 };
-use strandline_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-};
 use strandline_security::check_topic_name;
-use strandline_settings::registry::topic_setting;
 
 use super::admin::AdminPort;
-use super::answer::{TIMEOUT_MS, check};
 use super::arguments::{DataFormat, Topic, TopicCommand};
 use super::configs::{self, TOPIC};
-use super::output::{assignment, changed, json as json_output, line, objects, table};
+use super::output::{changed, json as json_output, line, objects, table};
 use super::patterns::{expand, select};
 use super::repair;
 
 /// How long a topic may take to be made of stored records. Those that no segment has yet are written once more.
 const STORED: Duration = Duration::from_secs(600);
-
-/// Config source of a value that is set on the topic.
-const SET_ON_TOPIC: i8 = 1;
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
     let format = arguments.output.output;
@@ -98,15 +87,6 @@ async fn selected(client: &Client, wanted: &[String]) -> Result<Vec<String>> {
     expand(wanted, existing).await
 }
 
-/// `NAME=VALUE` for Kafka's protocol: plain numbers without units.
-fn config(text: &str) -> Result<(&str, String)> {
-    let (name, value) = assignment(text)?;
-    let parsed = topic_setting(name).and_then(|setting| setting.parse_humane(value).ok());
-    // The broker refuses invalid names, and may know more of them.
-    let plain = parsed.map_or_else(|| value.to_owned(), |value| value.to_string());
-    Ok((name, plain))
-}
-
 async fn create(
     client: &Client,
     format: DataFormat,
@@ -115,29 +95,9 @@ async fn create(
     replication_factor: Option<i16>,
     set: &[String],
 ) -> Result<()> {
-    let configs = set
-        .iter()
-        .map(|text| {
-            let (name, value) = config(text)?;
-            Ok(CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
-        })
-        .collect::<Result<_>>()?;
-    let request = CreateTopicsRequest {
-        topics: vec![CreatableTopic {
-            name: name.into(),
-            num_partitions: partitions.unwrap_or(-1),
-            replication_factor: replication_factor.unwrap_or(-1),
-            configs,
-            ..Default::default()
-        }],
-        timeout_ms: TIMEOUT_MS,
-        ..Default::default()
-    };
-    let answer = client.request(&request).await?;
-    let topic = answer.topics.first().context("the broker did not answer for the topic")?;
-    check(topic.error_code, topic.error_message.as_deref(), &format!("create topic `{name}`"))?;
+    let created = topics::create(client, name, partitions, replication_factor, set).await?;
     // Who may create it may not be allowed to see it.
-    let said = match topic.num_partitions {
+    let said = match created {
         ..0 => format!("created {name}"),
         count => format!("created {name} with {count} partitions"),
     };
@@ -164,11 +124,7 @@ const PARTITION_COLUMNS: [&str; 5] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS"
 async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Result<()> {
     let mut described = Vec::new();
     for name in names {
-        let answer = client.metadata(Some(&[name])).await?;
-        let topic = answer.topics.first().context("the broker did not describe the topic")?;
-        check(topic.error_code, None, &format!("topic `{name}`"))?;
-        let mut partitions: Vec<_> = topic.partitions.iter().collect();
-        partitions.sort_by_key(|partition| partition.partition_index);
+        let topic = topics::describe(client, name).await?;
         let row = |partition: &MetadataResponsePartition| {
             vec![
                 json!(partition.partition_index),
@@ -178,7 +134,7 @@ async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Resu
                 json!(partition.isr_nodes),
             ]
         };
-        let rows: Vec<Vec<Value>> = partitions.into_iter().map(row).collect();
+        let rows: Vec<Vec<Value>> = topic.partitions.iter().map(row).collect();
         let configs = configs_of(client, name).await?;
         let id = topic.topic_id.to_string();
         if let DataFormat::Json = format {
@@ -204,18 +160,8 @@ async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Resu
 
 /// The configs that are set on a topic.
 async fn configs_of(client: &Client, topic: &str) -> Result<Vec<(String, String)>> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: TOPIC,
-            resource_name: topic.into(),
-            configuration_keys: None,
-        }],
-        ..Default::default()
-    };
-    let answer = client.request(&request).await?;
-    let result = answer.results.first().context("the broker did not describe the configs")?;
-    check(result.error_code, result.error_message.as_deref(), "describe configs")?;
-    let set = result.configs.iter().filter(|config| config.config_source == SET_ON_TOPIC);
+    let configs = topics::configs(client, topic).await?;
+    let set = configs.iter().filter(|config| config.config_source == SET_ON_TOPIC);
     let pair = |config: &DescribeConfigsResourceResult| {
         (config.name.to_string(), config.value.as_deref().unwrap_or_default().to_owned())
     };
@@ -256,16 +202,7 @@ impl Change<'_> {
             changed(format, text)?;
         }
         if let Some(count) = self.partitions {
-            let request = CreatePartitionsRequest {
-                topics: vec![CreatePartitionsTopic { name: name.into(), count, assignments: None }],
-                timeout_ms: TIMEOUT_MS,
-                validate_only: self.dry_run,
-            };
-            let answer = client.request(&request).await?;
-            let result =
-                answer.results.first().context("the broker did not answer for the topic")?;
-            let what = format!("partitions of `{name}`");
-            check(result.error_code, result.error_message.as_deref(), &what)?;
+            topics::add_partitions(client, name, count, self.dry_run).await?;
             let has = if self.dry_run { "would have" } else { "has" };
             changed(format, format!("{name} {has} {count} partitions"))?;
         }
@@ -282,28 +219,6 @@ pub(super) async fn set_config(
 ) -> Result<()> {
     let changes = vec![configs::change(name, Some(value.to_owned()))];
     configs::alter(client, (TOPIC, topic), changes, false, &format!("alter `{topic}`")).await
-}
-
-async fn delete(client: &Client, name: &str) -> Result<()> {
-    let connection = client.any().await?;
-    let version = connection.version::<DeleteTopicsRequest>()?;
-    // Version 6 takes names or ids in one list; earlier ones a list of names.
-    let request = if version >= 6 {
-        DeleteTopicsRequest {
-            topics: vec![DeleteTopicState { name: Some(name.into()), ..Default::default() }],
-            timeout_ms: TIMEOUT_MS,
-            ..Default::default()
-        }
-    } else {
-        DeleteTopicsRequest {
-            topic_names: vec![name.into()],
-            timeout_ms: TIMEOUT_MS,
-            ..Default::default()
-        }
-    };
-    let answer = connection.request_at(&request, version).await?;
-    let topic = answer.responses.first().context("the broker did not answer for the topic")?;
-    check(topic.error_code, topic.error_message.as_deref(), &format!("delete topic `{name}`"))
 }
 
 #[cfg(test)]

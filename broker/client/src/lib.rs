@@ -24,5 +24,6 @@ pub use error::ClientError;
 pub use forwarder::{ForwardedResponse, Forwarder};
 pub use group_consumer::{GroupConsumer, Polled};
 pub use security::{Login, Security, encrypt};
+pub use subscription::assigned;
 pub use transactional_producer::{Offsets, TransactionalProducer};
 pub use whole_batches::whole_batches;

@@ -33,7 +33,7 @@ pub(crate) fn subscribe(topics: &[String]) -> Result<Bytes, CodecError> {
 }
 
 /// The partitions of a member.
-pub(crate) fn assigned(assignment: Bytes) -> Result<Vec<(String, i32)>, CodecError> {
+pub fn assigned(assignment: Bytes) -> Result<Vec<(String, i32)>, CodecError> {
     if assignment.is_empty() {
         return Ok(Vec::new());
     }

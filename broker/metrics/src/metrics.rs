@@ -1,7 +1,7 @@
 //! Counters and histograms of the request path.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::OnceLock;
@@ -342,6 +342,18 @@ impl Metrics {
     pub fn find(&self, name: &str) -> Option<f64> {
         let values = self.sources.read();
         values.get(name).map(|values| values.values().sum())
+    }
+
+    /// The current values of all sources, by metric and label.
+    pub fn values(&self) -> BTreeMap<&'static str, BTreeMap<String, f64>> {
+        self.sources.read()
+    }
+
+    /// Bytes from producers and to consumers, of the topics that exist.
+    pub fn traffic(&self) -> (u64, u64) {
+        let topics = self.topics.lock();
+        let sum = |of: fn(&TopicMetrics) -> u64| topics.values().map(of).sum();
+        (sum(|topic| topic.in_bytes.get()), sum(|topic| topic.out_bytes.get()))
     }
 
     /// The current values of a metric by label, the largest first.

@@ -135,6 +135,28 @@ settings! {
          cluster keeps its id, and a broker with a different value here does not start." {
             validator: Validator::NonEmpty,
         };
+    CONSOLE_ENABLE: bool = BrokerStatic "console.enable",
+        "Whether the admin port serves the console, the pages for a browser." {
+            default: Fallback::Text("true"),
+        };
+    CONSOLE_HOSTS: Vec<String> = BrokerStatic "console.hosts",
+        "Names or addresses, without a port, under which other machines may use the console although the admin port \
+         has no TLS with a login: behind a proxy, or in a container. Whoever reaches the port can claim them." {
+            default: Fallback::Text(""),
+        };
+    CONSOLE_OIDC_CLIENT_ID: Option<String> = BrokerStatic "console.oidc.client.id",
+        "The id of the console at the identity provider of sasl.oauthbearer.expected.issuer. With it and OAUTHBEARER \
+         people can log in by OpenID Connect." {
+            validator: Validator::NonEmpty,
+        };
+    CONSOLE_OIDC_CLIENT_SECRET: Option<Secret> = BrokerStatic "console.oidc.client.secret",
+        "The secret of console.oidc.client.id, if the provider has given it one." {
+            sensitive: true,
+        };
+    CONSOLE_OIDC_SCOPE: String = BrokerStatic "console.oidc.scope",
+        "The scopes that the console asks the identity provider for, with spaces between them." {
+            default: Fallback::Text("openid"),
+        };
     DIAGNOSTICS_FORMAT: String = BrokerStatic "diagnostics.format",
         "The format of diagnostics: human or json; auto is human on a terminal and json elsewhere." {
             default: Fallback::Text("auto"),

@@ -42,7 +42,7 @@ pub struct Access {
 #[derive(Debug, Clone, Default)]
 pub struct Guard {
     pub(super) tls: Option<Arc<ServerTls>>,
-    authenticator: Option<Arc<Authenticator>>,
+    pub(super) authenticator: Option<Arc<Authenticator>>,
     users_have_tenants: bool,
     is_read_only: bool,
     access: Arc<OnceLock<Access>>,

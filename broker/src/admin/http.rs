@@ -17,6 +17,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use strandline_backup::{RestorePoints, StoredTopic, StoredTopicError, StoredTopics, TopicName};
+use strandline_console::Console;
 use strandline_link::Links;
 use strandline_metadata::{Metadata, NO_BROKER, ProposeError};
 use strandline_metrics::Metrics;
@@ -33,7 +34,7 @@ use super::guard::Guard;
 use super::listener::{AdminListener, Peer};
 use super::moves::Moves;
 use super::restore_points::Points;
-use super::{clocks, level, links, status, tenants};
+use super::{clocks, console, level, links, status, tenants};
 use crate::diagnostics::Warnings;
 
 /// Whether the broker serves clients; shared between the node and the admin port.
@@ -87,6 +88,8 @@ pub struct AdminState {
     pub stored_topics: Arc<OnceLock<StoredTopics>>,
     /// For `/links`; empty until the broker serves clients.
     pub links: Arc<OnceLock<Links>>,
+    /// `None` without `console.enable`; empty until the broker serves clients.
+    pub console: Option<Arc<OnceLock<Console>>>,
     /// For `/cluster/moves`; empty until it is there.
     pub loads: Arc<OnceLock<BrokerLoads>>,
     /// The latest warnings, for `/status`.
@@ -157,8 +160,10 @@ impl AdminServer {
             .merge(links::routes())
             .route("/version", get(|| async { concat!(env!("CARGO_PKG_VERSION"), "\n") }))
             .merge(for_tests())
-            .with_state(state)
-            .layer(middleware::from_fn_with_state(guard.clone(), Guard::check));
+            .with_state(state.clone());
+        // In this order unknown paths stay behind the guard.
+        let router = console::routes(state.console, router.clone(), &guard, address.port())
+            .merge(router.layer(middleware::from_fn_with_state(guard.clone(), Guard::check)));
         let listener = AdminListener::new(listener, guard);
         let service = router.into_make_service_with_connect_info::<Peer>();
         tokio::spawn(async move {

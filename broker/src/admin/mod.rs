@@ -4,6 +4,7 @@
 
 mod clocks;
 mod cluster;
+mod console;
 mod cost;
 mod guard;
 mod http;

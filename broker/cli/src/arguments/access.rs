@@ -62,6 +62,12 @@ pub(crate) enum AclCommand {
         operations: Vec<AclOperation>,
         #[command(flatten)]
         resources: AclResources,
+        /// Only rules for exactly this address or range, or for '*'
+        #[arg(long, value_name = "ADDRESS")]
+        host: Option<String>,
+        /// Only rules that allow, or that deny
+        #[arg(long)]
+        permission: Option<AclPermission>,
         /// Only show what would be deleted
         #[arg(long)]
         dry_run: bool,
@@ -104,6 +110,14 @@ pub(crate) struct AclResources {
     /// The cluster itself
     #[arg(long)]
     pub(crate) cluster: bool,
+}
+
+/// What a rule does, by Kafka's numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[repr(i8)]
+pub(crate) enum AclPermission {
+    Deny = 2,
+    Allow = 3,
 }
 
 /// Operations, by Kafka's numbers.

@@ -11,10 +11,12 @@ mod file;
 mod file_writer;
 mod lines;
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use strandline_protocol::ApiKey;
 use strandline_protocol::clock::Clock;
@@ -37,6 +39,9 @@ const QUEUE: usize = 4096;
 /// Refusals that are written; the next one has the number of those that were not.
 const REFUSALS_PER_SECOND: u64 = 100;
 
+/// Events that are kept for the console.
+const RECENT_MAX: usize = 200;
+
 /// Longer names are cut: clients choose them.
 const TEXT_MAX: usize = 256;
 
@@ -47,6 +52,7 @@ pub struct Audit {
     refusals: LogRateLimit<REFUSALS_PER_SECOND>,
     file: Option<FileWriter>,
     topic: Option<Lines>,
+    recent: Mutex<VecDeque<String>>,
 }
 
 /// One line. Fields that an event does not have are left out.
@@ -89,7 +95,16 @@ impl Audit {
     ) -> std::io::Result<(Self, Option<AuditLines>)> {
         let (topic, lines) = settings.get(&AUDIT_TOPIC).map(|_| Lines::new()).unzip();
         let file = FileWriter::open(settings)?;
-        Ok((Self { clock, refusals: LogRateLimit::default(), file, topic }, lines))
+        Ok((
+            Self {
+                clock,
+                refusals: LogRateLimit::default(),
+                file,
+                topic,
+                recent: Mutex::default(),
+            },
+            lines,
+        ))
     }
 
     /// Records that a client has logged in on a listener.
@@ -170,12 +185,22 @@ impl Audit {
         let suppressed = Some(suppressed).filter(|count| *count > 0);
         let event = Event { time: time.to_string(), suppressed, ..event() };
         let line = serde_json::to_string(&event).expect("text can be written as JSON");
+        let mut recent = self.recent.lock();
+        recent.truncate(RECENT_MAX - 1);
+        recent.push_front(line.clone());
+        drop(recent);
         if let Some(topic) = &self.topic {
             topic.send(line.clone());
         }
         if let Some(file) = &self.file {
             file.send(line);
         }
+    }
+
+    /// The newest lines, oldest first; `None` if there is no log.
+    pub fn recent(&self) -> Option<Vec<String>> {
+        let is_on = self.file.is_some() || self.topic.is_some();
+        is_on.then(|| self.recent.lock().iter().rev().cloned().collect())
     }
 
     /// Writes what waits for the file, and ends it. Blocks.

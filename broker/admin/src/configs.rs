@@ -10,15 +10,15 @@ use strandline_protocol::messages::incremental_alter_configs_request::{
 use super::answer::check;
 
 /// Kafka's numbers of resource types.
-pub(super) const TOPIC: i8 = 2;
-pub(super) const BROKER: i8 = 4;
+pub const TOPIC: i8 = 2;
+pub const BROKER: i8 = 4;
 
 /// Kafka's numbers of operations.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 /// A new value of a config; `None` resets it to its default.
-pub(super) fn change(name: &str, value: Option<String>) -> AlterableConfig {
+pub fn change(name: &str, value: Option<String>) -> AlterableConfig {
     AlterableConfig {
         name: name.into(),
         config_operation: if value.is_some() { SET } else { DELETE },
@@ -27,7 +27,7 @@ pub(super) fn change(name: &str, value: Option<String>) -> AlterableConfig {
 }
 
 /// Changes configs of one resource, or only checks the changes. `what` says in an error what has failed.
-pub(super) async fn alter(
+pub async fn alter(
     client: &Client,
     (resource_type, resource_name): (i8, &str),
     configs: Vec<AlterableConfig>,

@@ -8,27 +8,27 @@ use strandline_protocol::record_batch::RecordView;
 /// A record. Where it was is for people, and for the partition that it is written to again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct JsonRecord {
+pub struct JsonRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) partition: Option<i32>,
+    pub partition: Option<i32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) offset: Option<i64>,
+    pub offset: Option<i64>,
     /// In ms since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) timestamp: Option<i64>,
+    pub timestamp: Option<i64>,
     #[serde(default)]
-    pub(super) key: Option<Data>,
+    pub key: Option<Data>,
     /// Null deletes the key. It has to be there, so that nobody deletes one by leaving it out.
     #[serde(deserialize_with = "Option::deserialize")]
-    pub(super) value: Option<Data>,
+    pub value: Option<Data>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) headers: Vec<(Data, Option<Data>)>,
+    pub headers: Vec<(Data, Option<Data>)>,
 }
 
 /// Bytes in JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub(super) enum Data {
+pub enum Data {
     Text(String),
     Bytes {
         #[serde(with = "base64_text")]
@@ -37,14 +37,14 @@ pub(super) enum Data {
 }
 
 impl Data {
-    fn new(bytes: &[u8]) -> Self {
+    pub fn new(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
             Err(_) => Self::Bytes { base64: bytes.to_vec() },
         }
     }
 
-    pub(super) fn into_bytes(self) -> Vec<u8> {
+    pub fn into_bytes(self) -> Vec<u8> {
         match self {
             Self::Text(text) => text.into_bytes(),
             Self::Bytes { base64 } => base64,
@@ -53,7 +53,7 @@ impl Data {
 }
 
 impl JsonRecord {
-    pub(super) fn new(partition: i32, record: &RecordView<'_>) -> Self {
+    pub fn new(partition: i32, record: &RecordView<'_>) -> Self {
         let headers = record.headers().map(|(key, value)| (Data::new(key), value.map(Data::new)));
         Self {
             partition: Some(partition),

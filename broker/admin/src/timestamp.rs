@@ -11,7 +11,7 @@ const SECONDS: std::ops::Range<i64> = 100_000_000..100_000_000_000;
 ///
 /// # Errors
 /// What is accepted.
-pub(super) fn timestamp(text: &str) -> Result<i64, String> {
+pub fn timestamp(text: &str) -> Result<i64, String> {
     timestamp_at(text, SystemClock::default().unix_millis())
 }
 

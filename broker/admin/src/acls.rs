@@ -1,0 +1,170 @@
+//! Access rules: who may do what.
+
+use anyhow::{Context as _, Result};
+use strandline_client::Client;
+use strandline_metadata::{PatternType, WILDCARD};
+use strandline_protocol::codec::StrBytes;
+use strandline_protocol::messages::create_acls_request::AclCreation;
+use strandline_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use strandline_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
+use strandline_security::{ANY_HOST, AddressRange, ResourceType};
+
+use crate::answer::check;
+
+/// Kafka's numbers.
+const ANY: i8 = 1;
+pub const TOPIC: i8 = ResourceType::Topic as i8;
+pub const GROUP: i8 = ResourceType::Group as i8;
+pub const CLUSTER: i8 = ResourceType::Cluster as i8;
+pub const TRANSACTIONAL_ID: i8 = ResourceType::TransactionalId as i8;
+pub const RESOURCE_TYPES: [&str; 8] =
+    ["", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
+pub const DENY: i8 = 2;
+pub const ALLOW: i8 = 3;
+pub const LITERAL: i8 = PatternType::Literal as i8;
+pub const PREFIXED: i8 = PatternType::Prefixed as i8;
+
+/// Kafka's numbers of operations, and their names in commands.
+pub const OPERATIONS: [(i8, &str); 14] = [
+    (2, "all"),
+    (3, "read"),
+    (4, "write"),
+    (5, "create"),
+    (6, "delete"),
+    (7, "alter"),
+    (8, "describe"),
+    (9, "cluster-action"),
+    (10, "describe-configs"),
+    (11, "alter-configs"),
+    (12, "idempotent-write"),
+    (13, "create-tokens"),
+    (14, "describe-tokens"),
+    (15, "two-phase-commit"),
+];
+
+/// What a rule is about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Resource {
+    pub kind: i8,
+    pub pattern: i8,
+    pub name: String,
+}
+
+/// A rule as Kafka stores it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rule {
+    pub permission: i8,
+    pub principal: String,
+    pub operation: i8,
+    pub resource: Resource,
+    pub host: String,
+}
+
+impl Resource {
+    /// A name that ends with `*` stands for all names that begin so.
+    pub fn named(kind: i8, name: &str) -> Self {
+        match name.strip_suffix(WILDCARD) {
+            Some(prefix) if !prefix.is_empty() => {
+                Self { kind, pattern: PREFIXED, name: prefix.to_owned() }
+            }
+            _ => Self { kind, pattern: LITERAL, name: name.to_owned() },
+        }
+    }
+}
+
+impl Rule {
+    /// Permission, user, operation, type and name of the resource, and host, as commands take them.
+    pub fn texts(&self) -> [String; 6] {
+        let permission = if self.permission == DENY { "deny" } else { "allow" };
+        let user = self.principal.strip_prefix("User:").unwrap_or(&self.principal);
+        let operation = OPERATIONS.iter().find(|(code, _)| *code == self.operation);
+        let kind = usize::try_from(self.resource.kind).ok().and_then(|at| RESOURCE_TYPES.get(at));
+        let star = if self.resource.pattern == PREFIXED { WILDCARD } else { "" };
+        [
+            permission.to_owned(),
+            user.to_owned(),
+            operation.map_or_else(|| self.operation.to_string(), |(_, name)| (*name).to_owned()),
+            kind.copied().unwrap_or_default().to_owned(),
+            format!("{}{star}", self.resource.name),
+            self.host.clone(),
+        ]
+    }
+}
+
+/// Whether a rule can be about this host: `*`, an address or a range of them.
+pub fn is_host(text: &str) -> bool {
+    text == ANY_HOST || AddressRange::parse(text).is_some()
+}
+
+/// Users are most of Kafka's principals.
+pub fn principal(user: &str) -> String {
+    if user.contains(':') { user.to_owned() } else { format!("User:{user}") }
+}
+
+/// The rules for a user, or all.
+pub async fn list(client: &Client, user: Option<&str>) -> Result<Vec<Rule>> {
+    let request = DescribeAclsRequest {
+        resource_type_filter: ANY,
+        resource_name_filter: None,
+        pattern_type_filter: ANY,
+        principal_filter: user.map(|user| principal(user).into()),
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    };
+    let answer = client.request(&request).await?;
+    check(answer.error_code, answer.error_message.as_deref(), "cannot list rules")?;
+    let mut rules = Vec::new();
+    for of in &answer.resources {
+        let name = of.resource_name.to_string();
+        let resource = Resource { kind: of.resource_type, pattern: of.pattern_type, name };
+        rules.extend(of.acls.iter().map(|acl| Rule {
+            permission: acl.permission_type,
+            principal: acl.principal.to_string(),
+            operation: acl.operation,
+            resource: resource.clone(),
+            host: acl.host.to_string(),
+        }));
+    }
+    rules.sort_by_cached_key(Rule::texts);
+    Ok(rules)
+}
+
+pub async fn create(client: &Client, rules: &[Rule]) -> Result<()> {
+    let creations = rules.iter().map(|rule| AclCreation {
+        resource_type: rule.resource.kind,
+        resource_name: rule.resource.name.as_str().into(),
+        resource_pattern_type: rule.resource.pattern,
+        principal: rule.principal.as_str().into(),
+        host: rule.host.as_str().into(),
+        operation: rule.operation,
+        permission_type: rule.permission,
+    });
+    let request = CreateAclsRequest { creations: creations.collect() };
+    let answer = client.request(&request).await?;
+    for result in &answer.results {
+        check(result.error_code, result.error_message.as_deref(), "cannot add the rule")?;
+    }
+    Ok(())
+}
+
+pub async fn delete(client: &Client, rules: &[Rule]) -> Result<()> {
+    let filters = rules.iter().map(|rule| DeleteAclsFilter {
+        resource_type_filter: rule.resource.kind,
+        resource_name_filter: Some(rule.resource.name.as_str().into()),
+        pattern_type_filter: rule.resource.pattern,
+        principal_filter: Some(rule.principal.as_str().into()),
+        host_filter: Some(StrBytes::from(rule.host.as_str())),
+        operation: rule.operation,
+        permission_type: rule.permission,
+    });
+    let request = DeleteAclsRequest { filters: filters.collect() };
+    let answer = client.request(&request).await?;
+    let mut results = answer.filter_results.iter();
+    results.try_for_each(|result| {
+        check(result.error_code, result.error_message.as_deref(), "cannot delete the rule")
+    })?;
+    let deleted: usize =
+        answer.filter_results.iter().map(|result| result.matching_acls.len()).sum();
+    (deleted == rules.len()).then_some(()).context("somebody else has changed the rules")
+}

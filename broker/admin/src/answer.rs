@@ -1,0 +1,47 @@
+//! Common parts of commands that send requests to a broker.
+
+use anyhow::{Context as _, Error, Result, ensure};
+use strandline_client::ClientError;
+use strandline_protocol::ErrorCode;
+
+/// Timeout for changes, in milliseconds.
+pub const TIMEOUT_MS: i32 = 30_000;
+
+/// An error code in a response.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}: {message} ({})", code.name())]
+struct Refusal {
+    what: String,
+    message: String,
+    code: ErrorCode,
+}
+
+/// An error with Kafka's name and the broker's message, if there is one.
+pub fn check(code: i16, message: Option<&str>, what: &str) -> Result<()> {
+    if code == 0 {
+        return Ok(());
+    }
+    let code = ErrorCode::from_code(code);
+    let message = message.filter(|message| !message.is_empty()).unwrap_or_else(|| code.message());
+    Err(Refusal { what: what.to_owned(), message: message.to_owned(), code }.into())
+}
+
+/// The code with which a broker has refused, if that is the error.
+pub fn error_code(error: &Error) -> Option<ErrorCode> {
+    match error.downcast_ref() {
+        Some(ClientError::Kafka { code, .. }) => Some(ErrorCode::from_code(*code)),
+        _ => error.downcast_ref::<Refusal>().map(|refusal| refusal.code),
+    }
+}
+
+/// Splits `NAME=VALUE`.
+pub fn assignment(text: &str) -> Result<(&str, &str)> {
+    text.split_once('=')
+        .with_context(|| format!("`{text}` is not NAME=VALUE, for example retention.ms=3600000"))
+}
+
+/// An error if `partition` is not one of the `partitions` of `topic`.
+pub fn check_partition(topic: &str, partitions: &[i32], partition: i32) -> Result<()> {
+    ensure!(partitions.contains(&partition), "{topic} has no partition {partition}");
+    Ok(())
+}

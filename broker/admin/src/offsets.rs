@@ -1,0 +1,322 @@
+//! Where groups are in their partitions, and resets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use futures::future::join_all;
+use strandline_client::{Client, EARLIEST, LATEST};
+use strandline_protocol::ErrorCode;
+use strandline_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use strandline_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use strandline_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use strandline_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use strandline_protocol::messages::{
+    AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ListOffsetsRequest,
+    OffsetCommitRequest, OffsetFetchRequest,
+};
+
+use crate::answer::check;
+use crate::groups::{self, Kind};
+use crate::timestamp::timestamp;
+
+/// Versions of the offset APIs that have topic names and a list of groups.
+const OFFSETS_VERSION: i16 = 8;
+
+/// The generation of a commit that is not from a member.
+const NO_GENERATION: i32 = -1;
+
+/// How long a leader may take to tell the ends of its partitions.
+const LEADER_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Offsets by topic and partition.
+pub type Offsets = BTreeMap<(String, i32), i64>;
+
+/// Where a group is in a partition.
+#[derive(Debug)]
+pub struct Position {
+    pub topic: String,
+    pub partition: i32,
+    /// The committed offset; the start offset of a share group.
+    pub offset: i64,
+    /// `None` if the leader has not answered.
+    pub end: Option<i64>,
+    /// A share group finishes records in any order, so that only its broker knows how many are left.
+    unfinished: Option<i64>,
+}
+
+impl Position {
+    pub fn lag(&self) -> Option<i64> {
+        self.unfinished.or_else(|| self.end.map(|end| (end - self.offset).max(0)))
+    }
+}
+
+/// The positions of a group, by topic and partition.
+pub async fn positions(client: &Client, group: &str, kind: Kind) -> Result<Vec<Position>> {
+    let mut positions = stored(client, group, kind == Kind::Share).await?;
+    let ends = ends(client, &positions).await?;
+    for position in &mut positions {
+        position.end = ends.get(&(position.topic.clone(), position.partition)).copied();
+    }
+    Ok(positions)
+}
+
+/// Positions without the ends of their partitions.
+async fn stored(client: &Client, group: &str, is_share: bool) -> Result<Vec<Position>> {
+    let position = |((topic, partition), offset), unfinished| Position {
+        topic,
+        partition,
+        offset,
+        end: None,
+        unfinished,
+    };
+    if !is_share {
+        return Ok(committed(client, group)
+            .await?
+            .into_iter()
+            .map(|at| position(at, None))
+            .collect());
+    }
+    let asked = DescribeShareGroupOffsetsRequestGroup { group_id: group.into(), topics: None };
+    let request = DescribeShareGroupOffsetsRequest { groups: vec![asked] };
+    let answer = client.coordinator(group).await?.request(&request).await?;
+    let found = answer.groups.first().context("the broker did not answer for the group")?;
+    check(
+        found.error_code,
+        found.error_message.as_deref(),
+        &format!("offsets of group `{group}`"),
+    )?;
+    let mut positions = Vec::new();
+    for topic in &found.topics {
+        for of in topic.partitions.iter().filter(|of| of.error_code == 0 && of.start_offset >= 0) {
+            let at = ((topic.topic_name.to_string(), of.partition_index), of.start_offset);
+            positions.push(position(at, (of.lag >= 0).then_some(of.lag)));
+        }
+    }
+    positions
+        .sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
+    Ok(positions)
+}
+
+/// Committed offsets of a group by topic and partition.
+pub async fn committed(client: &Client, group: &str) -> Result<Offsets> {
+    let request = OffsetFetchRequest {
+        groups: vec![OffsetFetchRequestGroup {
+            group_id: group.into(),
+            topics: None,
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let coordinator = client.coordinator(group).await?;
+    let answer = coordinator.request_at(&request, OFFSETS_VERSION).await?;
+    let of_group = answer.groups.first().context("the broker did not answer for the group")?;
+    check(of_group.error_code, None, &format!("offsets of group `{group}`"))?;
+    let mut offsets = BTreeMap::new();
+    for topic in &of_group.topics {
+        for partition in &topic.partitions {
+            offsets.insert(
+                (topic.name.to_string(), partition.partition_index),
+                partition.committed_offset,
+            );
+        }
+    }
+    Ok(offsets)
+}
+
+/// The ends of all partitions of the topics of `positions`, as far as their leaders answer.
+async fn ends(client: &Client, positions: &[Position]) -> Result<Offsets> {
+    let topics: BTreeSet<&str> = positions.iter().map(|position| &*position.topic).collect();
+    let topics: Vec<&str> = topics.into_iter().collect();
+    let mut by_leader = BTreeMap::<i32, Vec<ListOffsetsTopic>>::new();
+    for topic in client.metadata(Some(&topics)).await?.topics {
+        let name = topic.name.unwrap_or_default();
+        for partition in topic.partitions.iter().filter(|partition| partition.leader_id >= 0) {
+            let asked = by_leader.entry(partition.leader_id).or_default();
+            let partition_index = partition.partition_index;
+            let latest =
+                ListOffsetsPartition { partition_index, timestamp: LATEST, ..Default::default() };
+            match asked.last_mut().filter(|last| last.name == name) {
+                Some(last) => last.partitions.push(latest),
+                None => {
+                    asked.push(ListOffsetsTopic { name: name.clone(), partitions: vec![latest] })
+                }
+            }
+        }
+    }
+    let ask = |(leader, topics)| async move {
+        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+        let asking = async { client.broker(leader).await?.request(&request).await };
+        tokio::time::timeout(LEADER_PATIENCE, asking).await.ok()?.ok()
+    };
+    let answers = join_all(by_leader.into_iter().map(ask)).await;
+    let mut ends = Offsets::new();
+    for topic in answers.into_iter().flatten().flat_map(|answer| answer.topics) {
+        for of in topic.partitions.iter().filter(|of| of.error_code == 0 && of.offset >= 0) {
+            ends.insert((topic.name.to_string(), of.partition_index), of.offset);
+        }
+    }
+    Ok(ends)
+}
+
+/// The first offset of a partition, and the one after its last.
+pub async fn range(client: &Client, topic: &str, partition: i32) -> Result<(i64, i64)> {
+    let start = client.offset_at(topic, partition, EARLIEST).await?.unwrap_or_default();
+    let end = client.offset_at(topic, partition, LATEST).await?.unwrap_or(start);
+    Ok((start, end.max(start)))
+}
+
+/// A place in every partition of a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Target {
+    Earliest,
+    Latest,
+    Offset(i64),
+    /// The first record of this time or later, in ms since 1970.
+    Time(i64),
+}
+
+impl Target {
+    /// From `earliest`, `latest`, an offset, or `@` and a time.
+    pub fn parse(text: &str) -> Result<Self> {
+        if let Some(time) = text.strip_prefix('@') {
+            return timestamp(time).map(Self::Time).map_err(|reason| anyhow!("`{time}`: {reason}"));
+        }
+        match text {
+            "earliest" => Ok(Self::Earliest),
+            "latest" => Ok(Self::Latest),
+            _ => {
+                let offset: i64 = text.parse().with_context(|| {
+                    format!("`{text}` is not earliest, latest, an offset or @TIME")
+                })?;
+                ensure!(offset >= 0, "offset {offset} is negative");
+                Ok(Self::Offset(offset))
+            }
+        }
+    }
+
+    /// The nearest offset in a partition with this [`range`]; its end if no record is late enough.
+    pub async fn offset(
+        self,
+        client: &Client,
+        (topic, partition): (&str, i32),
+        (start, end): (i64, i64),
+    ) -> Result<i64> {
+        Ok(match self {
+            Self::Earliest => start,
+            Self::Latest => end,
+            Self::Offset(offset) => offset.clamp(start, end),
+            Self::Time(time) => client.offset_at(topic, partition, time).await?.unwrap_or(end),
+        })
+    }
+}
+
+/// What a reset does in one partition.
+#[derive(Debug)]
+pub struct Change {
+    pub partition: i32,
+    pub before: Option<i64>,
+    pub after: i64,
+    /// The [`range`] of the partition.
+    pub range: (i64, i64),
+}
+
+async fn is_share(client: &Client, group: &str) -> Result<bool> {
+    let coordinator = client.coordinator(group).await?;
+    Ok(groups::share(&coordinator, group).await?.is_some())
+}
+
+/// What a reset would do. It changes nothing.
+pub async fn plan_reset(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    to: Target,
+) -> Result<Vec<Change>> {
+    let stored = stored(client, group, is_share(client, group).await?).await?;
+    let before: BTreeMap<i32, i64> =
+        stored.iter().filter(|at| at.topic == topic).map(|at| (at.partition, at.offset)).collect();
+    let mut plan = Vec::new();
+    for partition in client.partitions(topic).await? {
+        let range = range(client, topic, partition).await?;
+        let after = to.offset(client, (topic, partition), range).await?;
+        plan.push(Change { partition, before: before.get(&partition).copied(), after, range });
+    }
+    Ok(plan)
+}
+
+/// Sets exactly these offsets, by partition, for a group without members.
+pub async fn reset(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    offsets: &[(i32, i64)],
+) -> Result<()> {
+    let codes = match is_share(client, group).await? {
+        true => alter_share_offsets(client, group, topic, offsets).await?,
+        false => commit(client, group, topic, offsets).await?,
+    };
+    for (what, code) in codes {
+        ensure!(
+            !matches!(
+                ErrorCode::from_code(code),
+                ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup
+            ),
+            "group `{group}` has members; stop them first"
+        );
+        check(code, None, &what)?;
+    }
+    Ok(())
+}
+
+/// Returns error codes, each with what it is about.
+async fn commit(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    offsets: &[(i32, i64)],
+) -> Result<Vec<(String, i16)>> {
+    let partitions = offsets.iter().map(|&(partition_index, committed_offset)| {
+        OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() }
+    });
+    let partitions = partitions.collect();
+    let request = OffsetCommitRequest {
+        group_id: group.into(),
+        generation_id_or_member_epoch: NO_GENERATION,
+        topics: vec![OffsetCommitRequestTopic {
+            name: topic.into(),
+            partitions,
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let answer = client.coordinator(group).await?.request_at(&request, OFFSETS_VERSION).await?;
+    let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
+    Ok(partitions.map(|of| (format!("{topic}-{}", of.partition_index), of.error_code)).collect())
+}
+
+/// As [`commit`], for a share group.
+async fn alter_share_offsets(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    offsets: &[(i32, i64)],
+) -> Result<Vec<(String, i16)>> {
+    let partitions = offsets.iter().map(|&(partition_index, start_offset)| {
+        AlterShareGroupOffsetsRequestPartition { partition_index, start_offset }
+    });
+    let asked = AlterShareGroupOffsetsRequestTopic {
+        topic_name: topic.into(),
+        partitions: partitions.collect(),
+    };
+    let request = AlterShareGroupOffsetsRequest { group_id: group.into(), topics: vec![asked] };
+    let answer = client.coordinator(group).await?.request(&request).await?;
+    let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+    let codes = partitions.map(|of| (format!("{topic}-{}", of.partition_index), of.error_code));
+    Ok([(format!("group `{group}`"), answer.error_code)].into_iter().chain(codes).collect())
+}

@@ -1,0 +1,90 @@
+//! The console of a broker that serves clients, and what it needs from it.
+
+use std::fmt::Debug;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use strandline_client::{Client, ClientError};
+use strandline_protocol::clock::Clock;
+use strandline_resources::Blocking;
+use strandline_security::{Authorizer, Caller, Principal, Tenant, Users};
+use strandline_settings::Settings;
+use tokio::sync::Semaphore;
+
+use crate::Usages;
+use crate::history::History;
+use crate::login::{Attempts, Login, Sessions};
+
+/// Pages that are made at once; further requests wait.
+const PAGES_MAX: usize = 16;
+
+/// How many of them may search records.
+const SEARCHES_MAX: usize = 4;
+
+/// Threads that decompress records and hash new passwords.
+const THREADS: usize = 2;
+
+/// Who looks at a page.
+#[derive(Debug, Clone)]
+pub struct User {
+    pub tenant: Tenant,
+    pub principal: Principal,
+    pub host: IpAddr,
+}
+
+impl User {
+    pub(crate) fn caller(&self) -> Caller<'_> {
+        Caller { principal: &self.principal, tenant: &self.tenant, host: self.host }
+    }
+}
+
+/// What only the node around the console can do.
+pub trait Node: Debug + Send + Sync {
+    /// A client whose requests are those of `user`.
+    fn client(&self, user: User) -> BoxFuture<'_, Result<Client, ClientError>>;
+
+    /// The newest warnings of this broker, oldest first.
+    fn warnings(&self) -> Vec<String>;
+}
+
+#[derive(Debug)]
+pub struct ConsoleOptions {
+    /// Also has the node, its metadata and its audit log.
+    pub usages: Usages,
+    pub settings: Arc<Settings>,
+    pub clock: Arc<dyn Clock>,
+    pub users: Users,
+    pub authorizer: Arc<dyn Authorizer>,
+    /// An address for clients, for the commands on pages.
+    pub bootstrap: String,
+    /// That of the first listener with SASL.
+    pub client_login: Option<Login>,
+    /// Whether a listener admits only clients with a certificate.
+    pub clients_need_certificate: bool,
+}
+
+#[derive(Debug)]
+pub struct Console {
+    pub(crate) options: ConsoleOptions,
+    pub(crate) sessions: Sessions,
+    pub(crate) attempts: Attempts,
+    pub(crate) history: History,
+    pub(crate) pages: Semaphore,
+    pub(crate) searches: Semaphore,
+    pub(crate) blocking: Blocking,
+}
+
+impl Console {
+    pub fn new(options: ConsoleOptions) -> Self {
+        Self {
+            sessions: Sessions::new(Arc::clone(&options.clock)),
+            attempts: Attempts::default(),
+            history: History::new(Arc::clone(&options.clock)),
+            pages: Semaphore::new(PAGES_MAX),
+            searches: Semaphore::new(SEARCHES_MAX),
+            blocking: Blocking::new(THREADS),
+            options,
+        }
+    }
+}

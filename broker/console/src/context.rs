@@ -1,0 +1,194 @@
+//! What a page is made with: its user, a client in that name, and the parameters of the request.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use strandline_client::Client;
+use strandline_security::{Operation, Resource};
+
+use crate::command::Command;
+use crate::error::{Error, Result};
+use crate::html::url;
+use crate::server::AdminPort;
+use crate::{Console, User};
+
+/// Parameters of a request, those of its form included.
+const PARAMETERS_MAX: usize = 64;
+
+/// The longest name or value in a request, in bytes: that of a string in Kafka's protocol.
+const TEXT_MAX: usize = i16::MAX as usize;
+
+/// Parameters that only the limit of the whole request applies to.
+const LONG: [&str; 2] = ["value", "offsets"];
+
+/// The addresses that commands use without an option.
+const BOOTSTRAP: &str = "127.0.0.1:9092";
+const ADMIN: &str = "127.0.0.1:9644";
+
+#[derive(Debug, Default)]
+pub(crate) struct Parameters(BTreeMap<String, String>);
+
+impl Parameters {
+    /// Adds those of a query or a form.
+    pub(crate) fn read(&mut self, encoded: &[u8]) -> Result<()> {
+        for (name, value) in form_urlencoded::parse(encoded) {
+            if name.len() > TEXT_MAX || (value.len() > TEXT_MAX && !LONG.contains(&&*name)) {
+                return Err(Error::invalid(format!("A field has more than {TEXT_MAX} bytes.")));
+            }
+            if self.0.len() == PARAMETERS_MAX {
+                return Err(Error::invalid(format!(
+                    "There are more than {PARAMETERS_MAX} fields."
+                )));
+            }
+            self.0.insert(name.into_owned(), value.into_owned());
+        }
+        Ok(())
+    }
+
+    /// Empty if it is missing.
+    pub(crate) fn text(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", String::as_str)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Context<'a> {
+    pub(crate) console: &'a Console,
+    pub(crate) port: &'a AdminPort,
+    pub(crate) user: User,
+    pub(crate) client: Client,
+    pub(crate) path: &'a str,
+    /// The admin port as the browser names it.
+    pub(crate) host: &'a str,
+    pub(crate) parameters: &'a Parameters,
+    /// The token of forms.
+    pub(crate) csrf: String,
+}
+
+/// A change that was made.
+#[derive(Debug)]
+pub(crate) struct Done {
+    /// The page that comes next.
+    pub(crate) next: String,
+    pub(crate) message: String,
+    /// What would have done the same.
+    pub(crate) command: Option<Command>,
+}
+
+impl Done {
+    pub(crate) fn new(
+        next: impl Into<String>,
+        message: impl Into<String>,
+        command: impl Into<Option<Command>>,
+    ) -> Self {
+        Self { next: next.into(), message: message.into(), command: command.into() }
+    }
+}
+
+impl Context<'_> {
+    /// A parameter; empty if it is missing.
+    pub(crate) fn text(&self, name: &str) -> &str {
+        self.parameters.text(name)
+    }
+
+    /// A parameter, or what stands for it while it is empty.
+    pub(crate) fn text_or<'a>(&'a self, name: &str, placeholder: &'a str) -> &'a str {
+        Some(self.text(name)).filter(|text| !text.is_empty()).unwrap_or(placeholder)
+    }
+
+    /// A parameter that may be empty as well as missing.
+    pub(crate) fn given(&self, name: &str) -> Option<&str> {
+        self.parameters.0.get(name).map(String::as_str)
+    }
+
+    pub(crate) fn required(&self, name: &str) -> Result<&str> {
+        let text = Some(self.text(name)).filter(|text| !text.is_empty());
+        text.ok_or_else(|| Error::invalid(format!("The {name} is missing.")))
+    }
+
+    pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>> {
+        let text = self.text(name).trim();
+        let invalid = |_| Error::invalid(format!("The {name} is not a number, or out of range."));
+        (!text.is_empty()).then(|| text.parse().map_err(invalid)).transpose()
+    }
+
+    pub(crate) fn required_number<T: FromStr>(&self, name: &str) -> Result<T> {
+        self.number(name)?.ok_or_else(|| Error::invalid(format!("The {name} is missing.")))
+    }
+
+    /// The lines of a field that are not empty.
+    pub(crate) fn lines(&self, name: &str) -> Vec<String> {
+        let lines = self.text(name).lines().map(str::trim).filter(|line| !line.is_empty());
+        lines.map(str::to_owned).collect()
+    }
+
+    /// The address of this page with some parameters changed.
+    pub(crate) fn url_with(&self, changes: &[(&str, &str)]) -> String {
+        let kept = self.parameters.0.iter().map(|(name, value)| (&**name, &**value));
+        let kept = kept.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+        url(self.path, &kept.chain(changes.iter().copied()).collect::<Vec<_>>())
+    }
+
+    /// The address of this page with only these of its parameters.
+    pub(crate) fn url_of(&self, names: &[&str]) -> String {
+        let given = names.iter().filter_map(|name| Some((*name, self.given(name)?)));
+        url(self.path, &given.collect::<Vec<_>>())
+    }
+
+    /// Whether to offer something. The broker decides again when it is done.
+    pub(crate) fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.console.options.authorizer.check(self.user.caller(), operation, resource)
+    }
+
+    /// The rule of the admin port. Tenants share the brokers, and must not see what others use.
+    pub(crate) fn may_operate(&self, operation: Operation) -> bool {
+        self.user.tenant.is_none() && self.may(operation, Resource::CLUSTER)
+    }
+
+    /// Refuses who [may not operate](Self::may_operate), with a line in the audit log.
+    pub(crate) fn require_operator(&self, operation: Operation) -> Result<()> {
+        if self.may_operate(operation) {
+            return Ok(());
+        }
+        self.console.options.usages.audit.admin_request(self.user.caller(), self.path, false);
+        let right = format!("{operation:?}").to_lowercase();
+        Err(Error::forbidden(format!("This needs the right to {right} the cluster.")))
+    }
+
+    /// A command that talks to the port for clients, such as `topic create`.
+    pub(crate) fn command(&self, name: &str) -> Command {
+        let options = &self.console.options;
+        let mut command = Command::new(name);
+        if options.bootstrap != BOOTSTRAP {
+            command = command.option("--bootstrap", &options.bootstrap);
+        }
+        if options.client_login.is_some() || options.clients_need_certificate {
+            command = command.option("--command-config", "client.properties");
+        }
+        command
+    }
+
+    /// Reads a route of the admin port that `strandline` has no command for.
+    pub(crate) fn curl(&self, path: &str) -> Command {
+        let scheme = if self.port.has_tls { "https" } else { "http" };
+        let command = Command::other("curl").argument(&format!("{scheme}://{}{path}", self.host));
+        command.optional(
+            "--user",
+            if self.port.login.is_some() { self.user.principal.name() } else { "" },
+        )
+    }
+
+    /// A command that talks to the admin port.
+    pub(crate) fn admin_command(&self, name: &str) -> Command {
+        let command = Command::new(name);
+        match (self.port.has_tls, name.starts_with("link ")) {
+            // There --command-config is for the other cluster.
+            (true, true) => command.option("--profile", "PROFILE"),
+            (true, false) => {
+                command.option("--admin", self.host).option("--command-config", "client.properties")
+            }
+            (false, _) if self.host == ADMIN => command,
+            (false, _) => command.option("--admin", self.host),
+        }
+    }
+}

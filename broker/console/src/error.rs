@@ -1,0 +1,63 @@
+//! Why there is no page, or no change.
+
+use axum::http::StatusCode;
+use strandline_admin::answer::error_code;
+use strandline_client::ClientError;
+use strandline_protocol::ErrorCode;
+
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+#[derive(Debug)]
+pub(crate) struct Error {
+    pub(crate) status: StatusCode,
+    /// For people.
+    pub(crate) message: String,
+}
+
+impl Error {
+    pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { status, message: message.into() }
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, message)
+    }
+
+    pub(crate) fn forbidden(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::FORBIDDEN, message)
+    }
+
+    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, message)
+    }
+
+    pub(crate) fn unavailable(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
+    }
+}
+
+impl From<anyhow::Error> for Error {
+    fn from(error: anyhow::Error) -> Self {
+        use ErrorCode as E;
+        let status = match error_code(&error) {
+            Some(
+                E::TopicAuthorizationFailed
+                | E::GroupAuthorizationFailed
+                | E::ClusterAuthorizationFailed,
+            ) => StatusCode::FORBIDDEN,
+            Some(E::UnknownTopicOrPartition | E::GroupIdNotFound | E::OffsetOutOfRange) => {
+                StatusCode::NOT_FOUND
+            }
+            Some(code) if code.is_retriable() => StatusCode::SERVICE_UNAVAILABLE,
+            None if error.is::<ClientError>() => StatusCode::SERVICE_UNAVAILABLE,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        Self::new(status, format!("{error:#}"))
+    }
+}
+
+impl From<ClientError> for Error {
+    fn from(error: ClientError) -> Self {
+        anyhow::Error::from(error).into()
+    }
+}

@@ -1,0 +1,109 @@
+//! Keys, values and headers, which may be any bytes, as text.
+
+use std::fmt::Write as _;
+
+use maud::{Markup, Render, html};
+use serde::de::IgnoredAny;
+
+use super::format::clip;
+
+/// The beginning of some bytes: as text if they are text, and else in hex.
+#[derive(Debug)]
+pub(crate) struct Excerpt {
+    text: String,
+    is_hex: bool,
+    /// Of all the bytes.
+    pub(crate) len: usize,
+}
+
+impl Excerpt {
+    pub(crate) fn new(bytes: &[u8], bytes_max: usize) -> Self {
+        // A character may be cut at the end.
+        let start = &bytes[..bytes.len().min(bytes_max + 4)];
+        let text = start.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+        let is_hex = (text.len() < start.len() && text.len() <= bytes_max) || has_controls(text);
+        let text = match is_hex {
+            true => start.iter().map(|byte| format!("{byte:02x} ")).collect(),
+            false => text.to_owned(),
+        };
+        Self {
+            text: clip(text.trim_end_matches(|c| is_hex && c == ' '), bytes_max),
+            is_hex,
+            len: bytes.len(),
+        }
+    }
+}
+
+impl Render for Excerpt {
+    fn render(&self) -> Markup {
+        html! {
+            @if self.is_hex { span.muted { "hex " } }
+            @if self.len == 0 { span.muted { "empty" } } @else { code { (self.text) } }
+        }
+    }
+}
+
+/// An excerpt, or that there are no bytes at all.
+pub(crate) fn nullable(excerpt: Option<&Excerpt>) -> Markup {
+    excerpt.map_or_else(|| html! { span.muted { "null" } }, Render::render)
+}
+
+fn has_controls(text: &str) -> bool {
+    text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace())
+}
+
+pub(crate) fn is_text(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_ok_and(|text| !has_controls(text))
+}
+
+pub(crate) fn is_json(bytes: &[u8]) -> bool {
+    is_text(bytes) && serde_json::from_slice::<IgnoredAny>(bytes).is_ok()
+}
+
+/// JSON with indentation, until it is longer than `bytes_max`. Only white space changes: a parser would reorder keys and round
+/// numbers.
+pub(crate) fn indented(json: &str, bytes_max: usize) -> String {
+    let (mut text, mut depth) = (String::new(), 0_usize);
+    let (mut in_string, mut is_escaped, mut previous) = (false, false, ' ');
+    for c in json.chars() {
+        if text.len() > bytes_max {
+            break;
+        }
+        if in_string {
+            (in_string, is_escaped) = (is_escaped || c != '"', !is_escaped && c == '\\');
+        } else if c.is_ascii_whitespace() {
+            continue;
+        } else {
+            let (has_opened, closes) = (matches!(previous, '{' | '['), matches!(c, '}' | ']'));
+            depth = (depth + usize::from(has_opened)).saturating_sub(usize::from(closes));
+            if has_opened != closes || previous == ',' {
+                text.push('\n');
+                text.push_str(&"  ".repeat(depth));
+            } else if previous == ':' {
+                text.push(' ');
+            }
+            (in_string, previous) = (c == '"', c);
+        }
+        text.push(c);
+    }
+    text
+}
+
+/// Lines as `hexdump -C` has them, until they are longer than `bytes_max`.
+pub(crate) fn hex_dump(bytes: &[u8], bytes_max: usize) -> String {
+    let mut text = String::new();
+    for (line, chunk) in bytes.chunks(16).enumerate() {
+        if text.len() > bytes_max {
+            break;
+        }
+        let hex: String = chunk.iter().map(|byte| format!("{byte:02x} ")).collect();
+        let shown = |byte: &u8| if (b' '..=b'~').contains(byte) { char::from(*byte) } else { '.' };
+        let _ = writeln!(
+            text,
+            "{:08x}  {hex:<48} {}",
+            line * 16,
+            chunk.iter().map(shown).collect::<String>()
+        );
+    }
+    text
+}

@@ -1,0 +1,97 @@
+//! Numbers with units, times, and texts of any length.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use maud::{Markup, html};
+
+/// Stands for a value that is not known.
+pub(crate) const UNKNOWN: &str = "–";
+
+/// The year 10000, in ms since 1970. Producers choose any timestamp.
+const TIME_END: u64 = 253_402_300_800_000;
+
+pub(crate) fn or_unknown<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> String {
+    value.map_or_else(|| UNKNOWN.to_owned(), format)
+}
+
+/// A whole number in groups of three digits.
+pub(crate) fn count(number: impl ToString) -> String {
+    let mut text = number.to_string();
+    let first = usize::from(text.starts_with('-'));
+    for at in (first + 1..text.len().saturating_sub(2)).rev().step_by(3) {
+        text.insert(at, ',');
+    }
+    text
+}
+
+/// A number with its noun, such as `1 topic` and `2 topics`.
+pub(crate) fn counted(number: impl ToString, noun: &str) -> String {
+    let number = count(number);
+    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+pub(crate) fn size(bytes: f64) -> String {
+    let (mut value, mut unit) = (bytes.abs(), "B");
+    for larger in ["KiB", "MiB", "GiB", "TiB", "PiB"] {
+        if value >= 1024.0 {
+            (value, unit) = (value / 1024.0, larger);
+        }
+    }
+    format!("{value:.*} {unit}", usize::from(unit != "B"))
+}
+
+pub(crate) fn byte_rate(bytes: f64) -> String {
+    size(bytes) + "/s"
+}
+
+pub(crate) fn record_rate(records: f64) -> String {
+    count(records.abs().ceil()) + "/s"
+}
+
+pub(crate) fn duration(seconds: f64) -> String {
+    match seconds.abs() {
+        days if days >= 172_800.0 => format!("{:.0} days", days / 86_400.0),
+        hours if hours >= 7_200.0 => format!("{:.0} h", hours / 3_600.0),
+        minutes if minutes >= 120.0 => format!("{:.0} min", minutes / 60.0),
+        seconds => format!("{seconds:.0} s"),
+    }
+}
+
+/// A time in ms since 1970.
+pub(crate) fn time(ms: i64) -> Markup {
+    match u64::try_from(ms).ok().filter(|ms| *ms < TIME_END) {
+        Some(ms) => date(
+            &humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string(),
+        ),
+        None => html! { (ms) },
+    }
+}
+
+/// A time in UTC as RFC 3339 has it. The script shows it in the reader's zone.
+pub(crate) fn date(text: &str) -> Markup {
+    html! { time datetime=(text) { (text.replace('T', " ").replace('Z', " UTC")) } }
+}
+
+/// The beginning of a text.
+pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
+    let end = text.floor_char_boundary(bytes_max);
+    format!("{}{}", &text[..end], if end < text.len() { "…" } else { "" })
+}
+
+pub(crate) fn joined(numbers: &[i32]) -> String {
+    numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_and_times_of_any_size_are_shown() {
+        let counts = [0, 999, 1_000, -100, -123_456, 1_234_567].map(count);
+        assert_eq!(counts, ["0", "999", "1,000", "-100", "-123,456", "1,234,567"]);
+        assert_eq!([size(1_023.0), size(1_572_864.0)], ["1023 B", "1.5 MiB"]);
+        assert_eq!(time(i64::MAX).into_string(), i64::MAX.to_string());
+        assert!(time(0).into_string().contains("1970-01-01 00:00:00.000 UTC"));
+    }
+}

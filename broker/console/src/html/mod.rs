@@ -1,0 +1,17 @@
+//! The parts that pages are made of.
+
+pub(crate) mod bytes;
+pub(crate) mod form;
+pub(crate) mod format;
+pub(crate) mod layout;
+pub(crate) mod paging;
+pub(crate) mod widgets;
+
+/// An address. Names are in the query: in a path, a browser would change `..`.
+pub(crate) fn url(path: &str, parameters: &[(&str, &str)]) -> String {
+    if parameters.is_empty() { path.to_owned() } else { format!("{path}?{}", query(parameters)) }
+}
+
+pub(crate) fn query(parameters: &[(&str, &str)]) -> String {
+    form_urlencoded::Serializer::new(String::new()).extend_pairs(parameters).finish()
+}

@@ -1,0 +1,146 @@
+//! What the console remembers of browsers. Each has a random id in a cookie, and gets a new one when it logs in.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine as _};
+use parking_lot::Mutex;
+use strandline_protocol::clock::Clock;
+use strandline_resources::random_bytes;
+
+use crate::context::Done;
+
+const LIFETIME: Duration = Duration::from_secs(12 * 3_600);
+
+/// Beyond these the oldest session ends.
+const SESSIONS_MAX: usize = 4_096;
+const SESSIONS_PER_USER_MAX: usize = 32;
+
+/// A notice waits only until its browser has followed a redirect.
+const NOTICES_MAX: usize = 32;
+
+const ID_BYTES: usize = 32;
+
+pub(crate) fn new_browser_id() -> String {
+    BASE64.encode(random_bytes::<ID_BYTES>())
+}
+
+pub(crate) fn is_browser_id(text: &str) -> bool {
+    BASE64.decode(text).is_ok_and(|bytes| bytes.len() == ID_BYTES)
+}
+
+#[derive(Debug)]
+struct Session {
+    key: String,
+    user: String,
+    password_keys: Vec<u8>,
+    /// On the monotonic clock.
+    expires: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) struct Sessions {
+    clock: Arc<dyn Clock>,
+    secret: hmac::Key,
+    /// Oldest first.
+    sessions: Mutex<Vec<Session>>,
+    notices: Mutex<VecDeque<(String, Done)>>,
+}
+
+impl Sessions {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
+        let secret = hmac::Key::new(hmac::HMAC_SHA256, &random_bytes::<32>());
+        Self { clock, secret, sessions: Mutex::default(), notices: Mutex::default() }
+    }
+
+    /// A value for one purpose and one browser that only this process can compute.
+    pub(crate) fn sign(&self, purpose: &str, browser: &str) -> String {
+        BASE64.encode(hmac::sign(&self.secret, format!("{purpose} {browser}").as_bytes()))
+    }
+
+    pub(crate) fn is_signed(&self, purpose: &str, browser: &str, signature: &str) -> bool {
+        let (text, tag) = (format!("{purpose} {browser}"), BASE64.decode(signature));
+        tag.is_ok_and(|tag| hmac::verify(&self.secret, text.as_bytes(), &tag).is_ok())
+    }
+
+    /// Ids are looked up by a signature, so that the time of a comparison tells nothing about them.
+    fn key(&self, browser: &str) -> String {
+        self.sign("session", browser)
+    }
+
+    /// Returns the new id of the browser.
+    pub(super) fn begin(
+        &self,
+        user: &str,
+        password_keys: Vec<u8>,
+        lifetime: Option<Duration>,
+    ) -> String {
+        let (browser, now) = (new_browser_id(), self.clock.monotonic());
+        let expires = now + lifetime.map_or(LIFETIME, |lifetime| lifetime.min(LIFETIME));
+        let mut sessions = self.sessions.lock();
+        sessions.retain(|session| session.expires > now);
+        let own: Vec<usize> = (0..sessions.len()).filter(|at| sessions[*at].user == user).collect();
+        if own.len() >= SESSIONS_PER_USER_MAX {
+            sessions.remove(own[0]);
+        } else if sessions.len() >= SESSIONS_MAX {
+            sessions.remove(0);
+        }
+        sessions.push(Session {
+            key: self.key(&browser),
+            user: user.to_owned(),
+            password_keys,
+            expires,
+        });
+        browser
+    }
+
+    /// Who has logged in with a browser, and the keys of its password at that time.
+    pub(super) fn user(&self, browser: &str) -> Option<(String, Vec<u8>)> {
+        let (key, now) = (self.key(browser), self.clock.monotonic());
+        let sessions = self.sessions.lock();
+        let session =
+            sessions.iter().find(|session| session.key == key && session.expires > now)?;
+        Some((session.user.clone(), session.password_keys.clone()))
+    }
+
+    pub(crate) fn end(&self, browser: &str) {
+        let key = self.key(browser);
+        self.sessions.lock().retain(|session| session.key != key);
+    }
+
+    /// Keeps a change for the next page. In the address, anybody could make a link that claims one.
+    pub(crate) fn leave_notice(&self, browser: &str, done: Done) {
+        let mut notices = self.notices.lock();
+        notices.truncate(NOTICES_MAX - 1);
+        notices.push_front((self.key(browser), done));
+    }
+
+    pub(crate) fn take_notice(&self, browser: &str) -> Option<Done> {
+        let (key, mut notices) = (self.key(browser), self.notices.lock());
+        let at = notices.iter().position(|(of, _)| *of == key)?;
+        notices.remove(at).map(|(_, done)| done)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_protocol::clock::ManualClock;
+
+    use super::*;
+
+    #[test]
+    fn sessions_end_with_their_time_and_when_a_user_has_too_many() {
+        let clock = Arc::new(ManualClock::default());
+        let sessions = Sessions::new(Arc::clone(&clock) as _);
+        let short = sessions.begin("a", Vec::new(), Some(Duration::from_secs(5)));
+        let many: Vec<_> =
+            (0..=SESSIONS_PER_USER_MAX).map(|_| sessions.begin("b", Vec::new(), None)).collect();
+        assert!(sessions.user(&short).is_some() && sessions.user(&many[0]).is_none());
+        clock.advance(Duration::from_secs(5));
+        assert!(sessions.user(&short).is_none() && sessions.user(&many[1]).is_some());
+        clock.advance(LIFETIME);
+        assert!(sessions.user(&many[1]).is_none());
+    }
+}

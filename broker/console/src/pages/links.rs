@@ -1,0 +1,166 @@
+//! Links to other clusters.
+
+use std::collections::BTreeMap;
+
+use axum::http::{Method, StatusCode};
+use maud::html;
+use serde::Deserialize;
+use strandline_admin::answer::assignment;
+use strandline_security::Operation;
+
+use crate::admin_api;
+use crate::command::Command;
+use crate::context::{Context, Done};
+use crate::error::{Error, Result};
+use crate::html::form::{checkbox, confirmation, form, input, secret_lines};
+use crate::html::format::{clip, count, or_unknown};
+use crate::html::layout::Page;
+use crate::html::paging;
+use crate::html::url;
+use crate::html::widgets::{badge, empty, live, name, notice, table, topic_link};
+
+const LIST: &str = "/console/links";
+
+/// Problems of one link that are shown.
+const PROBLEMS_MAX: usize = 3;
+
+/// The answer of the admin port at `/links` has one for each link.
+#[derive(Debug, Deserialize)]
+struct Link {
+    name: String,
+    bootstrap: String,
+    topics: Vec<Topic>,
+    problems: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Topic {
+    topic: String,
+    partitions: usize,
+    lag: Option<i64>,
+}
+
+pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
+    let (links, may_change) =
+        (admin_api::json::<Vec<Link>>(cx, "/links").await?, cx.may_operate(Operation::Alter));
+    let sources = links.iter().map(|link| html! {
+        th scope="row" { (link.name) } td { (name(&link.bootstrap)) } td.n { (count(link.topics.len())) }
+        td.text { @if link.problems.is_empty() { (badge("good", "copying")) } @for text in link.problems.iter().take(PROBLEMS_MAX) { (notice("bad", clip(text, 400))) } }
+        td.links { @if may_change { a href=(url("/console/links/delete", &[("name", &link.name)])) { "Delete" } } }
+    });
+    let topics: Vec<_> =
+        links.iter().flat_map(|link| link.topics.iter().map(move |topic| (link, topic))).collect();
+    let (shown, pager) =
+        paging::page(cx, &topics, |(link, topic)| link.name.len() + topic.topic.len())?;
+    let rows = shown.iter().map(|(link, topic)| html! {
+        th scope="row" { (topic_link(&topic.topic)) } td { (link.name) } td.n { (count(topic.partitions)) } td.n { (or_unknown(topic.lag, count)) }
+        td.links { @if may_change { a href=(url("/console/links/open", &[("topic", &topic.topic)])) { "Open for producers" } } }
+    });
+    let body = live(html! {
+        @if links.is_empty() { (empty("No links", "Create one to copy topics of another cluster with the same offsets, for a migration or a standby.")) }
+        @else { (table("Links", &["Link", "Source", "#Topics", "State", "Actions"], sources)) }
+        @if !topics.is_empty() { h2 { "Linked topics" } (table("Linked topics", &["Topic", "Link", "#Partitions", "#Lag", "Actions"], rows)) (pager) }
+    });
+    Ok(Page::new("Links", body)
+        .action(may_change, "Create link", "/console/links/new")
+        .command(cx.admin_command("link status")))
+}
+
+/// A list without the spaces that people put after commas.
+fn names(cx: &Context<'_>, field: &str) -> String {
+    cx.text(field).split(',').map(str::trim).collect::<Vec<_>>().join(",")
+}
+
+fn creation(cx: &Context<'_>) -> Command {
+    let command = cx
+        .admin_command("link create")
+        .argument(cx.text_or("name", "NAME"))
+        .option("--from", cx.text_or("source", "HOST:PORT"));
+    let command = command
+        .optional("--topics", &names(cx, "topics"))
+        .optional("--groups", &names(cx, "groups"))
+        .optional("--prefix", cx.text("prefix"));
+    command.optional(
+        "--command-config",
+        if cx.text("properties").is_empty() { "" } else { "source.properties" },
+    )
+}
+
+pub(super) fn new(cx: &Context<'_>) -> Result<Page> {
+    let fields = html! {
+        (input(cx, "name", "Name", "A link that exists is changed."))
+        (input(cx, "source", "Source", "Brokers of the other cluster: HOST:PORT, with commas between them."))
+        (input(cx, "topics", "Topics", "Names, or patterns such as orders.*, with commas between them."))
+        (input(cx, "groups", "Groups", "Those whose committed offsets come along."))
+        (input(cx, "prefix", "Prefix", "Text in front of the names of topics here."))
+        (secret_lines("properties", "Client properties", "For TLS and SASL at the source: NAME=VALUE, one on each line."))
+    };
+    Ok(Page::new("Create link", form(cx, &[], fields, "Create link"))
+        .below("Links", LIST)
+        .command(creation(cx)))
+}
+
+fn path(cx: &Context<'_>) -> Result<String> {
+    Ok(format!("/links/{}", admin_api::segment(cx.required("name")?)))
+}
+
+pub(super) async fn create(cx: &Context<'_>) -> Result<Done> {
+    cx.required("source").and_then(|_| cx.required("topics"))?;
+    let mut settings = BTreeMap::new();
+    for line in cx.lines("properties").iter().filter(|line| !line.starts_with('#')) {
+        // The line may have a password.
+        let (key, value) =
+            assignment(line).map_err(|_| Error::invalid("A client property is NAME=VALUE."))?;
+        settings.insert(key.trim().to_owned(), value.trim().to_owned());
+    }
+    let own = [
+        ("bootstrap.servers", "source"),
+        ("link.topics", "topics"),
+        ("link.groups", "groups"),
+        ("link.prefix", "prefix"),
+    ];
+    settings.extend(own.map(|(key, field)| (key.to_owned(), names(cx, field))));
+    let json = serde_json::to_string(&settings).map_err(anyhow::Error::from)?;
+    drop(admin_api::call(cx, Method::POST, &path(cx)?, json).await?);
+    Ok(Done::new(LIST, format!("Created the link {}.", cx.text("name")), creation(cx)))
+}
+
+fn deletion(cx: &Context<'_>) -> Command {
+    cx.admin_command("link delete").argument(cx.text("name"))
+}
+
+pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
+    let text = html! { strong { (name(cx.required("name")?)) } " copies no more. Its topics stay closed for producers until strandline link promote opens them." };
+    Ok(Page::new("Delete link", confirmation(cx, &["name"], text, "Delete link"))
+        .below("Links", LIST)
+        .command(deletion(cx)))
+}
+
+pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
+    admin_api::text(cx, Method::DELETE, &path(cx)?).await?;
+    Ok(Done::new(LIST, format!("Deleted the link {}.", cx.text("name")), deletion(cx)))
+}
+
+fn opening(cx: &Context<'_>) -> Command {
+    cx.admin_command(if cx.text("force").is_empty() { "link cutover" } else { "link promote" })
+        .argument(cx.text("topic"))
+}
+
+pub(super) fn open_form(cx: &Context<'_>) -> Result<Page> {
+    let fields = html! {
+        p { strong { (name(cx.required("topic")?)) } " is copied no more, and takes records here. Stop its producers at the source first." }
+        (checkbox(cx, "force", "The source is dead: open it as it is, even if records are missing"))
+    };
+    Ok(Page::new("Open for producers", form(cx, &["topic"], fields, "Open topic"))
+        .below("Links", LIST)
+        .command(opening(cx)))
+}
+
+pub(super) async fn open(cx: &Context<'_>) -> Result<Done> {
+    let (topic, is_forced) = (cx.required("topic")?, !cx.text("force").is_empty());
+    let path = format!("/links/topics/{}/open?force={is_forced}", admin_api::segment(topic));
+    match admin_api::text(cx, Method::POST, &path).await?.strip_prefix("behind: ") {
+        Some(reason) => Err(Error::new(StatusCode::CONFLICT, format!("Not yet: {reason}"))),
+        None => Ok(Done::new(LIST, format!("{topic} is open for producers."), opening(cx))),
+    }
+}

@@ -1,0 +1,144 @@
+//! The pages. A new kind of thing, such as schemas or tables, gets a file, a line in [`SECTIONS`], and arms in [`page`] and
+//! [`change`].
+
+mod audit;
+mod cluster;
+mod configs;
+mod groups;
+mod links;
+mod overview;
+mod produce;
+mod quotas;
+mod record;
+mod records;
+mod reset;
+mod rules;
+mod tenants;
+mod tier;
+mod topic;
+mod topics;
+mod users;
+
+use futures::FutureExt as _;
+use strandline_security::{Operation, Resource};
+
+pub(crate) use self::record::{DOWNLOAD, download};
+use crate::context::{Context, Done};
+use crate::error::{Error, Result};
+use crate::html::layout::Page;
+
+/// An entry of the navigation.
+#[derive(Debug)]
+pub(crate) struct Section {
+    pub(crate) name: &'static str,
+    pub(crate) path: &'static str,
+    pub(crate) is_offered: fn(&Context<'_>) -> bool,
+}
+
+impl Section {
+    /// Whether a page belongs to it: `/console/topic` does to `/console/topics`.
+    pub(crate) fn has(&self, path: &str) -> bool {
+        path == self.path || (self.path != "/" && path.starts_with(self.path.trim_end_matches('s')))
+    }
+}
+
+pub(crate) const SECTIONS: &[Section] = &[
+    Section { name: "Overview", path: "/", is_offered: |_| true },
+    Section { name: "Topics", path: "/console/topics", is_offered: |_| true },
+    Section { name: "Groups", path: "/console/groups", is_offered: |_| true },
+    Section { name: "Users", path: "/console/users", is_offered: is_operator },
+    Section {
+        name: "Access rules",
+        path: "/console/rules",
+        is_offered: |cx| cx.may(Operation::Describe, Resource::CLUSTER),
+    },
+    Section {
+        name: "Quotas",
+        path: "/console/quotas",
+        is_offered: |cx| cx.may(Operation::DescribeConfigs, Resource::CLUSTER),
+    },
+    Section { name: "Tenants", path: "/console/tenants", is_offered: is_operator },
+    Section { name: "Cluster", path: "/console/cluster", is_offered: is_operator },
+    Section { name: "Tier", path: "/console/tier", is_offered: is_operator },
+    Section { name: "Links", path: "/console/links", is_offered: is_operator },
+    Section {
+        name: "Audit log",
+        path: "/console/audit",
+        is_offered: |cx| cx.may_operate(Operation::Alter),
+    },
+];
+
+fn is_operator(cx: &Context<'_>) -> bool {
+    cx.may_operate(Operation::Describe)
+}
+
+pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
+    let page = match cx.path {
+        "/" => overview::page(cx).boxed(),
+        "/console/topics" => topics::list(cx).boxed(),
+        "/console/topics/new" => return topics::new(cx),
+        "/console/topic" => topic::partitions(cx).boxed(),
+        "/console/topic/partitions" => topic::grow_form(cx).boxed(),
+        "/console/topic/delete" => topic::delete_form(cx).boxed(),
+        "/console/topic/configs" => configs::list(cx).boxed(),
+        "/console/topic/config" => configs::edit(cx).boxed(),
+        "/console/topic/records" => records::page(cx).boxed(),
+        "/console/topic/record" => record::page(cx).boxed(),
+        "/console/topic/produce" => return produce::page(cx),
+        "/console/groups" => groups::list(cx).boxed(),
+        "/console/group" => groups::describe(cx).boxed(),
+        "/console/group/delete" => return groups::delete_form(cx),
+        "/console/group/reset" => reset::page(cx).boxed(),
+        "/console/users" => users::list(cx).boxed(),
+        "/console/users/new" => return users::new(cx),
+        "/console/users/delete" => return users::delete_form(cx),
+        "/console/rules" => rules::list(cx).boxed(),
+        "/console/rules/new" => return rules::new(cx),
+        "/console/rules/delete" => return rules::delete_form(cx),
+        "/console/quotas" => quotas::list(cx).boxed(),
+        "/console/quotas/new" => return quotas::new(cx),
+        "/console/quotas/delete" => return quotas::delete_form(cx),
+        "/console/tenants" => tenants::list(cx).boxed(),
+        "/console/tenant" => tenants::contents(cx).boxed(),
+        "/console/cluster" => cluster::page(cx).boxed(),
+        "/console/cluster/drain" => return cluster::drain_form(cx),
+        "/console/cluster/upgrade" => cluster::upgrade_form(cx).boxed(),
+        "/console/tier" => tier::cost(cx).boxed(),
+        "/console/tier/objects" => tier::objects(cx).boxed(),
+        "/console/tier/restore-points" => tier::restore_points(cx).boxed(),
+        "/console/links" => links::list(cx).boxed(),
+        "/console/links/new" => return links::new(cx),
+        "/console/links/delete" => return links::delete_form(cx),
+        "/console/links/open" => return links::open_form(cx),
+        "/console/audit" => audit::page(cx).boxed(),
+        _ => return Err(Error::not_found("There is no such page.")),
+    };
+    page.await
+}
+
+/// Does what the form of a page asks for.
+pub(crate) async fn change(cx: &Context<'_>) -> Result<Done> {
+    let change = match cx.path {
+        "/console/topics/new" => topics::create(cx).boxed(),
+        "/console/topic/partitions" => topic::grow(cx).boxed(),
+        "/console/topic/delete" => topic::delete(cx).boxed(),
+        "/console/topic/config" => configs::alter(cx).boxed(),
+        "/console/topic/produce" => produce::send(cx).boxed(),
+        "/console/group/delete" => groups::delete(cx).boxed(),
+        "/console/group/reset" => reset::execute(cx).boxed(),
+        "/console/users/new" => users::create(cx).boxed(),
+        "/console/users/delete" => users::delete(cx).boxed(),
+        "/console/rules/new" => rules::create(cx).boxed(),
+        "/console/rules/delete" => rules::delete(cx).boxed(),
+        "/console/quotas/new" => quotas::set(cx).boxed(),
+        "/console/quotas/delete" => quotas::delete(cx).boxed(),
+        "/console/cluster/drain" => cluster::drain(cx).boxed(),
+        "/console/cluster/upgrade" => cluster::upgrade(cx).boxed(),
+        "/console/tier/restore-points" => tier::take_restore_point(cx).boxed(),
+        "/console/links/new" => links::create(cx).boxed(),
+        "/console/links/delete" => links::delete(cx).boxed(),
+        "/console/links/open" => links::open(cx).boxed(),
+        _ => return Err(Error::not_found("There is no such form.")),
+    };
+    change.await
+}

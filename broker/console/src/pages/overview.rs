@@ -1,0 +1,169 @@
+//! The first page: whether all is well, and what to do if not.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+use strandline_security::Operation;
+
+use super::cluster::{self, Status};
+use crate::context::Context;
+use crate::error::Result;
+use crate::html::format::{byte_rate, clip, count, duration, joined, or_unknown, size};
+use crate::html::layout::Page;
+use crate::html::paging;
+use crate::html::widgets::{curve, empty, figures, live, notice, table};
+use crate::usage::{Question, Usage};
+
+/// Warnings that are shown, of all brokers together.
+const WARNINGS_MAX: usize = 12;
+
+/// Metrics that are zero while all is well, and what to do.
+const ALARMS: [(&str, &str, &str); 5] = [
+    (
+        "journal_space_level",
+        "bad",
+        "the disk is full and producers are refused. Delete topics, lower their retention, or enlarge the disk.",
+    ),
+    (
+        "partitions_under_min_isr",
+        "bad",
+        "partitions have too few replicas in sync to take records. Start the brokers that are down.",
+    ),
+    (
+        "partitions_under_replicated",
+        "warn",
+        "partitions have replicas that are not in sync. Start the brokers that are down, and wait until they have caught up.",
+    ),
+    (
+        "tier_damaged_objects",
+        "bad",
+        "objects in the store are damaged. See which: strandline tier verify",
+    ),
+    (
+        "audit_events_dropped",
+        "warn",
+        "events are missing in the audit log. Check audit.file and audit.topic.",
+    ),
+];
+
+pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
+    if !cx.may_operate(Operation::Describe) {
+        return own(cx).await;
+    }
+    let usages = &cx.console.options.usages;
+    let (status, usage) = tokio::join!(cluster::status(cx), usages.read(&Question::Broker));
+    let (status, history) = (status?, &cx.console.history);
+    // A broker that is missing for a moment must not look like traffic when it is back.
+    let answering: Vec<&i32> = usage.keys().collect();
+    let traffic = |direction: &str, of: fn(&Usage) -> u64| {
+        let total = usage.values().map(|usage| of(usage) as f64).sum();
+        let rates = history.record((direction, &answering), Some(total)).rates();
+        html! { (or_unknown(rates.last(), byte_rate)) (curve(&rates, byte_rate)) }
+    };
+    let sum = |metric| usage.values().map(|usage| usage.metric(metric)).sum::<f64>();
+    let topics = usages.metadata.topology().topics().count();
+    let body = html! {
+        (problems(&status, &usage))
+        (figures([
+            ("From producers", traffic("in", |usage| usage.traffic.0)),
+            ("To consumers", traffic("out", |usage| usage.traffic.1)),
+            ("Topics", html! { a href="/console/topics" { (count(topics)) } }),
+            ("On the disks", html! { (size(sum("journal_live_bytes"))) }),
+            ("Upload debt", html! { (size(sum("tier_upload_debt_bytes"))) }),
+        ]))
+        @if topics == 0 {
+            (empty("No topics yet", html! { a href="/console/topics/new" { "Create a topic" } ", or point any Kafka client at " code { (cx.console.options.bootstrap) } "." }))
+        }
+        h2 { "Brokers" }
+        (brokers(cx, &status, &usage)?)
+        (warnings(&usage))
+    };
+    let page = Page::new("Overview", live(body));
+    Ok(page.command(cx.admin_command("status")).command(cx.admin_command("cluster status")))
+}
+
+/// For somebody who may not see the cluster.
+async fn own(cx: &Context<'_>) -> Result<Page> {
+    let (topics, groups) = tokio::try_join!(super::topics::all(cx), super::groups::all(cx))?;
+    let body = html! {
+        (figures([
+            ("Your topics", html! { a href="/console/topics" { (count(topics.len())) } }),
+            ("Your groups", html! { a href="/console/groups" { (count(groups.groups.len())) } }),
+        ]))
+        p.muted { "You see what the access rules allow you to describe. Ask an operator for more." }
+    };
+    Ok(Page::new("Overview", body)
+        .command(cx.command("topic list"))
+        .command(cx.command("group list")))
+}
+
+fn problems(status: &Status, usage: &BTreeMap<i32, Usage>) -> Markup {
+    let mut found: Vec<(&str, String)> =
+        status.problems().map(|text| ("bad", text.clone())).collect();
+    for broker in status.brokers.iter().filter(|broker| !usage.contains_key(&broker.id)) {
+        let id = broker.id;
+        found.push(("bad", format!("Broker {id} does not answer. Start it, or if it is lost for ever: strandline cluster replace {id}")));
+    }
+    for (metric, tone, text) in ALARMS {
+        let ids: Vec<i32> =
+            usage.iter().filter(|(_, of)| of.metric(metric) > 0.0).map(|(id, _)| *id).collect();
+        if !ids.is_empty() {
+            found.push((tone, format!("On broker {}: {text}", joined(&ids))));
+        }
+    }
+    let blocked = usage.iter().find_map(|(id, of)| Some((id, of.tier_problem.as_ref()?)));
+    found.extend(blocked.map(|(id, text)| ("bad", format!("Broker {id} cannot upload: {text}"))));
+    found.extend(
+        status.upgrade.iter().map(|text| ("warn", format!("An upgrade is not finalized: {text}"))),
+    );
+    html! {
+        @if found.is_empty() { (notice("good", "All brokers are up, and every replica is in sync.")) }
+        @for (tone, text) in found { (notice(tone, text)) }
+    }
+}
+
+fn brokers(cx: &Context<'_>, status: &Status, usage: &BTreeMap<i32, Usage>) -> Result<Markup> {
+    let (shown, pager) = paging::page(cx, &status.brokers, |_| 0)?;
+    let rows = shown.iter().map(|broker| {
+        let usage = usage.get(&broker.id);
+        let metric = |metric: &str| {
+            usage.filter(|of| of.metrics.contains_key(metric)).map(|of| of.metric(metric))
+        };
+        let written =
+            cx.console.history.record(("in", broker.id), usage.map(|of| of.traffic.0 as f64));
+        html! {
+            th scope="row" { (broker.id) } td { (broker.badge()) }
+            td.n { (or_unknown(written.rates().last(), byte_rate)) }
+            td.n { (or_unknown(metric("connections"), count)) }
+            td.n { (or_unknown(metric("journal_live_bytes"), size)) }
+            td.n { (or_unknown(metric("disk_free_bytes"), size)) }
+            td.n { (or_unknown(metric("tier_upload_debt_bytes"), size)) }
+            td.n { (or_unknown(metric("tier_recovery_point_seconds"), duration)) }
+            td.n { (or_unknown(metric("process_resident_bytes"), size)) }
+        }
+    });
+    let columns = [
+        "Broker",
+        "State",
+        "#From producers",
+        "#Clients",
+        "#On disk",
+        "#Disk free",
+        "#Upload debt",
+        "#Recovery point",
+        "#Memory",
+    ];
+    Ok(html! { (table("Brokers", &columns, rows)) (pager) })
+}
+
+fn warnings(usage: &BTreeMap<i32, Usage>) -> Markup {
+    let each = WARNINGS_MAX.div_ceil(usage.len().max(1));
+    let newest = usage
+        .iter()
+        .flat_map(|(id, of)| of.warnings.iter().rev().take(each).map(move |line| (id, line)));
+    let rows = newest
+        .take(WARNINGS_MAX)
+        .map(|(id, line)| html! { th scope="row" { (id) } td.text { (clip(line, 400)) } });
+    let rows: Vec<Markup> = rows.collect();
+    html! { @if !rows.is_empty() { h2 { "Latest warnings" } (table("Warnings", &["Broker", "Warning"], rows)) } }
+}

@@ -1,0 +1,125 @@
+//! One record, as JSON, text or hex, and as a file.
+
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
+use maud::{Markup, html};
+use strandline_admin::json_record::{Data, JsonRecord};
+
+use super::topic::{address, describe, partition_of};
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::html::bytes::{Excerpt, hex_dump, indented, is_json, is_text, nullable};
+use crate::html::format::{clip, count, size, time};
+use crate::html::layout::Page;
+use crate::html::url;
+use crate::html::widgets::{copy_button, table, tabs};
+use crate::search;
+
+pub(crate) const DOWNLOAD: &str = "/console/topic/download";
+
+/// What is shown of a record; a download has all of it.
+const KEY_BYTES: usize = 1 << 10;
+const VALUE_BYTES: usize = 10 << 10;
+const HEADERS_MAX: usize = 20;
+const HEADER_BYTES: usize = 80;
+
+async fn find(cx: &Context<'_>) -> Result<JsonRecord> {
+    let partition = partition_of(cx, &describe(cx).await?)?
+        .ok_or_else(|| Error::invalid("The partition is missing."))?;
+    let record =
+        search::record(cx, cx.text("topic"), partition, cx.required_number("offset")?).await?;
+    record.ok_or_else(|| Error::not_found("There is no record at this offset."))
+}
+
+/// Bytes in a view, or in the best one that they have.
+fn shown(what: &str, bytes: Option<&[u8]>, view: &str, bytes_max: usize) -> Markup {
+    let Some(bytes) = bytes else { return html! { p.muted { "null" } } };
+    // Replacements are longer than what they replace, so that a cut is noticed below.
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(2 * bytes_max)]);
+    let text = match view {
+        "" | "json" if is_json(bytes) => indented(&String::from_utf8_lossy(bytes), bytes_max),
+        "" | "json" if is_text(bytes) => start.into_owned(),
+        "text" => start.into_owned(),
+        _ => hex_dump(bytes, bytes_max),
+    };
+    let is_cut = text.len() > bytes_max;
+    html! {
+        div.bytes {
+            pre role="region" aria-label=(what) tabindex="0" { "\n" (clip(&text, bytes_max)) }
+            @if !is_cut { (copy_button(&what.to_lowercase())) }
+        }
+        p.muted { (size(bytes.len() as f64)) @if is_cut { ", of which this is the beginning. Download it for the rest." } }
+    }
+}
+
+pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
+    let JsonRecord { partition, offset, timestamp, key, value, headers } = find(cx).await?;
+    let (partition, offset) = (partition.unwrap_or_default(), offset.unwrap_or_default());
+    let (key, value) = (key.map(Data::into_bytes), value.map(Data::into_bytes));
+    let has_json = value.as_deref().is_some_and(is_json);
+    let best = if has_json {
+        "json"
+    } else if value.as_deref().is_none_or(is_text) {
+        "text"
+    } else {
+        "hex"
+    };
+    let views = [("JSON", "json"), ("Text", "text"), ("Hex", "hex")]
+        .into_iter()
+        .filter(|(_, view)| has_json || *view != "json");
+    let views = views.map(|(text, view)| {
+        (text, cx.url_with(&[("view", view)]), view == cx.text_or("view", best))
+    });
+    let excerpt = |data: Data| Excerpt::new(&data.into_bytes(), HEADER_BYTES);
+    let more = headers.len().saturating_sub(HEADERS_MAX);
+    let rows = headers.into_iter().take(HEADERS_MAX).map(|(key, value)| {
+        html! {
+            th scope="row" { (excerpt(key)) } td { (nullable(value.map(excerpt).as_ref())) }
+        }
+    });
+    let body = html! {
+        p.muted { (time(timestamp.unwrap_or_default())) }
+        (tabs("View", views))
+        h2 { "Key" } (shown("Key", key.as_deref(), cx.text("view"), KEY_BYTES))
+        h2 { "Value" } (shown("Value", value.as_deref(), cx.text("view"), VALUE_BYTES))
+        @if rows.len() > 0 { h2 { "Headers" } (table("Headers", &["Name", "Value"], rows)) }
+        @if more > 0 { p.muted { "And " (count(more)) " more, which the download of the record has." } }
+    };
+    let (topic, partition, from) = (cx.text("topic"), partition.to_string(), offset.to_string());
+    let download = |part| {
+        url(
+            DOWNLOAD,
+            &[("topic", topic), ("partition", &partition), ("offset", &from), ("part", part)],
+        )
+    };
+    let command = cx.command("consume").argument(topic).option("--partition", &partition);
+    Ok(Page::new(&format!("Offset {offset} of partition {partition}"), body)
+        .below(topic, &address(cx, "/records"))
+        .action(value.is_some(), "Download value", &download("value"))
+        .action(true, "Download record", &download("record"))
+        .command(command.option("--from-offset", &from).flag("-n 1 --output json")))
+}
+
+/// The value as it is, or the record as `strandline produce --input json` takes it.
+pub(crate) async fn download(cx: &Context<'_>) -> Result<Response> {
+    let record = find(cx).await?;
+    // The topic exists, so that its name has only letters, digits and `._-`.
+    let file = format!(
+        "{}-{}-{}",
+        cx.text("topic"),
+        record.partition.unwrap_or_default(),
+        record.offset.unwrap_or_default()
+    );
+    let (ending, bytes) = match cx.text("part") {
+        "value" => ("bin", record.value.map(Data::into_bytes).unwrap_or_default()),
+        _ => (
+            "json",
+            (serde_json::to_string(&record).map_err(anyhow::Error::from)? + "\n").into_bytes(),
+        ),
+    };
+    let headers = [
+        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{file}.{ending}\"")),
+    ];
+    Ok((headers, bytes).into_response())
+}

@@ -1,0 +1,315 @@
+//! Finds records in the partitions of a topic, merged by time.
+//!
+//! A search goes in steps of a fraction of a second, one for each request. All that is left of a step is an offset for each
+//! partition, which the address of the next one has. So a search ends when nobody asks for more.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use strandline_admin::json_record::JsonRecord;
+use strandline_admin::offsets::{Target, range};
+use strandline_admin::record_filter::RecordFilter;
+use strandline_protocol::codec::Records;
+use strandline_protocol::record_batch::RecordView;
+
+use crate::context::Context;
+use crate::html::bytes::Excerpt;
+
+/// A step reads no more after this time.
+const STEP: Duration = Duration::from_millis(300);
+
+/// Partitions that are read at once.
+const CONCURRENCY: usize = 8;
+
+/// Bytes that are asked for at once, of all partitions together, and at least of one.
+const FETCH_BYTES: usize = 2 << 20;
+const FETCH_BYTES_MIN: usize = 64 << 10;
+
+/// For records that are on their way from the object store.
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+
+/// The largest batch after decompression.
+const BATCH_BYTES_MAX: usize = 32 << 20;
+
+/// Logs can only be read forwards, so the newest come first by windows, which grow and shrink to stay between these bytes.
+const WINDOW_BYTES_MIN: usize = 1 << 20;
+const WINDOW_BYTES_MAX: usize = 16 << 20;
+
+/// Records that wait for their turn, of all partitions together.
+const WAITING_MAX: usize = 4_000;
+
+const KEY_BYTES: usize = 40;
+const VALUE_BYTES: usize = 120;
+
+/// A record in a list.
+#[derive(Debug)]
+pub(crate) struct Found {
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
+    pub(crate) timestamp: i64,
+    pub(crate) key: Option<Excerpt>,
+    pub(crate) value: Option<Excerpt>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Search<'a> {
+    pub(crate) cx: &'a Context<'a>,
+    pub(crate) topic: &'a str,
+    pub(crate) filter: RecordFilter,
+    /// Whether it goes from the newest records to older ones.
+    pub(crate) is_backward: bool,
+    /// Where it begins in each partition.
+    pub(crate) starts: BTreeMap<i32, Target>,
+    /// Whether partitions are left out because there are too many.
+    pub(crate) is_partial: bool,
+    /// The step ends when it has found so many.
+    pub(crate) wanted: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct Step {
+    pub(crate) found: Vec<Found>,
+    /// Where the next step begins, in the partitions that have more.
+    pub(crate) next: Vec<(i32, i64)>,
+    /// Offsets that were searched in this step, and that are left.
+    pub(crate) searched: u64,
+    pub(crate) left: u64,
+}
+
+/// A search in one partition.
+#[derive(Debug)]
+struct Reader {
+    partition: i32,
+    /// The offsets that are not read yet.
+    low: i64,
+    high: i64,
+    /// How many there were at first.
+    offsets: u64,
+    /// The offsets of the next window.
+    window: i64,
+    /// The time of the record that was read last.
+    time: Option<i64>,
+    /// In the order of the search.
+    found: VecDeque<Found>,
+}
+
+impl Search<'_> {
+    pub(crate) async fn step(&self) -> Result<Step> {
+        let console = self.cx.console;
+        let _place = console.searches.acquire().await;
+        let starts =
+            stream::iter(self.starts.clone()).map(|(partition, start)| self.open(partition, start));
+        let mut readers: Vec<Reader> = starts.buffered(CONCURRENCY).try_collect().await?;
+        let deadline = console.options.clock.monotonic() + STEP;
+        let mut found = Vec::new();
+        while found.len() < self.wanted
+            && let Some(reader) = self.next_reader(&mut readers)
+        {
+            match reader.found.pop_front() {
+                Some(record) => found.push(record),
+                None if console.options.clock.monotonic() >= deadline => break,
+                None => self.read(reader).await?,
+            }
+        }
+        let mut step = Step { found, next: Vec::new(), searched: 0, left: 0 };
+        for reader in readers {
+            let (low, high) = match reader.found.front() {
+                Some(waiting) if self.is_backward => (reader.low, waiting.offset + 1),
+                Some(waiting) => (waiting.offset, reader.high),
+                None => (reader.low, reader.high),
+            };
+            step.left += high.abs_diff(low);
+            step.searched += reader.offsets.saturating_sub(high.abs_diff(low));
+            if low < high {
+                step.next.push((reader.partition, if self.is_backward { high } else { low }));
+            }
+        }
+        Ok(step)
+    }
+
+    /// The partition whose next record may come first.
+    fn next_reader<'a>(&self, readers: &'a mut [Reader]) -> Option<&'a mut Reader> {
+        let open = readers.iter_mut().filter(|of| !of.found.is_empty() || of.low < of.high);
+        open.min_by_key(|reader| {
+            let time = reader.found.front().map(|record| record.timestamp).or(reader.time);
+            time.map(|time| if self.is_backward { time.saturating_neg() } else { time })
+        })
+    }
+
+    async fn open(&self, partition: i32, start: Target) -> Result<Reader> {
+        let (first, end) = range(&self.cx.client, self.topic, partition).await?;
+        let at = start.offset(&self.cx.client, (self.topic, partition), (first, end)).await?;
+        let (low, high) = if self.is_backward { (first, at) } else { (at.min(end), end) };
+        let window =
+            if self.filter.selects_all() { i64::try_from(self.waiting_max())? } else { 1_024 };
+        let offsets = high.abs_diff(low);
+        let mut reader =
+            Reader { partition, low, high, offsets, window, time: None, found: VecDeque::new() };
+        if low < high {
+            self.read(&mut reader).await?;
+        }
+        Ok(reader)
+    }
+
+    /// Records that one partition may have waiting.
+    fn waiting_max(&self) -> usize {
+        (WAITING_MAX / self.starts.len().max(1)).min(self.wanted).max(1)
+    }
+
+    /// Reads on in a partition that has no records waiting.
+    async fn read(&self, reader: &mut Reader) -> Result<()> {
+        if !self.is_backward {
+            let scan = self.fetch(self.scan(reader, reader.low)).await?;
+            (reader.low, reader.found) = (scan.offset.min(reader.high), scan.found);
+            reader.time = scan.times.map(|(_, last)| last).or(reader.time);
+            return Ok(());
+        }
+        let mut low = reader.high.saturating_sub(reader.window).max(reader.low);
+        let mut scan = self.scan(reader, low);
+        while scan.offset < reader.high {
+            if scan.bytes > WINDOW_BYTES_MAX && reader.window > 1 {
+                reader.window = (reader.window / 16).max(1);
+                low = reader.high.saturating_sub(reader.window).max(reader.low);
+                scan = self.scan(reader, low);
+            }
+            scan = self.fetch(scan).await?;
+        }
+        if scan.bytes < WINDOW_BYTES_MIN {
+            reader.window = reader.window.saturating_mul(4);
+        }
+        (reader.high, reader.time) = match scan.found.front() {
+            // Older ones of this window may have been dropped for them.
+            Some(oldest) if scan.found.len() == scan.keep => {
+                (oldest.offset, Some(oldest.timestamp))
+            }
+            _ => (low, scan.times.map(|(first, _)| first).or(reader.time)),
+        };
+        reader.found = scan.found.into_iter().rev().collect();
+        Ok(())
+    }
+
+    fn scan(&self, reader: &Reader, offset: i64) -> Scan {
+        Scan {
+            filter: self.filter.clone(),
+            is_backward: self.is_backward,
+            keep: self.waiting_max(),
+            partition: reader.partition,
+            offset,
+            end: reader.high,
+            bytes: 0,
+            times: None,
+            found: VecDeque::new(),
+        }
+    }
+
+    async fn fetch(&self, mut scan: Scan) -> Result<Scan> {
+        let bytes = i32::try_from((FETCH_BYTES / self.starts.len().max(1)).max(FETCH_BYTES_MIN))?;
+        let (topic, partition) = (self.topic, scan.partition);
+        let fetched =
+            self.cx.client.fetch(topic, partition, scan.offset, FETCH_WAIT, bytes).await?;
+        ensure!(
+            scan.offset < fetched.high_watermark,
+            "{topic}-{partition} has changed; search again"
+        );
+        let scanning =
+            self.cx.console.blocking.run(move || scan.add(&fetched.records).map(|()| scan));
+        scanning.await.context("the records cannot be read")?
+    }
+}
+
+/// Consecutive offsets of a partition, read forwards.
+#[derive(Debug)]
+struct Scan {
+    filter: RecordFilter,
+    is_backward: bool,
+    /// How many of the selected records are kept: the first in the order of the search.
+    keep: usize,
+    partition: i32,
+    offset: i64,
+    end: i64,
+    bytes: usize,
+    /// Of the first and the last record.
+    times: Option<(i64, i64)>,
+    found: VecDeque<Found>,
+}
+
+impl Scan {
+    fn add(&mut self, records: &Records) -> Result<()> {
+        let bytes_max = self.bytes + WINDOW_BYTES_MAX;
+        for batch in records.batches() {
+            let batch = batch?;
+            batch.verify_crc()?;
+            if !batch.header().attributes.is_control() {
+                for record in &batch.records(BATCH_BYTES_MAX)? {
+                    let record = record?;
+                    if record.offset >= self.end {
+                        break;
+                    }
+                    if record.offset >= self.offset && !self.take(&record) {
+                        return Ok(());
+                    }
+                }
+            }
+            self.offset = self.offset.max(batch.header().end_offset());
+            // Small batches can be large after decompression.
+            if self.offset >= self.end || self.bytes > bytes_max {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether to go on.
+    fn take(&mut self, record: &RecordView<'_>) -> bool {
+        self.offset = record.offset + 1;
+        self.bytes += record.size;
+        self.times =
+            Some((self.times.map_or(record.timestamp, |(first, _)| first), record.timestamp));
+        if self.filter.selects(record) {
+            if self.found.len() == self.keep {
+                self.found.pop_front();
+            }
+            self.found.push_back(Found {
+                partition: self.partition,
+                offset: record.offset,
+                timestamp: record.timestamp,
+                key: record.key.map(|key| Excerpt::new(key, KEY_BYTES)),
+                value: record.value.map(|value| Excerpt::new(value, VALUE_BYTES)),
+            });
+        }
+        self.is_backward || self.found.len() < self.keep
+    }
+}
+
+/// The record at an offset, if there is one.
+pub(crate) async fn record(
+    cx: &Context<'_>,
+    topic: &str,
+    partition: i32,
+    offset: i64,
+) -> Result<Option<JsonRecord>> {
+    let _place = cx.console.searches.acquire().await;
+    let records = loop {
+        let fetched = cx.client.fetch(topic, partition, offset, FETCH_WAIT, 1).await?;
+        if !fetched.records.is_empty() || offset >= fetched.high_watermark {
+            break fetched.records;
+        }
+    };
+    let finding = cx.console.blocking.run(move || {
+        let batch = records.batches().next().transpose()?;
+        let Some(batch) = batch.filter(|batch| !batch.header().attributes.is_control()) else {
+            return Ok(None);
+        };
+        batch.verify_crc()?;
+        for record in &batch.records(BATCH_BYTES_MAX)? {
+            let record = record?;
+            if record.offset == offset {
+                return Ok(Some(JsonRecord::new(partition, &record)));
+            }
+        }
+        Ok(None)
+    });
+    finding.await.context("the record cannot be read")?
+}

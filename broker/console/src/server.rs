@@ -1,0 +1,251 @@
+//! HTTP: reads a request, checks where it comes from, and answers with a page.
+
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::body::to_bytes;
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use axum::{Extension, Router, middleware};
+use strandline_security::Principal;
+
+use crate::context::{Context, Parameters};
+use crate::error::{Error, Result};
+use crate::html::layout::{self, Frame};
+use crate::login::{self, Admission, Login};
+use crate::{Console, User, pages};
+
+/// The largest form, and that of somebody who is not logged in.
+const FORM_BYTES_MAX: usize = 4 << 20;
+const LOGIN_BYTES_MAX: usize = 16 << 10;
+
+const FORM_TIMEOUT: Duration = Duration::from_secs(30);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A restore point takes longest.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The script sets this header: its requests are not the visit that a notice waits for.
+const IN_BACKGROUND: &str = "x-background";
+
+const HEADERS: [(HeaderName, &str); 4] = [
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    ),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (header::REFERRER_POLICY, "same-origin"),
+    (header::CACHE_CONTROL, "no-store"),
+];
+
+/// The port that the console is on.
+#[derive(Debug)]
+pub struct AdminPort {
+    /// Empty until the broker serves clients.
+    pub console: Arc<OnceLock<Console>>,
+    /// Its other routes, without their guard.
+    pub routes: Router,
+    pub number: u16,
+    pub has_tls: bool,
+    /// `None` without SASL.
+    pub login: Option<Login>,
+}
+
+/// The other end of a connection. Every request must have it as an extension.
+#[derive(Debug, Clone)]
+pub struct Peer {
+    pub host: IpAddr,
+    /// From its certificate.
+    pub principal: Principal,
+}
+
+/// `/`, and everything below `/console/`.
+pub fn routes(port: AdminPort) -> Router {
+    let file = |kind: &'static str, text: &'static str| {
+        get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
+    };
+    Router::new()
+        .route("/", get(serve))
+        .route("/console/{*page}", get(serve).post(serve))
+        .route(
+            "/console/console.css",
+            file("text/css; charset=utf-8", include_str!("../assets/console.css")),
+        )
+        .route(
+            "/console/console.js",
+            file("text/javascript; charset=utf-8", include_str!("../assets/console.js")),
+        )
+        .route("/console/icon.svg", file("image/svg+xml", include_str!("../assets/icon.svg")))
+        .with_state(Arc::new(port))
+        .layer(middleware::map_response(|mut response: Response| async {
+            for (name, value) in HEADERS {
+                response.headers_mut().insert(name, HeaderValue::from_static(value));
+            }
+            response
+        }))
+}
+
+/// A request before its user is known.
+#[derive(Debug)]
+pub(crate) struct Incoming<'a> {
+    pub(crate) console: &'a Console,
+    pub(crate) port: &'a AdminPort,
+    pub(crate) peer: Peer,
+    pub(crate) headers: HeaderMap,
+    pub(crate) is_post: bool,
+    pub(crate) path: String,
+    pub(crate) parameters: Parameters,
+    /// The random value of the browser's cookie.
+    pub(crate) browser: String,
+}
+
+impl Incoming<'_> {
+    /// Empty if it is missing.
+    pub(crate) fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    /// Whether the browser uses HTTPS, maybe with a proxy.
+    pub(crate) fn is_https(&self) -> bool {
+        self.port.has_tls || self.header("x-forwarded-proto") == "https"
+    }
+
+    /// Browsers send a cookie to all ports of a host.
+    fn cookie_name(&self) -> String {
+        let prefix = if self.is_https() { "__Host-" } else { "" };
+        format!("{prefix}strandline-{}", self.port.number)
+    }
+
+    fn cookie(&self) -> Option<String> {
+        let name = self.cookie_name() + "=";
+        let mut cookies = self.header("cookie").split(';');
+        let value = cookies.find_map(|cookie| cookie.trim().strip_prefix(&name))?;
+        login::is_browser_id(value).then(|| value.to_owned())
+    }
+
+    /// Gives the browser this id.
+    pub(crate) fn set_cookie(&self, id: &str, mut response: Response) -> Response {
+        let secure = if self.is_https() { "; Secure" } else { "" };
+        // Not Strict: an identity provider sends the browser back from another site.
+        let cookie = format!("{}={id}; Path=/; HttpOnly; SameSite=Lax{secure}", self.cookie_name());
+        if let Ok(cookie) = HeaderValue::try_from(cookie) {
+            response.headers_mut().entry(header::SET_COOKIE).or_insert(cookie);
+        }
+        response
+    }
+}
+
+async fn serve(
+    State(port): State<Arc<AdminPort>>,
+    Extension(peer): Extension<Peer>,
+    mut request: Request,
+) -> Response {
+    let Some(console) = port.console.get() else {
+        let text = "The broker is starting, or waits for a majority of its cluster: see strandline cluster status.";
+        return layout::failure(&Error::unavailable(text));
+    };
+    let mut incoming = Incoming {
+        console,
+        port: &port,
+        peer,
+        headers: std::mem::take(request.headers_mut()),
+        is_post: request.method() == Method::POST,
+        path: request.uri().path().to_owned(),
+        parameters: Parameters::default(),
+        browser: String::new(),
+    };
+    let cookie = incoming.cookie();
+    incoming.browser = cookie.clone().unwrap_or_else(login::new_browser_id);
+    let response = Box::pin(respond(&mut incoming, request)).await;
+    let response = response.unwrap_or_else(|error| layout::failure(&error));
+    match cookie {
+        Some(_) => response,
+        None => incoming.set_cookie(&incoming.browser, response),
+    }
+}
+
+async fn respond(incoming: &mut Incoming<'_>, request: Request) -> Result<Response> {
+    let admission = login::admit(incoming)?;
+    let asked = request.uri().to_string();
+    incoming.parameters.read(request.uri().query().unwrap_or_default().as_bytes())?;
+    if incoming.is_post {
+        let is_known = matches!(admission, Admission::User { .. });
+        read_form(incoming, request, if is_known { FORM_BYTES_MAX } else { LOGIN_BYTES_MAX })
+            .await?;
+    }
+    match admission {
+        Admission::Unknown(login) => login::respond(incoming, &login, &asked).await,
+        Admission::User { .. } if incoming.path.starts_with(login::PATH) => {
+            Ok(Redirect::to("/").into_response())
+        }
+        Admission::User { .. } if incoming.is_post && incoming.path == "/console/logout" => {
+            incoming.console.sessions.end(&incoming.browser);
+            Ok(Redirect::to("/").into_response())
+        }
+        Admission::User { user, has_session } => {
+            let timeout = if incoming.is_post { CHANGE_TIMEOUT } else { PAGE_TIMEOUT };
+            let page = tokio::time::timeout(timeout, page(incoming, user, has_session)).await;
+            page.map_err(|_| {
+                Error::unavailable(format!(
+                    "The cluster has not answered in {} s.",
+                    timeout.as_secs()
+                ))
+            })?
+        }
+    }
+}
+
+/// Reads a form, which must come from a page of this console.
+async fn read_form(incoming: &mut Incoming<'_>, request: Request, bytes_max: usize) -> Result<()> {
+    let Ok(Ok(body)) =
+        tokio::time::timeout(FORM_TIMEOUT, to_bytes(request.into_body(), bytes_max)).await
+    else {
+        let text = format!("The form is incomplete, or has more than {bytes_max} bytes.");
+        return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+    };
+    incoming.parameters.read(&body)?;
+    let is_foreign = matches!(incoming.header("sec-fetch-site"), "cross-site" | "same-site");
+    let token = incoming.parameters.text("csrf");
+    if is_foreign || !incoming.console.sessions.is_signed(login::CSRF, &incoming.browser, token) {
+        return Err(Error::forbidden(
+            "The form is too old, or not from this console. Nothing was changed: load the page again.",
+        ));
+    }
+    Ok(())
+}
+
+async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<Response> {
+    let (console, browser) = (incoming.console, &incoming.browser);
+    let _place = console.pages.acquire().await;
+    let cx = Context {
+        console,
+        port: incoming.port,
+        client: console.options.usages.node.client(user.clone()).await?,
+        user,
+        path: &incoming.path,
+        host: incoming.header("host"),
+        parameters: &incoming.parameters,
+        csrf: console.sessions.sign(login::CSRF, browser),
+    };
+    let mut frame = Frame { has_session, done: None, refusal: None };
+    if incoming.is_post {
+        match pages::change(&cx).await {
+            Ok(done) => {
+                let response = Redirect::to(&done.next).into_response();
+                console.sessions.leave_notice(browser, done);
+                return Ok(response);
+            }
+            // The form comes again, with what was entered.
+            Err(error) => frame.refusal = Some(error),
+        }
+    } else if cx.path == pages::DOWNLOAD {
+        return pages::download(&cx).await;
+    } else if incoming.header(IN_BACKGROUND).is_empty() {
+        frame.done = console.sessions.take_notice(browser);
+    }
+    Ok(layout::respond(&cx, frame, pages::page(&cx).await))
+}

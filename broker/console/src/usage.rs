@@ -1,0 +1,163 @@
+//! What only each broker knows of itself: its traffic, the sizes of its replicas, its warnings and its audit events.
+//!
+//! Nothing here looks at rights: pages ask for what their user may see.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use strandline_metadata::Metadata;
+use strandline_metrics::Metrics;
+use strandline_protocol::Uuid;
+use strandline_replica::{Partition, Partitions, request};
+use strandline_security::Audit;
+use strandline_tiering::Tier;
+use strandline_transport::{Lane, Link, LinkError, Service, answer};
+
+use crate::Node;
+
+const USAGE: Service = Service(21);
+
+/// A page does without a broker that takes longer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Question {
+    Broker,
+    /// By id.
+    Topics(Vec<[u8; 16]>),
+    Audit,
+}
+
+/// The answer of one broker: the fields that were asked for.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Usage {
+    /// Values by metric and label.
+    pub(crate) metrics: BTreeMap<String, BTreeMap<String, f64>>,
+    /// Bytes from producers and to consumers since the start.
+    pub(crate) traffic: (u64, u64),
+    pub(crate) tier_problem: Option<String>,
+    pub(crate) warnings: Vec<String>,
+    /// The replicas that it has of each topic, in the order of the question.
+    pub(crate) topics: Vec<Vec<Replica>>,
+    /// `None` if it keeps no audit log.
+    pub(crate) audit: Option<Vec<String>>,
+}
+
+impl Usage {
+    /// The sum over all labels.
+    pub(crate) fn metric(&self, name: &str) -> f64 {
+        self.metrics.get(name).map_or(0.0, |values| values.values().sum())
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Replica {
+    pub(crate) partition: i32,
+    pub(crate) start: i64,
+    pub(crate) end: i64,
+    pub(crate) high_watermark: i64,
+    pub(crate) local_bytes: u64,
+    pub(crate) tiered_bytes: u64,
+}
+
+/// Reads the usage of all brokers, and answers them.
+#[derive(Debug, Clone)]
+pub struct Usages {
+    pub node: Arc<dyn Node>,
+    pub metadata: Metadata,
+    pub partitions: Arc<Partitions>,
+    pub tier: Option<Arc<Tier>>,
+    pub metrics: Arc<Metrics>,
+    pub audit: Arc<Audit>,
+    /// `None` for a broker alone.
+    pub link: Option<Arc<dyn Link>>,
+}
+
+impl Usages {
+    /// Answers other brokers. Ends with the link.
+    pub async fn serve(self) {
+        let Some(link) = self.link.clone() else { return };
+        let respond = move |frame: Bytes| {
+            let question = serde_json::from_slice(&frame);
+            let usage = question.and_then(|question| serde_json::to_vec(&self.local(&question)));
+            std::future::ready(
+                usage.map(Bytes::from).map_err(|error| LinkError::Lost(error.to_string())),
+            )
+        };
+        answer(&link, USAGE, respond).await;
+    }
+
+    /// The answers of the live brokers that give one.
+    pub(crate) async fn read(&self, question: &Question) -> BTreeMap<i32, Usage> {
+        let live: Vec<i32> =
+            self.metadata.topology().live_brokers().map(|of| of.broker_id).collect();
+        let ask = |id| async move { Some((id, self.ask(id, question).await?)) };
+        join_all(live.into_iter().map(ask)).await.into_iter().flatten().collect()
+    }
+
+    /// The replicas of each topic, by partition and broker.
+    pub(crate) async fn replicas(&self, topics: &[Uuid]) -> Vec<BTreeMap<(i32, i32), Replica>> {
+        let question = Question::Topics(topics.iter().map(|id| id.0).collect());
+        let mut all = vec![BTreeMap::new(); topics.len()];
+        for (broker, usage) in self.read(&question).await {
+            for (of_topic, replicas) in all.iter_mut().zip(usage.topics) {
+                of_topic.extend(replicas.into_iter().map(|of| ((of.partition, broker), of)));
+            }
+        }
+        all
+    }
+
+    async fn ask(&self, broker: i32, question: &Question) -> Option<Usage> {
+        if broker == self.metadata.broker_id() {
+            return Some(self.local(question));
+        }
+        let frame = serde_json::to_vec(question).ok()?.into();
+        let asking = request(self.link.as_ref(), broker, Lane::Bulk, USAGE, frame);
+        serde_json::from_slice(&tokio::time::timeout(ANSWER_TIMEOUT, asking).await.ok()?.ok()?).ok()
+    }
+
+    fn local(&self, question: &Question) -> Usage {
+        match question {
+            Question::Broker => {
+                let mut metrics = self.metrics.values();
+                // JSON has no other numbers.
+                metrics.values_mut().for_each(|values| values.retain(|_, value| value.is_finite()));
+                Usage {
+                    metrics: metrics.into_iter().map(|(name, of)| (name.to_owned(), of)).collect(),
+                    traffic: self.metrics.traffic(),
+                    tier_problem: self.tier.as_ref().and_then(|tier| Some(tier.problem()?.text)),
+                    warnings: self.node.warnings(),
+                    ..Usage::default()
+                }
+            }
+            Question::Topics(ids) => {
+                let replicas = |id: &[u8; 16]| {
+                    self.partitions.of_topic(&Uuid(*id)).iter().map(|of| self.replica(of)).collect()
+                };
+                Usage { topics: ids.iter().map(replicas).collect(), ..Usage::default() }
+            }
+            Question::Audit => Usage { audit: self.audit.recent(), ..Usage::default() },
+        }
+    }
+
+    fn replica(&self, partition: &Partition) -> Replica {
+        let (tp, log) = (partition.topic_partition(), partition.log());
+        let tier = self.tier.as_ref().filter(|_| partition.leader_epoch().is_some());
+        let tiered = tier.and_then(|tier| tier.range(tp).ok().flatten());
+        Replica {
+            partition: tp.partition,
+            start: log.log_start_offset(),
+            end: log.durable_end_offset(),
+            high_watermark: partition.high_watermark(),
+            local_bytes: log.size_bytes(),
+            tiered_bytes: tiered.map_or(0, |range| range.bytes),
+        }
+    }
+}
