@@ -158,9 +158,7 @@ impl Node {
             // Boxed: once in the life of a broker, and large.
             Box::pin(discovery.join_cluster(&mut settings)).await?;
         }
-        let exporter =
-            Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
-        let parts = Parts { exporter, ..Parts::new(settings, clock, warnings) };
+        let parts = Parts::new(settings, clock, warnings)?;
         let readiness = Readiness::default();
         let stop_background = CancellationToken::new();
         let admin = parts.start_admin(&readiness, &stop_background).await?;
@@ -178,14 +176,7 @@ impl Node {
         });
         let applier = parts.apply(&metadata, &journal, &partitions, replication.clone()).await?;
         let (tier, followed) = parts.open_tier(&metadata).await?;
-        let loads = BrokerLoads::new(
-            (parts.node_id, parts.settings.data_dir()),
-            metadata.clone(),
-            Arc::clone(&partitions),
-            link.clone(),
-        );
-        // The node starts once, so the cell is empty.
-        let _ = parts.admin_loads.set(loads.clone());
+        let loads = parts.loads(&metadata, &partitions, link.clone());
         let markers = TransactionMarkers::new(parts.node_id, Arc::clone(&partitions), link.clone());
         let high_watermarks =
             HighWatermarks::new(parts.node_id, Arc::clone(&partitions), link.clone());
@@ -393,13 +384,14 @@ fn listen(bound: Vec<BoundListener>) -> Result<Vec<Acceptor>, StartError> {
 }
 
 impl Parts {
-    fn new(settings: Settings, clock: Arc<dyn Clock>, warnings: Warnings) -> Self {
+    fn new(settings: Settings, clock: Arc<dyn Clock>, warnings: Warnings) -> Result<Self, StartError> {
+        let exporter = Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
         let series_max = usize::try_from(settings.get(&METRICS_SERIES_MAX)).unwrap_or(0);
-        Self {
+        Ok(Self {
             memory: MemoryBudget::new(settings.memory()),
             node_id: settings.get(&NODE_ID),
             metrics: Arc::new(Metrics::new(series_max)),
-            exporter: None,
+            exporter,
             settings: Arc::new(settings),
             clock,
             warnings,
@@ -409,7 +401,15 @@ impl Parts {
             admin_loads: Arc::default(),
             services: AdminServices::default(),
             writing: Arc::default(),
-        }
+        })
+    }
+
+    fn loads(&self, metadata: &Metadata, partitions: &Arc<Partitions>, link: Option<Arc<dyn Link>>) -> BrokerLoads {
+        let own = (self.node_id, self.settings.data_dir());
+        let loads = BrokerLoads::new(own, metadata.clone(), Arc::clone(partitions), link);
+        // The node starts once, so the cell is empty.
+        let _ = self.admin_loads.set(loads.clone());
+        loads
     }
 
     /// Where other brokers may be. If that is in a store, this broker looks after it as long as it runs.

@@ -57,6 +57,20 @@ impl Node {
 }
 
 impl Parts {
+    fn coordinate_groups(&self, metadata: &Metadata, authorizer: &Arc<dyn Authorizer>, stopping: &CancellationToken) -> GroupCoordinator {
+        let groups = GroupCoordinator::start(
+            self.node_id,
+            GroupCoordinatorOptions::from_settings(&self.settings),
+            (metadata.clone(), Arc::clone(authorizer)),
+            Arc::clone(&self.clock),
+            Arc::clone(self.memory.pool(PoolName::Coordinators)),
+            self.metrics.group_rebalances.clone(),
+            stopping.clone(),
+        );
+        self.metrics.add_source(Box::new(groups.clone()));
+        groups
+    }
+
     pub(super) fn broker(
         self,
         metadata: Metadata,
@@ -82,16 +96,7 @@ impl Parts {
             let rules = AclAuthorizer::from_settings(&self.settings, &metadata);
             rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
         });
-        let groups = GroupCoordinator::start(
-            self.node_id,
-            GroupCoordinatorOptions::from_settings(&self.settings),
-            (metadata.clone(), Arc::clone(&authorizer)),
-            Arc::clone(&self.clock),
-            Arc::clone(self.memory.pool(PoolName::Coordinators)),
-            self.metrics.group_rebalances.clone(),
-            stopping.clone(),
-        );
-        self.metrics.add_source(Box::new(groups.clone()));
+        let groups = self.coordinate_groups(&metadata, &authorizer, &stopping);
         let transactions = TransactionCoordinator::start(
             self.node_id,
             TransactionOptions::from_settings(&self.settings),

@@ -1,19 +1,22 @@
-//! `lint`: formatting, clippy without a warning, and generated code equal to what its schemas give.
+//! `lint`: formatting, clippy without a warning, JavaScript without a complaint, and generated code equal to what its schemas give.
 
 use anyhow::Result;
 use strandline_harness::command::Cmd;
-use strandline_harness::tools;
+use strandline_harness::tools::{self, javascript_checker};
 use strandline_harness::workspace::{built_program, cargo, root};
 
 use crate::suite::{Run, Suite};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "lint",
-    about: "cargo fmt --check, clippy -D warnings, codegen --check",
+    about: "cargo fmt --check, clippy -D warnings, codegen --check, eslint, tsc",
     in_ci: true,
-    inputs: &["bench", "clippy.toml", "rustfmt.toml"],
+    inputs: &["bench", "clippy.toml", "rustfmt.toml", "tests/console", "tests/eslint.config.js"],
     run,
 };
+
+/// The one script of the product.
+const SCRIPT: &str = "broker/console/assets/console.js";
 
 fn run(run: &mut Run) -> Result<()> {
     run.check("cargo fmt", cargo().args(["fmt", "--all", "--check"]).output().map(drop));
@@ -36,5 +39,20 @@ fn run(run: &mut Run) -> Result<()> {
         check.arg("tests/clients/python").dir(root()).output()
     });
     run.check("ruff", ruff.map(drop));
+    let eslint = javascript_checker("eslint")?.args([
+        "--config",
+        "tests/eslint.config.js",
+        "--max-warnings",
+        "0",
+    ]);
+    run.check(
+        "eslint",
+        eslint.args([SCRIPT, "tests/console", "tests/eslint.config.js"]).output().map(drop),
+    );
+    let tsc = javascript_checker("tsc")?.args(["--noEmit", "--allowJs", "--checkJs", "--strict"]);
+    run.check(
+        "tsc",
+        tsc.args(["--target", "es2022", "--moduleDetection", "force", SCRIPT]).output().map(drop),
+    );
     Ok(())
 }

@@ -9,6 +9,7 @@ mod clients;
 mod cluster;
 mod compaction;
 mod connect;
+mod console;
 mod crash;
 mod deploy;
 mod differential;
@@ -56,6 +57,7 @@ pub(crate) const SUITES: &[Suite] = &[
     kafka_tools::SUITE,
     clients::SUITE,
     security::SUITE,
+    console::SUITE,
     cluster::SUITE,
     share::SUITE,
     telemetry::SUITE,

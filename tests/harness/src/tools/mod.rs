@@ -21,7 +21,7 @@ pub use go::{go_client, minio, versitygw};
 pub use maven::{java, java_client_classes, java_client_jars, kafka_jars, old_kafka_jars};
 pub use operations::{aws_provider, curl, ip, packaging, prometheus, seaweedfs, terraform};
 pub use previous::previous_program;
-pub use scripts::{cargo_fuzz, node_client, python, python_client};
+pub use scripts::{browser, cargo_fuzz, javascript_checker, node_client, python, python_client};
 pub use versions::{Versions, versions};
 
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! Python and Node: environments with the pinned libraries, and the programs of `tests/clients`;
 //! and what cargo installs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
@@ -47,12 +47,40 @@ pub fn python_client(name: &str) -> Result<Cmd> {
 /// # Errors
 /// When its libraries cannot be installed.
 pub fn node_client() -> Result<Cmd> {
-    let pins = versions()?.section("node")?;
+    Ok(node(&node_modules("node")?)?.arg(workspace::root().join("tests/clients/node/client.js")))
+}
+
+/// The program `tests/console/main.js`, with Chromium.
+///
+/// # Errors
+/// When they cannot be installed.
+pub fn browser() -> Result<Cmd> {
+    let script = workspace::root().join("tests/console/main.js");
+    let chromium = debian::program("chromium", "chromium")?;
+    Ok(node(&node_modules("browser")?)?.arg(script).env("CHROMIUM", chromium))
+}
+
+/// `eslint` or `tsc`, in the root of the workspace.
+///
+/// # Errors
+/// When they cannot be installed.
+pub fn javascript_checker(name: &str) -> Result<Cmd> {
+    let modules = node_modules("javascript")?;
+    Ok(node(&modules)?.arg(modules.join(".bin").join(name)).dir(workspace::root()))
+}
+
+fn node(modules: &Path) -> Result<Cmd> {
+    Ok(Cmd::new(debian::program("node", "node")?).env("NODE_PATH", modules))
+}
+
+/// The folder with the packages of a section of the pins.
+fn node_modules(section: &str) -> Result<PathBuf> {
+    let pins = versions()?.section(section)?;
     let wanted: Vec<String> =
         pins.iter().map(|(name, version)| format!("{name}@{version}")).collect();
-    let node = debian::program("node", "node")?;
+    debian::program("node", "node")?;
     let npm = debian::program("npm", "npm")?;
-    let folder = folder("node", &wanted.join(" "), |folder| {
+    let folder = folder(section, &wanted.join(" "), |folder| {
         std::fs::write(folder.join("package.json"), "{\"private\":true}\n")?;
         download(|| {
             Cmd::new(&npm)
@@ -62,8 +90,7 @@ pub fn node_client() -> Result<Cmd> {
         })?;
         Ok(())
     })?;
-    let script = workspace::root().join("tests/clients/node/client.js");
-    Ok(Cmd::new(node).arg(script).env("NODE_PATH", folder.join("node_modules")))
+    Ok(folder.join("node_modules"))
 }
 
 /// `cargo-fuzz`.

@@ -1,0 +1,37 @@
+// Runs parts of the suite `console`: `node main.js PART...`. It prints `ok NAME` or `failed NAME: REASON` for each check.
+"use strict";
+
+const { chromium } = require("playwright-core");
+const { Person } = require("./browser.js");
+
+const { CHROMIUM, CONSOLE, CLIENT_PROPERTIES, PASSWORD } = process.env;
+
+async function check(name, run) {
+  const started = Date.now();
+  try {
+    await run();
+    console.log(`ok ${name} (${Date.now() - started} ms)`);
+  } catch (error) {
+    console.log(`failed ${name}: ${String(error.stack).replaceAll("\n", " | ").slice(0, 1500)}`);
+  }
+}
+
+async function main() {
+  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu", "--disable-quic"] });
+  const enter = (options, base = CONSOLE) => Person.enter(browser, base, options);
+  const admin = await enter();
+  if (CLIENT_PROPERTIES) {
+    await admin.open("/");
+    await admin.logIn("admin", PASSWORD);
+    // They are the pages that were inspected without security.
+    admin.inspectSecured = admin.inspect;
+    admin.inspect = async () => {};
+  }
+  for (const part of process.argv.slice(2)) {
+    for (const [name, run] of Object.entries(require(`./${part}.js`))) await check(name, () => run(admin, enter));
+  }
+  await check("no errors in the browser's console", () => admin.leave());
+  await browser.close();
+}
+
+main();
