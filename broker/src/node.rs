@@ -62,7 +62,9 @@ use strandline_settings::broker_settings::{
     BROKER_RACK, BROKER_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP, NODE_ID,
 };
 use strandline_settings::own_settings::{
-    ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, CONSOLE_ENABLE, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_READ_ONLY, TIME_RESET,
+    ADMIN_LISTENER, AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, CONSOLE_ENABLE,
+    JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX,
+    TIER_READ_ONLY, TIME_RESET,
 };
 
 use self::discovery_reconciler::DiscoveryReconciler;
@@ -384,8 +386,13 @@ fn listen(bound: Vec<BoundListener>) -> Result<Vec<Acceptor>, StartError> {
 }
 
 impl Parts {
-    fn new(settings: Settings, clock: Arc<dyn Clock>, warnings: Warnings) -> Result<Self, StartError> {
-        let exporter = Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
+    fn new(
+        settings: Settings,
+        clock: Arc<dyn Clock>,
+        warnings: Warnings,
+    ) -> Result<Self, StartError> {
+        let exporter =
+            Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
         let series_max = usize::try_from(settings.get(&METRICS_SERIES_MAX)).unwrap_or(0);
         Ok(Self {
             memory: MemoryBudget::new(settings.memory()),
@@ -404,7 +411,12 @@ impl Parts {
         })
     }
 
-    fn loads(&self, metadata: &Metadata, partitions: &Arc<Partitions>, link: Option<Arc<dyn Link>>) -> BrokerLoads {
+    fn loads(
+        &self,
+        metadata: &Metadata,
+        partitions: &Arc<Partitions>,
+        link: Option<Arc<dyn Link>>,
+    ) -> BrokerLoads {
         let own = (self.node_id, self.settings.data_dir());
         let loads = BrokerLoads::new(own, metadata.clone(), Arc::clone(partitions), link);
         // The node starts once, so the cell is empty.

@@ -57,7 +57,12 @@ impl Node {
 }
 
 impl Parts {
-    fn coordinate_groups(&self, metadata: &Metadata, authorizer: &Arc<dyn Authorizer>, stopping: &CancellationToken) -> GroupCoordinator {
+    fn coordinate_groups(
+        &self,
+        metadata: &Metadata,
+        authorizer: &Arc<dyn Authorizer>,
+        stopping: &CancellationToken,
+    ) -> GroupCoordinator {
         let groups = GroupCoordinator::start(
             self.node_id,
             GroupCoordinatorOptions::from_settings(&self.settings),
