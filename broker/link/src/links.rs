@@ -44,6 +44,8 @@ pub struct LinksOptions {
     pub groups: GroupCoordinator,
     /// Moves log starts.
     pub host: BrokerTier,
+    /// Reads any partition of this cluster.
+    pub forwarder: Arc<dyn strandline_client::Forwarder>,
     /// Ends of all partitions.
     pub high_watermarks: HighWatermarks,
     /// The settings of this broker.

@@ -1,8 +1,9 @@
 //! Opens linked topics for producers: when both ends are equal, or as they are.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_client::{Client, ClientError};
+use strandline_client::{Client, ClientError, ClientOptions};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{ProposeError, Topic, Topology, resource_type};
 use strandline_protocol::ErrorCode;
@@ -14,6 +15,7 @@ use crate::definition::{CUTOVER_UNTIL, Definition};
 use crate::ends;
 use crate::failback;
 use crate::links::Inner;
+use crate::overlap::different_end;
 
 /// The source must not have grown for this long.
 pub(crate) const QUIET: Duration = Duration::from_secs(1);
@@ -108,10 +110,26 @@ impl Inner {
             (.., None) => Some("has a partition without a leader here".to_owned()),
             _ => Some("is not in the source, or has a partition without a leader there".to_owned()),
         };
-        match obstacle {
-            Some(obstacle) => Err(OpenError::Behind(format!("{} {obstacle}", topic.name))),
-            None => self.set_link(topic, "").await,
+        if let Some(obstacle) = obstacle {
+            return Err(OpenError::Behind(format!("{} {obstacle}", topic.name)));
         }
+        let own = Client::forwarded(Arc::clone(&self.options.forwarder), ClientOptions::default())
+            .await?;
+        let both = [(client, name), (&own, topic.name.as_str())];
+        if let Some(partition) = different_end(both, &copy.unwrap_or_default()).await? {
+            return Err(OpenError::Behind(format!(
+                "{}-{partition} ends with other records than in the source: use `link promote`, or delete the topic so that it is linked anew",
+                topic.name
+            )));
+        }
+        // The comparison has taken time.
+        if ends::of_source_topic(client, name, Isolation::ReadUncommitted).await? != source {
+            return Err(OpenError::Behind(format!(
+                "{} is written again in the source",
+                topic.name
+            )));
+        }
+        self.set_link(topic, "").await
     }
 
     async fn announce_cutover(&self, link: &str) -> Result<(), OpenError> {

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use strandline_client::{Client, ClientError};
 use strandline_log::LocalRead;
+use strandline_protocol::ErrorCode;
 use strandline_protocol::record_batch::{BatchError, RecordBatch};
 use strandline_replica::Partition;
 
@@ -21,6 +23,39 @@ pub(crate) async fn contradicts(copy: &Partition, batch: &RecordBatch) -> Result
     match own_batch(copy, offset).await {
         Some(own) => Ok(differ(&entries(&own)?, &entries(batch)?)),
         None => Ok(false),
+    }
+}
+
+/// The first partition whose last batch has other records in one cluster than in the other. Both end at `ends`.
+pub(crate) async fn different_end(
+    topics: [(&Client, &str); 2],
+    ends: &[i64],
+) -> Result<Option<i32>, ClientError> {
+    for (partition, end) in (0..).zip(ends).filter(|(_, end)| **end > 0) {
+        let last = |(client, topic)| last_entries(client, topic, partition, *end);
+        if differ(&last(topics[0]).await?, &last(topics[1]).await?) {
+            return Ok(Some(partition));
+        }
+    }
+    Ok(None)
+}
+
+/// Nothing if the records were deleted, or their producer sent bytes that are none.
+async fn last_entries(
+    client: &Client,
+    topic: &str,
+    partition: i32,
+    end: i64,
+) -> Result<Vec<Entry>, ClientError> {
+    match client.fetch(topic, partition, end - 1, Duration::ZERO, 1).await {
+        Ok(fetched) => {
+            let batch = fetched.records.batches().next();
+            Ok(batch.and_then(|batch| entries(&batch.ok()?).ok()).unwrap_or_default())
+        }
+        Err(ClientError::Kafka { code, .. }) if code == ErrorCode::OffsetOutOfRange.code() => {
+            Ok(Vec::new())
+        }
+        Err(error) => Err(error),
     }
 }
 

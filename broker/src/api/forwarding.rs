@@ -42,6 +42,11 @@ impl Forwarding {
     /// # Errors
     /// If this broker has no memory for a request.
     pub async fn client(&self, identity: Identity) -> Result<Client, ClientError> {
+        Client::forwarded(self.forwarder(identity), ClientOptions::default()).await
+    }
+
+    /// What carries the requests of such a client.
+    pub fn forwarder(&self, identity: Identity) -> Arc<dyn Forwarder> {
         let (user, host) = match identity {
             Identity::User { tenant, principal, host } => {
                 (format!("{}/{principal}", tenant.name()), host)
@@ -53,8 +58,7 @@ impl Forwarding {
             request_principal: Some(user.into()),
             client_host_address: host.to_string().into(),
         };
-        let sender = Sender { forwarding: self.clone(), envelope };
-        Client::forwarded(Arc::new(sender), ClientOptions::default()).await
+        Arc::new(Sender { forwarding: self.clone(), envelope })
     }
 
     /// Answers other brokers. Ends with the link.

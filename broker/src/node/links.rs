@@ -6,6 +6,7 @@ use strandline_link::{Links, LinksOptions};
 use strandline_replica::tier::BrokerTier;
 
 use super::Node;
+use crate::api::Identity;
 
 impl Node {
     /// Runs the links of the cluster.
@@ -17,6 +18,7 @@ impl Node {
             partitions: Arc::clone(&broker.partitions),
             groups: broker.groups.clone(),
             host,
+            forwarder: self.forwarding.forwarder(Identity::Broker { tenant: Default::default() }),
             high_watermarks: broker.high_watermarks.clone(),
             settings: Arc::clone(&broker.settings),
             clock: Arc::clone(&broker.clock),

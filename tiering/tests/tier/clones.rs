@@ -1,9 +1,11 @@
 //! Goal: clones, their sources and deleted topics share objects, and whatever is deleted in whatever order, nothing disappears
 //! that another one still needs (I20). Method: random days of a few topics that are written, cloned, cut by retention,
-//! compared with a log each after every step. When all of them are deleted, the store is empty.
+//! compared with a log each after every step. When all of them are deleted, the store is empty. A restore point is a copy of the
+//! manifests: what they refer to can be read for as long as the trash keeps objects.
 //!
 //! `STRANDLINE_SEEDS` is the number of seeds, `STRANDLINE_SEED` replays one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -38,23 +40,44 @@ struct World {
     fixture: Fixture,
     topics: Vec<Topic>,
     created: u8,
+    restore_points: Vec<RestorePoint>,
+}
+
+struct RestorePoint {
+    taken_ms: i64,
+    manifests: Arc<MemoryLog>,
+    topics: Vec<Topic>,
+}
+
+/// What a broken build ignores.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ignored {
+    Nothing,
+    Clones,
+    RestorePoints,
 }
 
 impl World {
-    fn new(seed: u64, knows_clones: bool) -> Self {
+    fn new(seed: u64, ignored: Ignored) -> Self {
         let options = TierOptions {
             tail_entries_max: 3,
             page_entries_max: 4,
-            trash_retention: RETENTION,
+            trash_retention: if ignored == Ignored::RestorePoints { HOUR } else { RETENTION },
             orphan_grace: HOUR,
             seed: Some(seed),
             ..options()
         };
         let log = MemoryLog::new();
-        log.set_knows_clones(knows_clones);
-        let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+        log.set_knows_clones(ignored != Ignored::Clones);
+        let store = Arc::new(object_store::memory::InMemory::new());
         let fixture = Fixture::over(store, log, options);
-        Self { rng: SmallRng::seed_from_u64(seed), fixture, topics: Vec::new(), created: 0 }
+        Self {
+            rng: SmallRng::seed_from_u64(seed),
+            fixture,
+            topics: Vec::new(),
+            created: 0,
+            restore_points: Vec::new(),
+        }
     }
 
     /// An id that no topic has had.
@@ -96,13 +119,19 @@ impl World {
                 }
             }
             77..83 => self.undelete().await,
+            83..87 => self.restore_points.push(RestorePoint {
+                taken_ms: self.fixture.clock.unix_millis(),
+                manifests: self.fixture.log.copy(),
+                topics: self.topics.clone(),
+            }),
             _ => {
                 let hours = self.rng.random_range(1..20);
                 self.fixture.clock.advance(HOUR * hours);
                 self.clean().await;
+                self.check_restore_points().await;
             }
         }
-        self.check().await;
+        Self::check(&self.fixture, &self.topics).await;
     }
 
     async fn write(&mut self) {
@@ -203,9 +232,19 @@ impl World {
         self.topics = left;
     }
 
-    async fn check(&self) {
-        for topic in self.topics.iter().filter(|topic| topic.deleted_ms.is_none()) {
-            let tier = &self.fixture.tier;
+    async fn check_restore_points(&mut self) {
+        let oldest = self.fixture.clock.unix_millis() - RETENTION.as_millis() as i64;
+        self.restore_points.retain(|point| point.taken_ms > oldest);
+        for point in &self.restore_points {
+            let store = Arc::clone(&self.fixture.store);
+            let restored = Fixture::over(store, Arc::clone(&point.manifests), options());
+            Self::check(&restored, &point.topics).await;
+        }
+    }
+
+    async fn check(fixture: &Fixture, topics: &[Topic]) {
+        for topic in topics.iter().filter(|topic| topic.deleted_ms.is_none()) {
+            let tier = &fixture.tier;
             let end = tier.tiered_end_offset(topic.tp);
             if end <= topic.start {
                 continue;
@@ -236,9 +275,9 @@ impl World {
     }
 }
 
-fn run_seed(seed: u64, knows_clones: bool) {
+fn run_seed(seed: u64, ignored: Ignored) {
     block_on(async {
-        let mut world = World::new(seed, knows_clones);
+        let mut world = World::new(seed, ignored);
         for _ in 0..STEPS {
             world.step().await;
         }
@@ -248,12 +287,14 @@ fn run_seed(seed: u64, knows_clones: bool) {
 
 #[test]
 fn nothing_disappears_that_another_topic_needs() {
-    run_seeds(|seed| run_seed(seed, true));
+    run_seeds(|seed| run_seed(seed, Ignored::Nothing));
 }
 
 #[test]
-fn a_sweeper_that_ignores_clones_is_caught() {
-    let is_caught = |seed: &u64| std::panic::catch_unwind(|| run_seed(*seed, false)).is_err();
-    let seed = (0..200).find(is_caught).expect("a source deletes what its clone needs");
-    println!("caught by seed {seed}");
+fn a_sweeper_that_ignores_clones_or_restore_points_is_caught() {
+    for ignored in [Ignored::Clones, Ignored::RestorePoints] {
+        let is_caught = |seed: &u64| std::panic::catch_unwind(|| run_seed(*seed, ignored)).is_err();
+        let seed = (0..200).find(is_caught).expect("something that is needed is deleted");
+        println!("caught by seed {seed}");
+    }
 }
