@@ -178,6 +178,9 @@ impl Image {
         epoch: i16,
     ) -> Result<TransactionRecord, Refusal> {
         let known = self.tables.transaction(transactional_id);
+        if known.as_ref().is_some_and(|record| is_next_id(record, producer_id)) {
+            return Err(Refusal::ConcurrentTransactions);
+        }
         let record = known.filter(|record| record.producer_id == producer_id);
         let record = record.ok_or(Refusal::InvalidProducerIdMapping)?;
         if record.producer_epoch != epoch {
@@ -227,6 +230,11 @@ fn producer(record: &TransactionRecord) -> Reply {
     }
 }
 
+/// A producer whose epochs are used up learns its next id before the markers of the last one are written, and has to wait for them.
+fn is_next_id(record: &TransactionRecord, producer_id: i64) -> bool {
+    producer_id >= 0 && record.next_producer_id == producer_id
+}
+
 fn current(record: &TransactionRecord) -> (i64, i16) {
     (record.producer_id, record.producer_epoch)
 }
@@ -244,6 +252,9 @@ fn is_to_end(record: &TransactionRecord, command: &EndTransaction) -> Result<boo
     let named = (command.producer_id, command.producer_epoch);
     let is_current = named == current(record);
     let repeats = command.epoch_change == EndTransaction::NEXT_EPOCH && named == previous(record);
+    if is_next_id(record, command.producer_id) {
+        return Err(Refusal::ConcurrentTransactions);
+    }
     if command.producer_id != record.producer_id && !repeats {
         return Err(Refusal::InvalidProducerIdMapping);
     }

@@ -365,3 +365,12 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_producer_that_is_fenced_at_its_last_epoch_waits_for_the_markers() {
+    let mut world = World::new();
+    let used_up = [Op::Start(false), Op::StartAgain(0), Op::StartAgain(0), Op::StartAgain(0)];
+    let fenced = [Op::AddPartition(0, 0), Op::Fence, Op::StartAgain(0), Op::EndAgain(0)];
+    used_up.iter().chain(&fenced).for_each(|op| world.run(op));
+    assert_eq!(world.add_partition(0, 0), Err(Refusal::ConcurrentTransactions));
+}
