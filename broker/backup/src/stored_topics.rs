@@ -378,6 +378,8 @@ impl StoredTopics {
             for entry in entries.iter_mut().filter(|entry| entry.topic_id == Uuid::ZERO) {
                 entry.topic_id = from.topic_id;
             }
+        } else {
+            self.tier.supersede(&logs.tier, to, source.leader_epoch, start).await?;
         }
         let place = (source.leader_epoch, source.version);
         let root = self.tier.write_history(to, place, entries, &segments).await?;

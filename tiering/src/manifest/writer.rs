@@ -278,6 +278,24 @@ impl ManifestWriter {
         self.commit(manifest, leader_epoch, kind).await
     }
 
+    /// What only `manifest` refers to once a new one has its entries from `start_offset` on: its pages, and older objects.
+    pub(crate) async fn superseded(
+        &self,
+        manifest: &Manifest,
+        start_offset: i64,
+    ) -> Result<Vec<TrashItem>, TierError> {
+        let leaves = self.reader.leaves(manifest).await?;
+        let mut items: Vec<TrashItem> =
+            leaves.iter().map(|page| trash_page(TRASH_PAGE, page)).collect();
+        items.extend(replaced_root(manifest));
+        let mut older = cut(&manifest.tail, start_offset).0;
+        for leaf in leaves.iter().filter(|leaf| leaf.start_offset < start_offset) {
+            older.extend(cut(&self.reader.entries(manifest.tp, leaf).await?, start_offset).0);
+        }
+        items.extend(older.iter().filter_map(trash_segment));
+        Ok(items)
+    }
+
     /// Writes the pages of a manifest that is not in the metadata yet. Returns its root; `None` without entries.
     pub(crate) async fn write_new(
         &self,
@@ -378,7 +396,7 @@ impl ManifestWriter {
         Ok(reference)
     }
 
-    async fn write_trash(
+    pub(crate) async fn write_trash(
         &self,
         manifest: &Manifest,
         leader_epoch: i32,

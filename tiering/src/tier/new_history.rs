@@ -37,6 +37,27 @@ impl Tier {
         self.writer.write_new(tp, leader_epoch, version, &entries).await
     }
 
+    /// Before a deleted topic comes back with a new manifest from `start_offset` on: gives the trash what only the manifest in
+    /// `former` refers to. Restore points need that, and the sweep would take it for orphans.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn supersede(
+        &self,
+        former: &Self,
+        tp: TopicPartition,
+        leader_epoch: i32,
+        start_offset: i64,
+    ) -> Result<(), TierError> {
+        self.claim().await?;
+        let manifest = former.reader.manifests().manifest(tp)?;
+        let items = former.writer.superseded(&manifest, start_offset).await?;
+        if let Some(trash) = self.writer.write_trash(&manifest, leader_epoch, items).await? {
+            self.trash.note(tp, trash.due_ms);
+        }
+        Ok(())
+    }
+
     /// Writes a first manifest over objects whose metadata is lost, before the prefix is taken over: pages that nothing refers
     /// to harm nobody.
     ///

@@ -168,6 +168,7 @@ impl World {
         let tier = &self.fixture.tier;
         let entries = tier.segments(topic.tp, topic.start, usize::MAX).await.unwrap();
         let version = tier.range(topic.tp).unwrap().map_or(0, |range| range.version);
+        tier.supersede(tier, topic.tp, topic.leader_epoch, topic.start).await.unwrap();
         self.make(topic, version, entries).await;
     }
 
