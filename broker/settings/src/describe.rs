@@ -273,7 +273,7 @@ mod tests {
     fn stored_settings_of_other_resources_are_described() {
         let settings = settings(&[]);
         let of_group = group(&settings, &map(&[("share.session.timeout.ms", "7")]));
-        assert_eq!(of_group.len(), 14);
+        assert_eq!(of_group.len(), GROUP.len());
         let timeout = entry(of_group, "share.session.timeout.ms");
         assert_eq!((timeout.value.as_deref(), timeout.source.code()), (Some("7"), 8));
         let metrics = client_metrics(&settings, &map(&[("interval.ms", "1000")]));

@@ -91,6 +91,7 @@ settings! {
     ERRORS_DEADLETTERQUEUE_GROUP_ENABLE: bool = Topic "errors.deadletterqueue.group.enable",
         "Whether share groups may use this topic as their dead-letter queue." {
             default: Fallback::Text("false"),
+            stored_data: "dead letters stay; new ones wait while it is off.",
         };
     FILE_DELETE_DELAY_MS: i64 = Topic "file.delete.delay.ms",
         "In Kafka the time between dropping a segment and removing its file. Our journal recycles files as \
