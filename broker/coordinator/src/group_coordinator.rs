@@ -302,7 +302,20 @@ impl GroupCoordinator {
         let topics = TenantTopics::of_group(&topology, key).shown_by(&*self.inner.authorizer);
         let context =
             GroupContext { now, topology: &topology, topics, options: &self.inner.options };
+        // What a streams group needs follows from its topics, not from the size of a request.
+        let is_streams = |slot: &Slot| matches!(slot.group, AnyGroup::Streams(_));
+        let before = is_streams(slot).then(|| slot.group.size_bytes());
         slot.handle(context, timestamp, input);
+        let covered = slot.memory.bytes().max(before.unwrap_or_default());
+        if is_streams(slot)
+            && !slot.persisting
+            && let Some(grown @ 1..) = slot.group.size_bytes().checked_sub(covered)
+            && !slot.memory.try_grow(grown)
+        {
+            tracing::warn!(group = %key, "no memory left for groups");
+            // As after a failed proposal: the next request restores what is durable.
+            return self.close(&mut owned.shard, key, ErrorCode::CoordinatorNotAvailable);
+        }
         if slot.group.generation() > generation && !slot.group.is_empty() {
             self.inner.rebalances.inc();
         }

@@ -29,6 +29,9 @@ const CLIENTS_MAX: usize = 16_384;
 /// A client is forgotten after three intervals of silence, or this long if that is more.
 const RETENTION_MIN: Duration = Duration::from_secs(60);
 
+/// A tenant has at most all series divided by this.
+const TENANT_SHARE: usize = 4;
+
 /// Characters of a client id that patterns and labels see.
 const CLIENT_ID_MAX: usize = 256;
 
@@ -223,9 +226,17 @@ impl ClientMetrics {
         let data = self.decode(request)?;
         let mut state = self.state.lock();
         let State { clients, series: total, dropped, .. } = &mut *state;
+        let others =
+            clients.iter().filter(|((tenant, other), _)| *tenant == who.tenant && *other != id);
+        let share = match who.tenant.is_empty() {
+            true => usize::MAX,
+            false => (self.series_max / TENANT_SHARE)
+                .saturating_sub(others.map(|(_, other)| other.series.len()).sum()),
+        };
         let client = clients.get_mut(&(who.tenant.clone(), id));
         *total -= client.as_ref().map_or(0, |client| client.series.len());
-        let room = if client.is_some() { self.series_max.saturating_sub(*total) } else { 0 };
+        let room =
+            if client.is_some() { share.min(self.series_max.saturating_sub(*total)) } else { 0 };
         let mut kept = Vec::new();
         for series in all_series(&data) {
             match series {

@@ -51,7 +51,11 @@ impl Series {
             && pairs().all(is_short);
         fits.then(|| Self {
             name: metric.name.clone(),
-            attributes: pairs().map(|pair| (pair.key.clone(), pair.text())).collect(),
+            // Only the broker says whose a client is.
+            attributes: pairs()
+                .filter(|pair| pair.key != "tenant")
+                .map(|pair| (pair.key.clone(), pair.text()))
+                .collect(),
             value: point.as_double.unwrap_or_else(|| point.as_int.unwrap_or_default() as f64),
             counted_since: numbers.is_monotonic.then_some(point.start_time_unix_nano),
         })

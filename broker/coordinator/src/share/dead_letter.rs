@@ -9,6 +9,9 @@ use super::share_partition::{DeadRecords, Failure};
 /// Begins the names of the headers that say where a record was and why it is here.
 const PREFIX: &str = "__dlq.errors.";
 
+/// A record with more headers is not copied.
+const HEADERS_MAX: i32 = 10_000;
+
 /// The group and partition whose records were given up.
 #[derive(Debug)]
 pub(super) struct Origin<'a> {
@@ -46,6 +49,9 @@ impl DeadLetter {
 
     /// Takes key, value and headers of the record, but not those of a former stay in a dead-letter queue.
     pub(super) fn copy(&mut self, record: &RecordView<'_>) {
+        if record.headers_count > HEADERS_MAX {
+            return;
+        }
         (self.key, self.value) = (record.key.map(Vec::from), record.value.map(Vec::from));
         let own = record.headers().filter(|(name, _)| !name.starts_with(PREFIX.as_bytes()));
         self.copied_headers =
@@ -61,7 +67,10 @@ impl DeadLetter {
 
     pub(super) fn copied_bytes(&self) -> usize {
         let length = |bytes: &Option<Vec<u8>>| bytes.as_ref().map_or(0, Vec::len);
-        let headers = self.copied_headers.iter().map(|(name, value)| name.len() + length(value));
+        let headers = self
+            .copied_headers
+            .iter()
+            .map(|(name, value)| size_of_val(name) + name.len() + length(value));
         length(&self.key) + length(&self.value) + headers.sum::<usize>()
     }
 }

@@ -21,7 +21,9 @@ use strandline_settings::broker_settings::{
     ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE, ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX,
 };
 use strandline_settings::group_settings::GROUP_DEAD_LETTER_TOPIC;
-use strandline_settings::topic_settings::ERRORS_DEADLETTERQUEUE_GROUP_ENABLE as IS_QUEUE;
+use strandline_settings::topic_settings::{
+    CLEANUP_POLICY, ERRORS_DEADLETTERQUEUE_GROUP_ENABLE as IS_QUEUE,
+};
 
 use super::dead_letter::{DeadLetter, Origin, batch};
 use super::{DeadRecords, SharePartitions, ShareSettings};
@@ -64,13 +66,14 @@ impl DeadLetterWriter {
             let written =
                 join_all(groups.iter().map(|(tenant, id)| self.write_group(tenant, id))).await;
             let mut has_failed = false;
-            for ((_, group), error) in
+            let is_due = warned.is_none_or(|at| self.clock.monotonic() >= at + WARNING_INTERVAL);
+            for ((tenant, group), error) in
                 groups.iter().zip(written).filter_map(|(g, w)| Some((g, w.err()?)))
             {
                 has_failed = true;
-                if warned.is_none_or(|at| self.clock.monotonic() >= at + WARNING_INTERVAL) {
+                if is_due {
                     warned = Some(self.clock.monotonic());
-                    tracing::warn!(%group, "records wait for the dead-letter queue: {error:#}");
+                    tracing::warn!(tenant = tenant.name(), %group, "records wait for the dead-letter queue: {error:#}");
                 }
             }
             tokio::select! {
@@ -108,10 +111,16 @@ impl DeadLetterWriter {
             }
             let origin = Origin { group: group_id, topic: &topic.name, partition: tp.partition };
             let mut written = Vec::new();
-            outcome = outcome
-                .and(self.write(tenant, &settings, (&origin, tp), &dead, &mut written).await);
+            let result = self.write(tenant, &settings, (&origin, tp), &dead, &mut written).await;
             // If this fails, the next leader writes them again.
             let _ = self.shares.change(&shared, |machine| machine.finish_dead(&written)).await;
+            let is_away =
+                |error: &anyhow::Error| error.downcast_ref().is_some_and(ClientError::is_retriable);
+            // Other groups wait for this one: it does not try each partition against a broker that is away.
+            if result.as_ref().is_err_and(is_away) {
+                return result;
+            }
+            outcome = outcome.and(result);
         }
         outcome
     }
@@ -141,10 +150,19 @@ impl DeadLetterWriter {
                 false => i64::MAX,
             };
             let later = letters.split_off(&end);
-            let mut ready: Vec<DeadLetter> =
-                std::mem::replace(&mut letters, later).into_values().collect();
-            self.produce(&client, (queue, partition), &mut ready).await?;
-            *written = dead.iter().filter(|records| records.offsets.end <= end).cloned().collect();
+            let (offsets, mut ready): (Vec<i64>, Vec<DeadLetter>) =
+                std::mem::replace(&mut letters, later).into_iter().unzip();
+            let mut sent = 0;
+            let produced = self.produce(&client, (queue, partition), &mut ready, &mut sent).await;
+            let end = offsets.get(sent).copied().unwrap_or(end);
+            let begun = dead.iter().filter(|records| records.offsets.start < end).cloned();
+            *written = begun
+                .map(|records| DeadRecords {
+                    offsets: records.offsets.start..records.offsets.end.min(end),
+                    ..records
+                })
+                .collect();
+            produced?;
         }
         Ok(())
     }
@@ -184,22 +202,27 @@ impl DeadLetterWriter {
         })?;
         let is_queue = topic.configs.get(IS_QUEUE.name).is_some_and(|value| value == "true");
         ensure!(is_queue, "topic `{name}` needs {}=true", IS_QUEUE.name);
+        let policy = topic.configs.get(CLEANUP_POLICY.name);
+        let is_compacted = policy.is_some_and(|policy| policy.contains("compact"));
+        ensure!(!is_compacted, "topic `{name}` is compacted, and would lose dead letters");
         Ok(i32::try_from(topic.partitions.len())?)
     }
 
-    /// Halves a batch that is too large for the queue. A single record that is goes without its content.
+    /// Halves a batch that is too large for the queue. A single record that is goes without its content. Counts in
+    /// `sent` the first letters, which the queue has.
     async fn produce(
         &self,
         client: &Client,
         (queue, partition): (&str, i32),
         letters: &mut [DeadLetter],
+        sent: &mut usize,
     ) -> Result<()> {
         let too_large =
             [ErrorCode::MessageTooLarge, ErrorCode::RecordListTooLarge].map(ErrorCode::code);
         let mut parts = vec![letters];
         while let Some(part) = parts.pop() {
             match client.produce(queue, partition, batch(part, self.clock.unix_millis())?).await {
-                Ok(_) => {}
+                Ok(_) => *sent += part.len(),
                 Err(ClientError::Kafka { code, .. })
                     if too_large.contains(&code) && part.len() > 1 =>
                 {

@@ -239,6 +239,7 @@ impl SharePartition {
     /// Finishes records of [`Self::dead_records`], which the queue has now.
     pub fn finish_dead(&mut self, written: &[DeadRecords]) {
         for records in written {
+            self.split(records.offsets.end);
             for (_, run) in self.runs.range_mut(records.offsets.clone()) {
                 (run.state, self.is_changed) = (State::Done, true);
             }
@@ -281,8 +282,10 @@ impl SharePartition {
         self.release_where(|_, until| until <= now);
         (self.now, self.log_start) = (now, log_start);
         for run in self.runs.values_mut() {
-            if matches!(run.state, State::Delayed(until) if until <= now) {
-                run.state = State::Available;
+            if let State::Delayed(until) = run.state {
+                // The delay may have become shorter.
+                let until = until.min(now + self.limits.release_delay);
+                run.state = if until <= now { State::Available } else { State::Delayed(until) };
             }
         }
         if log_start > self.start {

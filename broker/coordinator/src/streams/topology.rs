@@ -1,5 +1,6 @@
 //! What follows from a topology and the topics that exist: its tasks, and the internal topics that it needs.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_protocol::ErrorCode;
@@ -18,8 +19,9 @@ use crate::modern::{HeartbeatError, Topics};
 
 const TASKS_MAX: i64 = 100_000;
 
-/// Names of missing internal topics in a status.
-const NAMES_SHOWN: usize = 3;
+/// Names of topics in a status.
+const INTERNAL_SHOWN: usize = 3;
+const SOURCES_SHOWN: usize = 50;
 
 /// Partitions by topic.
 type Counts = BTreeMap<StrBytes, i32>;
@@ -80,7 +82,7 @@ impl ConfiguredTopology {
         let absent = read.iter().filter(|name| !existing.contains_key(**name));
         let absent: Vec<&str> = absent.map(|name| name.as_str()).collect();
         if !absent.is_empty() {
-            let text = format!("Source topics {} are missing.", absent.join(", "));
+            let text = format!("Source topics {} are missing.", listed(&absent, SOURCES_SHOWN));
             return not_ready(status(MISSING_SOURCE_TOPICS, text));
         }
         let mut partitions: Counts =
@@ -186,7 +188,7 @@ fn copartition(subtopology: &Subtopology, partitions: &mut Counts) -> Result<(),
         if given.values().min() != given.values().max() {
             let shown: Vec<_> =
                 given.iter().map(|(name, count)| format!("{name}={count}")).collect();
-            let shown = shown.join(", ");
+            let shown = listed(&shown, SOURCES_SHOWN);
             return Err(format!(
                 "Following topics do not have the same number of partitions: [{{{shown}}}]"
             ));
@@ -218,13 +220,18 @@ fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
 }
 
 fn missing_status(missing: &[CreatableTopic]) -> Status {
-    let names: Vec<&str> = missing.iter().take(NAMES_SHOWN).map(|t| t.name.as_str()).collect();
-    let more = match missing.len() - names.len() {
-        0 => String::new(),
-        more => format!(" and {more} additional topics"),
-    };
+    let names: Vec<&str> = missing.iter().map(|topic| topic.name.as_str()).collect();
     status(
         MISSING_INTERNAL_TOPICS,
-        format!("Internal topics are missing: {}{more}", names.join(", ")),
+        format!("Internal topics are missing: {}", listed(&names, INTERNAL_SHOWN)),
     )
+}
+
+fn listed(names: &[impl Borrow<str>], shown: usize) -> String {
+    match names.split_at_checked(shown) {
+        Some((first, more @ [_, ..])) => {
+            format!("{} and {} additional topics", first.join(", "), more.len())
+        }
+        _ => names.join(", "),
+    }
 }
