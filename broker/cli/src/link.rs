@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 use serde_json::json;
+use strandline_settings::NamePattern;
 
 use super::admin::AdminPort;
 use super::arguments::{CommandConfig, DataFormat, Import, Link, LinkCommand, LinkSource};
@@ -221,7 +222,24 @@ async fn promote(admin: &AdminPort, wanted: &[String], format: DataFormat) -> Re
 
 /// Tries each topic in turn until all are open: a producer may leave the source only after another one could go on here.
 async fn cut_over(admin: &AdminPort, wanted: &[String], format: DataFormat) -> Result<()> {
-    let topics = select(wanted, &lags(admin).await?.into_keys().collect::<Vec<_>>())?;
+    let links = status(admin).await?;
+    let linked: Vec<_> =
+        links.iter().flat_map(|link| &link.topics).map(|topic| topic.topic.clone()).collect();
+    let patterns: Vec<_> = wanted.iter().filter_map(|text| NamePattern::new(text).ok()).collect();
+    for problem in links.iter().flat_map(|link| &link.problems) {
+        let taken = problem
+            .split_once("a topic ")
+            .and_then(|(_, rest)| rest.split_once(" exists here already"));
+        let taken = taken.filter(|(topic, _)| !linked.iter().any(|name| name == topic));
+        let is_wanted =
+            taken.is_some_and(|(topic, _)| patterns.iter().any(|pattern| pattern.matches(topic)));
+        ensure!(!is_wanted, "nothing was opened, because a topic was never copied. {problem}");
+    }
+    // After an interrupted cutover, all topics of a pattern may be open.
+    let (fitting, spent): (Vec<_>, Vec<_>) =
+        wanted.iter().cloned().partition(|one| select(std::slice::from_ref(one), &linked).is_ok());
+    let topics = select(if fitting.is_empty() { wanted } else { &fitting }, &linked)?;
+    spent.iter().for_each(|pattern| note(format!("no topic that is still linked fits {pattern}")));
     let mut waiting: VecDeque<_> = topics.into_iter().map(|topic| (topic, String::new())).collect();
     // Each attempt takes a second.
     while let Some((topic, before)) = waiting.pop_front() {

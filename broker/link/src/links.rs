@@ -12,8 +12,8 @@ use strandline_metadata::{Metadata, Topic, resource_type};
 use strandline_protocol::clock::Clock;
 use strandline_replica::tier::BrokerTier;
 use strandline_replica::{HighWatermarks, Partitions};
-use strandline_settings::Settings;
 use strandline_settings::topic_settings::LINK_NAME;
+use strandline_settings::{NamePattern, Settings};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -130,6 +130,14 @@ impl Links {
     pub async fn set(&self, definition: &Definition) -> Result<(), OpenError> {
         check_name(&definition.name)?;
         connect(definition).await?;
+        // A topic that the link writes stays selected: it would get no more partitions and offsets otherwise.
+        let mut definition = definition.clone();
+        for topic in self.topics(&definition.name) {
+            let source = definition.source_name(&topic.name);
+            if definition.local_name(source).is_none() {
+                definition.topics.extend(NamePattern::new(source).ok());
+            }
+        }
         self.inner.options.metadata.propose(definition.command()).await?;
         Ok(())
     }
@@ -181,9 +189,12 @@ impl Links {
         let topology = self.inner.options.metadata.topology();
         let topic = topology.topic_by_name("", name);
         let link = topic.and_then(|topic| topic.configs.get(LINK_NAME.name));
-        let (Some(topic), Some(link)) = (topic, link.filter(|link| !link.is_empty())) else {
+        let (Some(topic), Some(link)) = (topic, link) else {
             return Err(OpenError::Unknown(format!("no link writes to a topic {name}")));
         };
+        if link.is_empty() {
+            return Ok(());
+        }
         if is_forced {
             return self.inner.set_link(topic, "").await;
         }
