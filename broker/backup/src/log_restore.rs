@@ -214,11 +214,21 @@ impl<'a> Source<'a> {
         if offset >= self.limit || !self.wanted.is_tiered {
             return Ok(None);
         }
+        // After an undelete that lacked records, or an unclean election, offsets are used again: the newest leader's count.
+        let mut newest: Option<(i32, Bytes)> = None;
         for (key, range) in restore.tails.find(&tp, offset) {
-            let read = restore.backup.read_tail(key, range).await;
-            if let Some(batches) = restore.readable(read)? {
-                return Ok(Some(batches));
+            let Some(batches) = restore.readable(restore.backup.read_tail(key, range).await)?
+            else {
+                continue;
+            };
+            let last = batch_headers(&batches).last();
+            let epoch = last.map_or(-1, |(_, batch)| batch.partition_leader_epoch);
+            if newest.as_ref().is_none_or(|(newest, _)| epoch > *newest) {
+                newest = Some((epoch, batches));
             }
+        }
+        if let Some((_, batches)) = newest {
+            return Ok(Some(batches));
         }
         let segments = match &mut self.segments {
             Some(segments) => segments,
@@ -248,7 +258,9 @@ fn append(
         if header.end_offset() <= log.log_end_offset() {
             continue;
         }
-        if header.end_offset() > limit {
+        // An older epoch is of a history that was given up.
+        if header.end_offset() > limit || header.partition_leader_epoch < log.latest_leader_epoch()
+        {
             return Ok(());
         }
         RecordBatch::parse(&batch).and_then(|batch| batch.verify_crc())?;

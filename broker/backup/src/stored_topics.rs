@@ -191,17 +191,33 @@ impl StoredTopics {
         self.create(logs, sources, target, object.created_ms).await
     }
 
-    /// Brings a deleted topic back under its name.
+    /// Brings a deleted topic back under its name: the last one, or the one that had the name at a time.
     ///
     /// # Errors
     /// See [`StoredTopicError`].
-    pub async fn undelete(&self, topic: TopicName<'_>) -> Result<StoredTopic, StoredTopicError> {
+    pub async fn undelete(
+        &self,
+        topic: TopicName<'_>,
+        at_ms: Option<i64>,
+    ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
+        if self.metadata.topology().topic_by_name(topic.tenant, topic.name).is_some() {
+            return Err(StoredTopicError::Unknown(format!(
+                "a topic {} exists. If a client has created it anew, stop the client, delete the topic, and undelete with --at and a time before the first deletion",
+                topic.name
+            )));
+        }
         let notes = self.metadata.tables().deleted_topics();
         let is_it = |note: &&Arc<DeletedTopic>| {
             *note.name == *topic.name && *note.tenant == *topic.tenant && note.former.is_some()
         };
-        let note = notes.values().filter(is_it).max_by_key(|note| note.deleted_timestamp);
+        let named = notes.values().filter(is_it);
+        let note = match at_ms {
+            Some(at) => named
+                .filter(|note| note.deleted_timestamp >= at)
+                .min_by_key(|note| note.deleted_timestamp),
+            None => named.max_by_key(|note| note.deleted_timestamp),
+        };
         let unknown = || {
             let retention = humantime::format_duration(self.options.retention);
             StoredTopicError::Unknown(format!(
@@ -231,6 +247,9 @@ impl StoredTopics {
         let sources: Vec<Source> = sources.collect();
         let backup = self.tier.backup();
         let objects = backup.list().await.map_err(RestoreError::from)?;
+        // An empty mount point must not be taken for a topic without records.
+        self.tier.claim().await.map_err(RestoreError::from)?;
+        self.tier.confirm().await.map_err(RestoreError::from)?;
         let logs = self.logs(tables, index, (&objects, backup.store_id()), Vec::new()).await?;
         let is_tiered =
             former.configs.get(REMOTE_STORAGE_ENABLE.name).is_some_and(|is| is == "true");

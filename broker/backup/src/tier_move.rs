@@ -167,6 +167,17 @@ impl TierMove {
     ) -> Result<(), TierMoveError> {
         self.tier.claim().await?;
         let (old, new) = (self.locator.locations().current, location.to_string());
+        let is_within = |inner: &str, outer: &str| {
+            inner
+                .strip_prefix(outer.trim_end_matches('/'))
+                .is_some_and(|rest| rest.starts_with('/'))
+        };
+        if is_within(&new, &old) || is_within(&old, &new) {
+            // Who cleans up the old one would delete the new one.
+            return Err(TierMoveError::Invalid(format!(
+                "one of {new} and {old} lies within the other"
+            )));
+        }
         open_new(location, self.create_bucket, Arc::clone(&self.clock)).await?;
         let (transfer, store_id) =
             (self.transfer(&old, &new).await?, self.tier.backup().store_id());

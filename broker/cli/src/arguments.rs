@@ -322,6 +322,9 @@ pub(super) enum TopicCommand {
     Undelete {
         /// Its name
         name: String,
+        /// The topic that had the name at this time, if several were deleted [default: the last one]
+        #[arg(long, value_name = "TIME", value_parser = timestamp)]
+        at: Option<i64>,
         /// Admin port of any broker [default: 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,

@@ -72,8 +72,9 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
             (own.parse().map_err(explained)?, settings.get(&TIER_CREATE_BUCKET));
         restore.store = open_new(&location, create, clock).await.map_err(explained)?;
         copy(&restore, opened).await?;
+        let at = arguments.at.map(|at| format!(" --at {at}")).unwrap_or_default();
         note(format!(
-            "The objects are copied. If what follows is interrupted, go on with --from {own}"
+            "The objects are copied; once the copy runs, `strandline tier verify` shows whether the original lacked any. If what follows is interrupted, go on with --from {own}{at}"
         ));
     }
     let restored = Box::pin(restore.run(show)).await?;

@@ -32,8 +32,9 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             let path = format!("/topics/clone?source={source}&name={name}{at}");
             return Ok(changed(format, AdminPort::new(admin, config)?.ask(&path, STORED).await?)?);
         }
-        TopicCommand::Undelete { name, admin } => {
-            let path = format!("/topics/undelete?name={name}");
+        TopicCommand::Undelete { name, at, admin } => {
+            let at = at.map(|at| format!("&at={at}")).unwrap_or_default();
+            let path = format!("/topics/undelete?name={name}{at}");
             return Ok(changed(format, AdminPort::new(admin, config)?.ask(&path, STORED).await?)?);
         }
         _ => {}

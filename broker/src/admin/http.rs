@@ -406,6 +406,7 @@ async fn clone_topic(
 #[derive(Debug, Deserialize)]
 struct Deleted {
     name: String,
+    at: Option<i64>,
 }
 
 async fn undelete_topic(
@@ -413,7 +414,7 @@ async fn undelete_topic(
     Query(of): Query<Deleted>,
 ) -> (StatusCode, String) {
     match state.stored_topics.get() {
-        Some(topics) => made(&of.name, topics.undelete(topic_name(&of.name)).await),
+        Some(topics) => made(&of.name, topics.undelete(topic_name(&of.name), of.at).await),
         None => (StatusCode::NOT_FOUND, NO_STORE.to_owned()),
     }
 }
