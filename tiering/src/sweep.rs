@@ -121,7 +121,7 @@ impl Sweeper {
             return Ok(deleted);
         }
         let in_trash = self.trash.ids(tp).await?;
-        let Some(used_by_clones) = self.trash.reader.used_by_clones(tp).await? else {
+        let Some(used_by_clones) = self.trash.used_by_clones(tp).await? else {
             deleted.look_again_at(now);
             return Ok(deleted);
         };

@@ -23,7 +23,7 @@ use tokio::sync::mpsc;
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::{self, PageRef, SegmentEntry, TrashItem, TrashList};
 use crate::inventory::{ObjectUse, ReferencedObject};
-use crate::manifest::writer::{TRASH_LEAF, TRASH_PAGE, TRASH_SEGMENT, partition_of};
+use crate::manifest::writer::{TRASH_LEAF, TRASH_PAGE, TRASH_SEGMENT, TRASH_SHARED, partition_of};
 use crate::manifest::{Manifest, Page};
 use crate::object::{Keys, ParsedKey};
 use crate::read::ManifestReader;
@@ -115,7 +115,7 @@ impl Trash {
                     if !self.ownership.may_delete() {
                         return Ok(deleted);
                     }
-                    let Some(used) = self.reader.used_by_clones(tp).await? else {
+                    let Some(used) = self.used_by_clones(tp).await? else {
                         return Ok(deleted);
                     };
                     used_by_clones.insert(used)
@@ -232,6 +232,7 @@ impl Trash {
                 deleted.objects += 1;
                 Ok(true)
             }
+            TRASH_SHARED => Ok(true),
             other => Err(TierError::Invalid(format!("trash item of kind {other} is not known"))),
         }
     }
@@ -314,7 +315,7 @@ impl Trash {
                     Entry::Occupied(used) => used.into_mut(),
                     Entry::Vacant(unknown) => {
                         let tp = TopicPartition { topic_id, partition };
-                        let Some(used) = self.reader.used_by_clones(tp).await? else {
+                        let Some(used) = self.used_by_clones(tp).await? else {
                             return Ok(None);
                         };
                         unknown.insert(used)
@@ -331,6 +332,20 @@ impl Trash {
         }
         self.next_due.lock().retain(|tp, _| tp.topic_id != topic_id);
         Ok((!is_used).then_some(deleted))
+    }
+
+    /// Objects of a partition that clones refer to, or have in their own trash, where restore points still need them. `None` if it
+    /// cannot be known now.
+    pub(crate) async fn used_by_clones(
+        &self,
+        tp: TopicPartition,
+    ) -> Result<Option<HashSet<Uuid>>, TierError> {
+        // The manifests first: a list is written before the change that it is for.
+        let Some(mut used) = self.reader.used_by_clones(tp).await? else { return Ok(None) };
+        for clone in self.reader.clones(tp) {
+            used.extend(self.ids(clone).await?);
+        }
+        Ok(Some(used))
     }
 
     /// Everything that undue or unread trash lists refer to.
@@ -397,6 +412,7 @@ impl Trash {
             TRASH_LEAF => {
                 (self.entries_of(tp, &page).await?, self.is_page_referenced(manifest, id).await?)
             }
+            TRASH_SHARED => return Ok(()),
             TRASH_PAGE => (Vec::new(), self.is_page_referenced(manifest, id).await?),
             _ => {
                 let key = self.keys.segment(tp, item.number, epoch, id);

@@ -35,6 +35,8 @@ pub(crate) const TRASH_SEGMENT: i8 = 0;
 pub(crate) const TRASH_PAGE: i8 = 1;
 /// A page of level 0 with every object in it.
 pub(crate) const TRASH_LEAF: i8 = 2;
+/// An object of a topic that this one was cloned from. That one deletes it, but not while the list is there.
+pub(crate) const TRASH_SHARED: i8 = 3;
 
 /// Changes manifests.
 pub(crate) struct ManifestWriter {
@@ -146,8 +148,8 @@ impl ManifestWriter {
         }
         let mut items: Vec<TrashItem> =
             plan.dropped_leaves.iter().map(|page| trash_page(TRASH_LEAF, page)).collect();
-        items.extend(gone.iter().filter_map(trash_segment));
-        items.extend(manifest.tail[..plan.removed_tail].iter().filter_map(trash_segment));
+        items.extend(gone.iter().map(trash_segment));
+        items.extend(manifest.tail[..plan.removed_tail].iter().map(trash_segment));
         if !gone.is_empty() {
             items.extend(plan.border.iter().map(|page| trash_page(TRASH_PAGE, page)));
         }
@@ -195,7 +197,7 @@ impl ManifestWriter {
         };
         let mut items: Vec<TrashItem> =
             leaves.iter().map(|page| trash_page(TRASH_LEAF, page)).collect();
-        items.extend(manifest.tail.iter().filter_map(trash_segment));
+        items.extend(manifest.tail.iter().map(trash_segment));
         items.extend(replaced_root(manifest));
         let trash = self.write_trash(manifest, leader_epoch, items).await?;
         let change = self.commit(manifest, leader_epoch, ManifestChangeKind::HasLeft).await;
@@ -229,7 +231,7 @@ impl ManifestWriter {
             Some(clean_end) => self.clean_up_to(manifest, clean_end, &swap.entry).await?,
             None => manifest.root_checkpoint().with(&manifest.tail[..plan.folded]),
         };
-        let mut items: Vec<TrashItem> = gone.iter().filter_map(trash_segment).collect();
+        let mut items: Vec<TrashItem> = gone.iter().map(trash_segment).collect();
         items.extend(plan.rewritten.iter().map(|page| trash_page(TRASH_PAGE, page)));
         items.extend(replaced_root(manifest));
         let trash = self.write_trash(manifest, leader_epoch, items).await?;
@@ -255,7 +257,7 @@ impl ManifestWriter {
         entries: &[SegmentEntry],
         (new_start, gone): (i64, &[SegmentEntry]),
     ) -> Result<Option<WrittenTrash>, TierError> {
-        let items = gone.iter().filter_map(trash_segment).collect();
+        let items = gone.iter().map(trash_segment).collect();
         let trash = self.write_trash(manifest, leader_epoch, items).await?;
         let change = self.replace_root(manifest, leader_epoch, entries, new_start).await;
         self.keep_or_drop(change, trash).await
@@ -292,7 +294,7 @@ impl ManifestWriter {
         for leaf in leaves.iter().filter(|leaf| leaf.start_offset < start_offset) {
             older.extend(cut(&self.reader.entries(manifest.tp, leaf).await?, start_offset).0);
         }
-        items.extend(older.iter().filter_map(trash_segment));
+        items.extend(older.iter().map(trash_segment));
         Ok(items)
     }
 
@@ -540,18 +542,16 @@ fn trash_page(kind: i8, page: &PageRef) -> TrashItem {
     }
 }
 
-/// `None` for the object of a topic that this one was cloned from: that one deletes it.
-fn trash_segment(entry: &SegmentEntry) -> Option<TrashItem> {
-    let is_own = entry.topic_id == Uuid::ZERO;
-    is_own.then_some(TrashItem {
-        kind: TRASH_SEGMENT,
+fn trash_segment(entry: &SegmentEntry) -> TrashItem {
+    TrashItem {
+        kind: if entry.topic_id == Uuid::ZERO { TRASH_SEGMENT } else { TRASH_SHARED },
         id: entry.object_id,
         leader_epoch: entry.leader_epoch,
         number: entry.base_offset,
         level: 0,
         end_offset: entry.end_offset,
         bytes: entry.object_bytes,
-    })
+    }
 }
 
 /// The partition of a list, for checks.

@@ -196,6 +196,11 @@ impl ManifestReader {
         }
     }
 
+    /// The same partition of each clone.
+    pub(crate) fn clones(&self, tp: TopicPartition) -> Vec<TopicPartition> {
+        self.log.clones(tp).into_iter().map(|(clone, _)| clone).collect()
+    }
+
     /// Objects of a partition that clones refer to. `None` if it cannot be known now, because one is being deleted.
     pub(crate) async fn used_by_clones(
         &self,
