@@ -104,7 +104,8 @@ impl Links {
                     Running { definition, task: tokio::spawn(worker.run()) }
                 });
             }
-            for partition in self.inner.options.partitions.all() {
+            let partitions = &self.inner.options.partitions;
+            for partition in partitions.with_config(|config| config.link.is_some()) {
                 abort_transactions(&partition);
             }
             tokio::select! {

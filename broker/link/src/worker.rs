@@ -142,10 +142,9 @@ impl Worker {
     /// Partitions of the link that this broker leads.
     fn linked(&self, topology: &Topology) -> BTreeMap<TopicPartition, LinkedPartition> {
         let name = &self.definition.name;
-        let own = self.inner.options.partitions.all().into_iter().filter(|partition| {
-            partition.leader_epoch().is_some()
-                && partition.topic().config().active_link() == Some(name)
-        });
+        let partitions = &self.inner.options.partitions;
+        let all = partitions.with_config(|config| config.active_link() == Some(name));
+        let own = all.into_iter().filter(|partition| partition.leader_epoch().is_some());
         let linked = own.filter_map(|partition| {
             let tp = partition.topic_partition();
             let local = &topology.topic(&tp.topic_id)?.name;
