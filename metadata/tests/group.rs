@@ -386,6 +386,16 @@ async fn cut_off(cut: fn(&MemoryNetwork, u64)) {
 /// The end of a process is known at once: nobody waits for a lease, nor for heartbeats.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_ends_is_replaced_without_a_timeout() {
+    end_the_leader(Duration::ZERO).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_requests_of_a_dead_leader_delay_no_election() {
+    end_the_leader(ms(40)).await;
+}
+
+/// The news of the end overtakes frames, which take up to `delay`.
+async fn end_the_leader(delay: Duration) {
     let dir = tempfile::tempdir().unwrap();
     let network = MemoryNetwork::new(1, Duration::ZERO);
     let mut nodes = BTreeMap::new();
@@ -405,6 +415,9 @@ async fn a_process_that_ends_is_replaced_without_a_timeout() {
     };
     until(&|| nodes.values().all(|node| node.topology().live_brokers().count() == 3)).await;
     let leader = nodes[&1].controller_id();
+    network.set_delay(delay);
+    // Heartbeats are on their way from now on.
+    tokio::time::sleep(2 * delay).await;
     let gone = u64::from(leader.unsigned_abs());
     nodes.remove(&gone).unwrap().kill().await;
     network.remove(gone);

@@ -12,7 +12,7 @@ use strandline_protocol::panics;
 use strandline_transport::Link;
 
 use super::active_controller::ActiveController;
-use super::leader_contact::{LeaderContact, LeaderEnd};
+use super::leader_contact::LeaderContact;
 use super::leadership::Leadership;
 use super::messages::Request;
 use super::network;
@@ -78,7 +78,7 @@ impl Heartbeats {
                     && let Some(leader) = leader
                     && self.link.is_gone(leader.node_id).await
                 {
-                    self.contact.set_leader_end(LeaderEnd::Refused);
+                    self.contact.set_leader_refused();
                 }
                 self.register_if_fenced();
             }

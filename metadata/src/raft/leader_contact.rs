@@ -80,6 +80,8 @@ pub(crate) struct LeaderContact {
     lacks_entries: AtomicBool,
     /// The process of the leader seems to have ended, or has for certain.
     leader_end: watch::Sender<Option<LeaderEnd>>,
+    /// The term of the last leader whose process has ended for certain.
+    ended_term: AtomicU64,
     leadership: OnceLock<Leadership>,
     /// The term in which this node leads with a complete image.
     ready_term: AtomicU64,
@@ -103,6 +105,7 @@ impl LeaderContact {
             expected_leader: AtomicU64::new(0),
             lacks_entries: AtomicBool::new(false),
             leader_end: watch::Sender::new(None),
+            ended_term: AtomicU64::new(0),
             leadership: OnceLock::new(),
             ready_term: AtomicU64::new(0),
             changed: Notify::new(),
@@ -230,6 +233,13 @@ impl LeaderContact {
         self.leader_end.send_if_modified(|end| end.take().is_some());
     }
 
+    /// A request of the leader of `term` has come. The last ones of a dead leader may come after the news of its end.
+    pub(crate) fn hear_leader_of(&self, term: u64) {
+        if term > self.ended_term.load(Ordering::Relaxed) {
+            self.hear_leader();
+        }
+    }
+
     /// This node has granted its vote, or asked for votes: there may be a new leader soon.
     pub(crate) fn expect_leader(&self) {
         self.expected_leader.store(micros(self.now()), Ordering::Relaxed);
@@ -251,9 +261,25 @@ impl LeaderContact {
         Duration::from_micros(micros(self.now()).saturating_sub(last))
     }
 
-    /// The leader is not expected to come back.
-    pub(crate) fn set_leader_end(&self, end: LeaderEnd) {
-        self.leader_end.send_if_modified(|known| known.replace(end) != Some(end));
+    /// The port of the leader is closed. That adds nothing to an end that is certain.
+    pub(crate) fn set_leader_refused(&self) {
+        self.leader_end.send_if_modified(|known| {
+            let is_news = known.is_none();
+            known.get_or_insert(LeaderEnd::Refused);
+            is_news
+        });
+    }
+
+    /// The process of the leader of `term` has ended.
+    pub(crate) fn set_leader_ended(&self, term: u64) {
+        self.ended_term.fetch_max(term, Ordering::Relaxed);
+        self.leader_end.send_replace(Some(LeaderEnd::Certain));
+    }
+
+    /// Waits until the end of the leader is certain.
+    pub(crate) async fn leader_ended(&self) {
+        // The sender lives as long as this.
+        let _ = self.leader_end.subscribe().wait_for(|end| *end == Some(LeaderEnd::Certain)).await;
     }
 
     pub(crate) fn leader_end(&self) -> Option<LeaderEnd> {

@@ -11,7 +11,6 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 use super::active_controller::ActiveController;
-use super::leader_contact::LeaderEnd;
 use super::suspects::Suspects;
 use super::types::{LogId, Raft, Vote};
 
@@ -79,7 +78,7 @@ impl ProcessEvents {
         };
         // An error means that the group has stopped.
         drop(self.raft.append_entries(nothing).await);
-        self.controller.contact.set_leader_end(LeaderEnd::Certain);
+        self.controller.contact.set_leader_ended(leader.term);
     }
 }
 

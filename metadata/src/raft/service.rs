@@ -1,11 +1,14 @@
 //! Serves the requests of the other members: Raft's own, heartbeats, proposals and joins.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use openraft::raft::VoteResponse;
 use parking_lot::Mutex;
 use strandline_transport::{Incoming, Link, LinkError, Stream};
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 
 use super::active_controller::ActiveController;
 use super::leader_contact::LeaderContact;
@@ -18,6 +21,9 @@ use crate::snapshot::SnapshotStore;
 
 /// The largest snapshot that is taken: more than any memory holds.
 const SNAPSHOT_BYTES_MAX: i64 = 64 << 30;
+
+/// How much later than a candidate this node may hear of the leader's end.
+const NEWS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Answers the requests of other members.
 #[derive(Clone)]
@@ -90,14 +96,14 @@ impl PeerService {
             Request::AppendRequest(request) => {
                 let request = messages::append_entries(request);
                 let request = request.map_err(|error| LinkError::Frame(error.to_string()))?;
-                self.contact.hear_leader();
+                self.contact.hear_leader_of(request.vote.leader_id.term);
                 let Ok(response) = self.raft.append_entries(request).await else {
                     return Ok(None);
                 };
                 encode(&messages::append_answer(&response))
             }
             Request::VoteRequest(request) => {
-                let Ok(response) = self.raft.vote(messages::request_vote(&request)).await else {
+                let Some(response) = self.vote(&request).await else {
                     return Ok(None);
                 };
                 if response.vote_granted {
@@ -118,6 +124,19 @@ impl PeerService {
             Request::RemoveRequest(request) => encode(&self.controller.remove(&request).await),
         };
         Ok(Some(answer))
+    }
+
+    /// The candidate may have heard of the leader's end a moment before this node. Refused for the leader's lease, it would try
+    /// again only when clients have stopped waiting. `None` if the group has stopped.
+    async fn vote(&self, request: &VoteRequest) -> Option<VoteResponse<u64>> {
+        let has_leader = self.controller.leadership.leader().is_some();
+        let vote = async || self.raft.vote(messages::request_vote(request)).await.ok();
+        let response = vote().await?;
+        let may_change = has_leader && !response.vote_granted;
+        if may_change && timeout(NEWS_TIMEOUT, self.contact.leader_ended()).await.is_ok() {
+            return vote().await;
+        }
+        Some(response)
     }
 
     /// A member has moved. No leader can tell the others before enough of them reach each other.
