@@ -197,6 +197,8 @@ struct Source<'a> {
     known_end: i64,
     limit: i64,
     segments: Option<NewerSegments>,
+    /// The lowest base offset of those.
+    listed_from: i64,
 }
 
 impl<'a> Source<'a> {
@@ -205,7 +207,8 @@ impl<'a> Source<'a> {
         let known = state.log_start_offset.max(state.tiered_end_offset);
         let known_end = wanted.known_end.unwrap_or(known).max(known);
         let limit = if wanted.ends_there { known_end } else { i64::MAX };
-        Self { restore, wanted, known_end, limit, segments: None }
+        let listed_from = state.tiered_end_offset.max(0);
+        Self { restore, wanted, known_end, limit, segments: None, listed_from }
     }
 
     /// Whole batches from the one with `offset` on; `None` if the store has none.
@@ -230,19 +233,30 @@ impl<'a> Source<'a> {
         if let Some((_, batches)) = newest {
             return Ok(Some(batches));
         }
-        let segments = match &mut self.segments {
-            Some(segments) => segments,
-            none => none.insert(
-                NewerSegments::list(
-                    &restore.store,
-                    restore.cluster_id,
-                    tp,
-                    &self.wanted.leader_epochs,
-                )
-                .await?,
-            ),
-        };
-        Ok(restore.readable(segments.read(offset).await)?.flatten())
+        self.read_segment(offset).await
+    }
+
+    /// Uploads go on where the manifest ends, so the history in front of it is listed only if records are missing: compaction
+    /// may have joined them with older ones.
+    async fn read_segment(&mut self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
+        let (restore, WantedLog { tp, leader_epochs, .. }) = (self.restore, self.wanted);
+        loop {
+            let segments = match &mut self.segments {
+                Some(segments) => segments,
+                none => {
+                    let (store, from) = (&restore.store, self.listed_from);
+                    let listing =
+                        NewerSegments::list(store, restore.cluster_id, *tp, leader_epochs, from);
+                    none.insert(listing.await?)
+                }
+            };
+            let read = segments.read(offset).await;
+            let is_missing = offset < self.known_end || segments.has_behind(offset);
+            if !(matches!(read, Ok(None)) && is_missing && self.listed_from > 0) {
+                return Ok(restore.readable(read)?.flatten());
+            }
+            (self.segments, self.listed_from) = (None, 0);
+        }
     }
 }
 

@@ -21,14 +21,18 @@ pub(crate) struct NewerSegments {
 }
 
 impl NewerSegments {
+    /// Lists the segments that begin at `from` or later.
     pub(crate) async fn list(
         store: &Arc<dyn ObjectStore>,
         cluster_id: Uuid,
         tp: TopicPartition,
         leader_epochs: &Range<i32>,
+        from: i64,
     ) -> Result<Self, object_store::Error> {
         let keys = Keys::new(cluster_id);
-        let objects: Vec<_> = store.list(Some(&keys.partition(tp))).try_collect().await?;
+        let listing =
+            store.list_with_offset(Some(&keys.partition(tp)), &keys.before_segments(tp, from));
+        let objects: Vec<_> = listing.try_collect().await?;
         let segment = |key: Path| match keys.parse(tp, &key)? {
             ParsedKey::Segment { base_offset, leader_epoch, .. } => {
                 leader_epochs.contains(&leader_epoch).then_some((base_offset, key))
@@ -39,6 +43,11 @@ impl NewerSegments {
             objects.into_iter().filter_map(|object| segment(object.location)).collect();
         listed.sort_by_key(|(base_offset, _)| std::cmp::Reverse(*base_offset));
         Ok(Self { store: Arc::clone(store), listed, found: None })
+    }
+
+    /// Whether a segment begins behind `offset`.
+    pub(crate) fn has_behind(&self, offset: i64) -> bool {
+        self.listed.first().is_some_and(|(base_offset, _)| *base_offset > offset)
     }
 
     /// Whole batches from the one with `offset` on; `None` if no segment has it.

@@ -122,6 +122,11 @@ impl Keys {
         join(&self.partition(tp), &[&format!("{base_offset:020}-{leader_epoch:010}-{id}.segment")])
     }
 
+    /// A key in front of the segments that begin at `base_offset` or later, and behind all others.
+    pub fn before_segments(&self, tp: TopicPartition, base_offset: i64) -> Path {
+        join(&self.partition(tp), &[&format!("{base_offset:020}")])
+    }
+
     /// The object of a manifest entry of `tp`, which may be that of a topic that it was cloned from.
     pub fn object(&self, tp: TopicPartition, entry: &SegmentEntry) -> Path {
         let topic_id = if entry.topic_id == Uuid::ZERO { tp.topic_id } else { entry.topic_id };

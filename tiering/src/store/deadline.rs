@@ -125,6 +125,14 @@ impl ObjectStore for DeadlineStore {
         paced(self.limit, self.inner.list(prefix))
     }
 
+    fn list_with_offset(
+        &self,
+        prefix: Option<&Path>,
+        offset: &Path,
+    ) -> BoxStream<'static, Result<ObjectMeta>> {
+        paced(self.limit, self.inner.list_with_offset(prefix, offset))
+    }
+
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         within(self.limit, self.inner.list_with_delimiter(prefix)).await
     }

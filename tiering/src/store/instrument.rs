@@ -162,6 +162,20 @@ impl InstrumentedStore {
         Arc::clone(&self.stats)
     }
 
+    fn count_listing(
+        &self,
+        listing: BoxStream<'static, Result<ObjectMeta>>,
+    ) -> BoxStream<'static, Result<ObjectMeta>> {
+        self.stats.request(Operation::List, 0);
+        let stats = Arc::clone(&self.stats);
+        let count = move |entry: &Result<ObjectMeta>| {
+            if let Err(error) = entry {
+                stats.failed(Operation::List, error);
+            }
+        };
+        listing.inspect(count).boxed()
+    }
+
     async fn count<T>(
         &self,
         operation: Operation,
@@ -265,16 +279,15 @@ impl ObjectStore for InstrumentedStore {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.stats.request(Operation::List, 0);
-        let stats = Arc::clone(&self.stats);
-        self.inner
-            .list(prefix)
-            .inspect(move |entry| {
-                if let Err(error) = entry {
-                    stats.failed(Operation::List, error);
-                }
-            })
-            .boxed()
+        self.count_listing(self.inner.list(prefix))
+    }
+
+    fn list_with_offset(
+        &self,
+        prefix: Option<&Path>,
+        offset: &Path,
+    ) -> BoxStream<'static, Result<ObjectMeta>> {
+        self.count_listing(self.inner.list_with_offset(prefix, offset))
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {

@@ -185,6 +185,18 @@ impl ObjectStore for MovingStore {
         stream::once(listing).try_flatten().boxed()
     }
 
+    fn list_with_offset(
+        &self,
+        prefix: Option<&Path>,
+        offset: &Path,
+    ) -> BoxStream<'static, Result<ObjectMeta>> {
+        let (store, prefix, offset) = (self.clone(), prefix.cloned(), offset.clone());
+        let listing = async move {
+            store.current().await.map(|at| at.list_with_offset(prefix.as_ref(), &offset))
+        };
+        stream::once(listing).try_flatten().boxed()
+    }
+
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         self.current().await?.list_with_delimiter(prefix).await
     }
