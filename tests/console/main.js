@@ -6,14 +6,22 @@ const { Person } = require("./browser.js");
 
 const { CHROMIUM, CONSOLE, CLIENT_PROPERTIES, PASSWORD } = process.env;
 
+/** Longer than any wait for the console. Playwright's calls that only wait for Chromium have no limit of their own. */
+const HANG_MS = 150_000;
+
 async function check(name, run) {
   const started = Date.now();
+  const watchdog = setTimeout(() => {
+    console.log(`Chromium hangs in: ${name}`);
+    process.exit();
+  }, HANG_MS);
   try {
     await run();
     console.log(`ok ${name} (${Date.now() - started} ms)`);
   } catch (error) {
     console.log(`failed ${name}: ${String(error.stack).replaceAll("\n", " | ").slice(0, 1500)}`);
   }
+  clearTimeout(watchdog);
 }
 
 async function main() {
@@ -31,7 +39,8 @@ async function main() {
     for (const [name, run] of Object.entries(require(`./${part}.js`))) await check(name, () => run(admin, enter));
   }
   await check("no errors in the browser's console", () => admin.leave());
-  await browser.close();
+  // This kills Chromium, which may never answer a request to close.
+  process.exit();
 }
 
 main();

@@ -30,6 +30,9 @@ pub(crate) const SUITE: Suite = Suite {
 
 const PASSWORD: &str = "sesame";
 
+/// How `main.js` begins its last line when it gives up on the browser.
+const HUNG: &str = "Chromium hangs";
+
 /// The parts that are the same with and without security.
 const PARTS: [&str; 3] = ["topics", "groups", "operations"];
 
@@ -52,16 +55,36 @@ fn run(run: &mut Run) -> Result<()> {
         Ok(())
     });
     run.check("console.enable=false", off);
-    without_security(run, source.bootstrap())?;
-    with_security(run, source.bootstrap())?;
+    once_more_if_hung(run, "open", |run, dir| without_security(run, dir, source.bootstrap()))?;
+    once_more_if_hung(run, "secured", |run, dir| with_security(run, dir, source.bootstrap()))?;
     source.stop()
 }
 
-fn without_security(run: &mut Run, source: &str) -> Result<()> {
-    let mut cluster = Cluster::start(&run.dir().join("open"), &[])?;
-    let (dir, address) = (run.dir().to_owned(), format!("http://{}", cluster.admin_address(1)?));
+/// A hang of the browser says nothing about the console. The steps build on each other, so all begin again, on a new cluster.
+fn once_more_if_hung(
+    run: &mut Run,
+    name: &str,
+    steps: impl Fn(&mut Run, &Path) -> Result<()>,
+) -> Result<()> {
+    let attempt = |run: &mut Run, number: u8| {
+        let dir = run.dir().join(format!("{name}-{number}"));
+        std::fs::create_dir(&dir)?;
+        steps(run, &dir)
+    };
+    match attempt(run, 1) {
+        Err(error) if error.to_string().starts_with(HUNG) => {
+            run.note(format_args!("{error}; once more"));
+            attempt(run, 2)
+        }
+        outcome => outcome,
+    }
+}
+
+fn without_security(run: &mut Run, dir: &Path, source: &str) -> Result<()> {
+    let mut cluster = Cluster::start(&dir.join("cluster"), &[])?;
+    let address = format!("http://{}", cluster.admin_address(1)?);
     let browser =
-        || Ok::<_, anyhow::Error>(browser(&dir, &cluster, &address)?.env("SOURCE", source));
+        || Ok::<_, anyhow::Error>(browser(dir, &cluster, &address)?.env("SOURCE", source));
     with_client(&cluster, ClientOptions::default(), join_groups)?;
     report(run, "security off", browser()?.arg("open").args(PARTS))?;
     let topics = run.amount(120, 10_000);
@@ -80,9 +103,8 @@ fn without_security(run: &mut Run, source: &str) -> Result<()> {
     Ok(())
 }
 
-fn with_security(run: &mut Run, source: &str) -> Result<()> {
-    let dir = run.dir().to_owned();
-    Broker::command_line()?.args(["security", "create-certs", "--out"]).arg(&dir).output()?;
+fn with_security(run: &mut Run, dir: &Path, source: &str) -> Result<()> {
+    Broker::command_line()?.args(["security", "create-certs", "--out"]).arg(dir).output()?;
     let path = |name: &str| dir.join(name).display().to_string();
     let issuer = format!("http://127.0.0.1:{}", free_port()?);
     let (keystore, audit, keys) = (path("broker.pem"), path("audit.log"), format!("{issuer}/keys"));
@@ -100,7 +122,7 @@ fn with_security(run: &mut Run, source: &str) -> Result<()> {
         ("tenant.users", "true"),
         ("audit.file", &audit),
     ];
-    let mut cluster = Cluster::start(&dir.join("secured"), &[&settings[..], &SASL].concat())?;
+    let mut cluster = Cluster::start(&dir.join("cluster"), &[&settings[..], &SASL].concat())?;
     let alone = BrokerOptions::new(dir.join("sasl"))
         .set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT");
     let mut alone =
@@ -125,7 +147,7 @@ fn with_security(run: &mut Run, source: &str) -> Result<()> {
         properties.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     let options = ClientOptions { security: properties.security()?, ..ClientOptions::default() };
     with_client(&cluster, options, join_groups)?;
-    let browser = browser(&dir, &cluster, &format!("https://{}", cluster.admin_address(1)?))?
+    let browser = browser(dir, &cluster, &format!("https://{}", cluster.admin_address(1)?))?
         .env("SOURCE", source)
         .env("CLIENT_PROPERTIES", file)
         .env("PASSWORD", PASSWORD)
@@ -153,16 +175,17 @@ fn browser(dir: &Path, cluster: &Cluster, console: &str) -> Result<Cmd> {
 
 fn report(run: &mut Run, mode: &str, browser: Cmd) -> Result<()> {
     let printed = browser.output()?;
-    ensure!(
-        printed.contains("no errors in the browser's console"),
-        "it has not finished: {printed}"
-    );
     for line in printed.lines() {
+        ensure!(!line.starts_with(HUNG), "{line}");
         match line.strip_prefix("failed ") {
             Some(failure) => run.fail(format!("{mode}: {failure}")),
             None => run.add_passed(1),
         }
     }
+    ensure!(
+        printed.contains("no errors in the browser's console"),
+        "it has not finished: {printed}"
+    );
     Ok(())
 }
 
