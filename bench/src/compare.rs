@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 
 use crate::apache_kafka::ApacheKafka;
-use crate::chart;
 use crate::machine::Prepared;
 use crate::metrics::{
-    backlog, cluster, connections, consume, failover, growth, idle, link, partitions, produce,
-    rebalance, recovery, replication, start, tls, transactions,
+    backlog, cluster, connections, consume, failover, growth, history, idle, link, partitions,
+    produce, rebalance, recovery, replication, start, tls, transactions,
 };
-use crate::row::{Row, table};
+use crate::report;
+use crate::row::Row;
 use crate::system::{Strandline, System};
 
 /// What to compare and how long.
@@ -118,7 +118,8 @@ const METRICS: &[(&str, Metric)] = &[
     ("produce", produce::rows),
     ("consume", consume::rows),
     ("backlog", backlog::rows),
-    ("history", crate::metrics::history::rows),
+    ("history", history::rows),
+    ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("connections", connections::rows),
     ("start", start::rows),
@@ -165,20 +166,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         }
         // After every metric, so that an interrupted run leaves what it measured.
         if let Some(path) = &options.json {
-            let lines: Vec<String> =
-                rows.iter().map(serde_json::to_string).collect::<Result<_, _>>()?;
-            std::fs::write(path, lines.join("\n") + "\n")?;
+            report::save(path, &rows)?;
         }
     }
-    if let Some(dir) = &options.charts {
-        chart::write_all(dir, &rows, run.other.name())?;
-    }
-    print(&table(&rows, run.other.name()));
+    report::print(&rows, run.other.name(), options.charts.as_deref())?;
     ensure!(failed.is_empty(), "{}", failed.join("\n"));
     Ok(())
-}
-
-#[expect(clippy::print_stdout, reason = "the table is what the command is run for")]
-fn print(text: &str) {
-    print!("{text}");
 }

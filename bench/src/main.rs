@@ -15,6 +15,7 @@ mod machine;
 mod metrics;
 mod process;
 mod raw;
+mod report;
 mod row;
 mod system;
 
@@ -54,9 +55,24 @@ enum Command {
         #[arg(long, default_value = "target/bench")]
         dir: PathBuf,
     },
+    /// Prints the table of rows that were measured before.
+    Report {
+        /// Files that `compare --json` wrote beside Apache Kafka. A later row replaces an earlier one of the same metric.
+        #[arg(required = true)]
+        json: Vec<PathBuf>,
+        /// Write charts as SVG into this folder.
+        #[arg(long, value_name = "FOLDER")]
+        charts: Option<PathBuf>,
+    },
 }
 
 fn main() -> Result<()> {
-    let Command::Compare { only, quick, against, json, charts, dir } = Arguments::parse().command;
-    compare::run(&compare::Options { only, quick, against, json, charts, dir })
+    match Arguments::parse().command {
+        Command::Compare { only, quick, against, json, charts, dir } => {
+            compare::run(&compare::Options { only, quick, against, json, charts, dir })
+        }
+        Command::Report { json, charts } => {
+            report::print(&report::read(&json)?, "Apache Kafka", charts.as_deref())
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// What a ratio or value must be for the row to be met.
 #[derive(Debug, Clone, Copy)]
@@ -38,10 +38,10 @@ impl Target {
 }
 
 /// One metric of one run.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub(crate) metric: String,
-    pub(crate) unit: &'static str,
+    pub(crate) unit: String,
     /// Median over the pairs.
     pub(crate) strandline: f64,
     /// Median over the pairs; absent where the metric has no counterpart.
@@ -78,7 +78,7 @@ impl Row {
         });
         Self {
             metric: metric.into(),
-            unit,
+            unit: unit.to_owned(),
             strandline: value,
             kafka: (!kafka.is_empty()).then(|| median(kafka)),
             ratio,

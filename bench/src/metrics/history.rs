@@ -45,9 +45,11 @@ struct Tiered {
 }
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
-    let mut rows = with_minio(run, |dir, minio| replay(run, dir, minio))?;
-    rows.push(with_minio(run, |dir, minio| restore(run, dir, minio))?);
-    Ok(rows)
+    with_minio(run, |dir, minio| replay(run, dir, minio))
+}
+
+pub(crate) fn restore_rows(run: &Run) -> Result<Vec<Row>> {
+    Ok(vec![with_minio(run, |dir, minio| restore(run, dir, minio))?])
 }
 
 fn with_minio<T>(run: &Run, measure: impl FnOnce(&Path, &Minio) -> Result<T>) -> Result<T> {
