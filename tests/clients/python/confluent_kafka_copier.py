@@ -28,6 +28,9 @@ def clients(opts, transactional_id):
         "reconnect.backoff.max.ms": 200,
         "retry.backoff.ms": 20,
         "socket.timeout.ms": 5000,
+        # When all brokers are down, librdkafka forgets them, but keeps one as the group's coordinator: then
+        # `send_offsets_to_transaction` never returns (its issues 5511 and 5456).
+        "metadata.recovery.strategy": "none",
     }
     producer = Producer(
         common
@@ -66,6 +69,15 @@ def rewind(consumer):
         consumer.seek(partition)
 
 
+def next_batch(consumer):
+    messages = consumer.consume(BATCH, 0.1)
+    for error in (message.error() for message in messages if message.error()):
+        # After a session timeout librdkafka may send a heartbeat without its member id, which fences a static member.
+        if error.code() == KafkaError._FATAL:
+            raise KafkaException(error)
+    return [message for message in messages if not message.error()]
+
+
 def copy(opts, producer, consumer, batch):
     ends = {}
     for message in batch:
@@ -95,7 +107,7 @@ def run(opts, transactional_id, ended):
     consumer.subscribe([opts.topic])
     try:
         while not ended.is_set():
-            batch = [message for message in consumer.consume(BATCH, 0.1) if not message.error()]
+            batch = next_batch(consumer)
             if not batch:
                 continue
             producer.begin_transaction()
