@@ -44,6 +44,9 @@ const READS_MAX: usize = 4;
 /// How long a high watermark waits for records to travel with.
 const HIGH_WATERMARK_DELAY: Duration = Duration::from_millis(50);
 
+/// How much later than a follower this broker may hear that it leads.
+const ELECTION_NEWS_TIMEOUT: Duration = Duration::from_millis(50);
+
 /// Results of a [`FollowablePartition`].
 pub(super) const GO_ON: i8 = 0;
 pub(super) const BEGIN: i8 = 1;
@@ -107,16 +110,38 @@ impl FollowerStream {
         Ok(())
     }
 
-    /// Compares the logs, which may read files.
     fn begin(self: &Arc<Self>, request: FollowRequest) {
         let this = Arc::clone(self);
-        drop(tokio::task::spawn_blocking(move || {
+        drop(tokio::spawn(async move {
             let metadata_index = u64::try_from(request.metadata_index).unwrap_or(0);
-            for partition in &request.partitions {
-                let answer = this.compare(partition, metadata_index);
-                this.answer(answer);
-            }
+            let elected = this.elected(&request.partitions, metadata_index);
+            let _ = tokio::time::timeout(ELECTION_NEWS_TIMEOUT, elected).await;
+            // Comparing logs may read files.
+            drop(tokio::task::spawn_blocking(move || {
+                for partition in &request.partitions {
+                    let answer = this.compare(partition, metadata_index);
+                    this.answer(answer);
+                }
+            }));
         }));
+    }
+
+    /// Waits until this broker leads the partitions, or knows more of the metadata than the follower. A follower that is refused
+    /// asks again after a pause, and producers wait for that.
+    async fn elected(&self, followed: &[FollowedPartition], metadata_index: u64) {
+        let partitions = self.replication.partitions();
+        let leads = |followed: &FollowedPartition| {
+            let tp = TopicPartition { topic_id: followed.topic_id, partition: followed.partition };
+            partitions.get(&tp).and_then(|known| known.leader_epoch())
+                >= Some(followed.leader_epoch)
+        };
+        loop {
+            let applied = partitions.applied_index();
+            if applied > metadata_index || followed.iter().all(leads) {
+                return;
+            }
+            partitions.applied(applied + 1).await;
+        }
     }
 
     fn answer(&self, answer: FollowablePartition) {
