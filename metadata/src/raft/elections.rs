@@ -61,8 +61,12 @@ impl Elections {
                 self.contact.expect_leader();
                 // An error means that the group has stopped.
                 drop(self.raft.trigger().elect().await);
-                (attempts, last_campaign) = (attempts + 1, now);
-                successions += 1;
+                // Campaigns after a leader's end follow each other quickly, and say nothing about how slow the network is.
+                if self.contact.leader_end().is_none() {
+                    (attempts, last_campaign) = (attempts + 1, now);
+                } else {
+                    successions += 1;
+                }
                 continue;
             }
             tokio::select! {
@@ -73,7 +77,7 @@ impl Elections {
         }
     }
 
-    /// The silence after which this node campaigns, after `attempts` that were too early, `successions` of them since the
+    /// The silence after which this node campaigns, after `attempts` that were too early and `successions` since the
     /// former leader has ended. Candidates wait for each other, so that the votes are not split, and one that lacks entries
     /// waits for the others.
     fn timeout(&self, rank: u32, attempts: u32, successions: u32) -> Duration {
