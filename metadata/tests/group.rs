@@ -30,9 +30,8 @@ const NODES: [u64; 3] = [1, 2, 3];
 /// Runs at the same time: most of their time they wait.
 const PARALLEL: usize = 12;
 
-/// A group in which something does not come to rest within this time has lost its way. On a busy machine elections fail, and
-/// the waits between them grow to 20 s.
-const PATIENCE: Duration = Duration::from_secs(180);
+/// A group in which something does not come to rest within this time has lost its way.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
