@@ -1,4 +1,4 @@
-//! Rows on their way out: saved as JSON, read again, printed and drawn.
+//! Saves rows as JSON, reads them back, and prints the table and the charts.
 
 use std::path::{Path, PathBuf};
 

@@ -197,7 +197,7 @@ struct Source<'a> {
     known_end: i64,
     limit: i64,
     segments: Option<NewerSegments>,
-    /// The lowest base offset of those.
+    /// Segments with a lower base offset are not listed.
     listed_from: i64,
 }
 
@@ -236,8 +236,8 @@ impl<'a> Source<'a> {
         self.read_segment(offset).await
     }
 
-    /// Uploads go on where the manifest ends, so the history in front of it is listed only if records are missing: compaction
-    /// may have joined them with older ones.
+    /// New segments start where the manifest ends. Earlier keys are listed only if records are missing: compaction may have
+    /// merged them into a segment with a lower base offset.
     async fn read_segment(&mut self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
         let (restore, WantedLog { tp, leader_epochs, .. }) = (self.restore, self.wanted);
         loop {
@@ -251,7 +251,7 @@ impl<'a> Source<'a> {
                 }
             };
             let read = segments.read(offset).await;
-            let is_missing = offset < self.known_end || segments.has_behind(offset);
+            let is_missing = offset < self.known_end || segments.has_segment_after(offset);
             if !(matches!(read, Ok(None)) && is_missing && self.listed_from > 0) {
                 return Ok(restore.readable(read)?.flatten());
             }

@@ -45,8 +45,7 @@ impl NewerSegments {
         Ok(Self { store: Arc::clone(store), listed, found: None })
     }
 
-    /// Whether a segment begins behind `offset`.
-    pub(crate) fn has_behind(&self, offset: i64) -> bool {
+    pub(crate) fn has_segment_after(&self, offset: i64) -> bool {
         self.listed.first().is_some_and(|(base_offset, _)| *base_offset > offset)
     }
 

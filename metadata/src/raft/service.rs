@@ -126,8 +126,8 @@ impl PeerService {
         Ok(Some(answer))
     }
 
-    /// The candidate may have heard of the leader's end a moment before this node. Refused for the leader's lease, it would try
-    /// again only when clients have stopped waiting. `None` if the group has stopped.
+    /// The candidate may have heard of the leader's end a moment before this node. A refusal would delay the election by a
+    /// whole round, so wait briefly for the same news. `None` if the group has stopped.
     async fn vote(&self, request: &VoteRequest) -> Option<VoteResponse<u64>> {
         let has_leader = self.controller.leadership.leader().is_some();
         let vote = async || self.raft.vote(messages::request_vote(request)).await.ok();

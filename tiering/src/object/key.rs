@@ -122,7 +122,7 @@ impl Keys {
         join(&self.partition(tp), &[&format!("{base_offset:020}-{leader_epoch:010}-{id}.segment")])
     }
 
-    /// A key in front of the segments that begin at `base_offset` or later, and behind all others.
+    /// A key that sorts before the segments that begin at `base_offset` or later, and after all earlier ones.
     pub fn before_segments(&self, tp: TopicPartition, base_offset: i64) -> Path {
         join(&self.partition(tp), &[&format!("{base_offset:020}")])
     }
