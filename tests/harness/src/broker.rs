@@ -16,12 +16,13 @@ use crate::process::Process;
 use crate::workspace;
 
 /// Variables of the tests: to the broker, all that begin so are settings.
-const OWN_VARIABLES: [&str; 9] = [
+const OWN_VARIABLES: [&str; 10] = [
     "STRANDLINE_BROKER",
     "STRANDLINE_TOOLS",
     "STRANDLINE_TEST_AGAINST",
     "STRANDLINE_TEST_HISTORY",
     "STRANDLINE_TEST_KAFKA",
+    "STRANDLINE_TEST_PARTS",
     "STRANDLINE_TEST_SEEDS",
     "STRANDLINE_TEST_SEQUENCES",
     "STRANDLINE_TEST_WITHOUT",

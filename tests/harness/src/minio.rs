@@ -87,6 +87,21 @@ impl Minio {
         ]
     }
 
+    /// Sends a signed request for `path`, such as `BUCKET?versioning=`, and returns the response.
+    ///
+    /// # Errors
+    /// When it refuses the request.
+    pub fn request(&self, method: &str, path: &str, headers: &[&str], body: &str) -> Result<String> {
+        let request = Cmd::new(tools::curl()?)
+            .args(["--silent", "--show-error", "--fail-with-body", "--request", method])
+            .args(["--aws-sigv4", "aws:amz:us-east-1:s3", "--user"])
+            .arg(format!("{ACCESS_KEY}:{SECRET_KEY}"))
+            .args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"])
+            .args(headers.iter().flat_map(|header| ["--header", header]))
+            .args((!body.is_empty()).then_some(["--data-raw", body]).into_iter().flatten());
+        request.arg(format!("{}/{path}", self.endpoint())).output()
+    }
+
     /// Ends it; clients see refused connections.
     ///
     /// # Errors

@@ -43,6 +43,7 @@ mod stall;
 mod stores;
 mod streams;
 mod telemetry;
+mod tenants;
 mod tidy;
 mod transactions;
 mod tutorial;
@@ -66,6 +67,7 @@ pub(crate) const SUITES: &[Suite] = &[
     logins::SUITE,
     console::SUITE,
     admin::SUITE,
+    tenants::PLANS_SUITE,
     cluster::SUITE,
     share::SUITE,
     telemetry::SUITE,

@@ -1,6 +1,7 @@
 //! A blocking Kafka client of one user. Each attempt opens a new one, so nothing stale is cached.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
 use strandline_auth::{Mechanism, ScramHash, Secret};
@@ -34,7 +35,7 @@ pub(crate) enum To<'a> {
 
 #[derive(Debug)]
 pub(crate) struct Session {
-    client: Client,
+    client: Arc<Client>,
     runtime: Runtime,
 }
 
@@ -50,17 +51,8 @@ pub(crate) fn check(code: i16, expected: &[ErrorCode]) -> Result<()> {
 impl Address {
     /// A session of a user, or of the operator.
     pub(crate) fn open(&self, user: Option<&str>) -> Result<Session> {
-        let login = user.map(|user| Login::Password {
-            mechanism: Mechanism::Scram(ScramHash::Sha256),
-            user: user.to_owned(),
-            password: Secret::new(PASSWORD),
-        });
-        let address = if login.is_some() { &self.sasl } else { &self.plain };
-        let security = Security { tls: None, login };
-        let options = ClientOptions { security, ..ClientOptions::default() };
-        let runtime = Builder::new_current_thread().enable_all().build()?;
-        let client = runtime.block_on(Client::connect(address, options))?;
-        Ok(Session { client, runtime })
+        let address = if user.is_some() { &self.sasl } else { &self.plain };
+        Session::connect(address, user.map(|user| (user, PASSWORD)))
     }
 
     /// A session of the user who may do everything within a tenant.
@@ -76,6 +68,29 @@ impl Address {
 }
 
 impl Session {
+    /// Connects to any of the brokers in `bootstrap`, with a user and its password.
+    pub(crate) fn connect(bootstrap: &str, login: Option<(&str, &str)>) -> Result<Self> {
+        let login = login.map(|(user, password)| Login::Password {
+            mechanism: Mechanism::Scram(ScramHash::Sha512),
+            user: user.to_owned(),
+            password: Secret::new(password),
+        });
+        let security = Security { tls: None, login };
+        let options = ClientOptions { security, ..ClientOptions::default() };
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let client = Arc::new(runtime.block_on(Client::connect(bootstrap, options))?);
+        Ok(Self { client, runtime })
+    }
+
+    /// The asynchronous client, whose futures need [`Self::block_on`].
+    pub(crate) fn client(&self) -> &Arc<Client> {
+        &self.client
+    }
+
+    pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
+        self.runtime.block_on(future)
+    }
+
     /// Sends a request to any broker, in the newest version.
     pub(crate) fn ask<R: Request>(&self, request: &R) -> Result<R::Response> {
         self.send(To::Any, request, i16::MAX)

@@ -1,0 +1,31 @@
+//! Records of text, for a Kafka client that is logged in as one user.
+
+use anyhow::Result;
+use bytes::Bytes;
+use strandline_protocol::compression::Codec;
+use strandline_protocol::record_batch::RecordBatchBuilder;
+
+use crate::records::{self, Isolation};
+use crate::suites::model::{Session, now};
+
+/// A batch with the current time and without keys.
+pub(super) fn batch(codec: Codec, values: &[impl AsRef<[u8]>]) -> Result<Bytes> {
+    let mut builder = RecordBatchBuilder::new(codec);
+    for value in values {
+        builder.append(now(), None, Some(value.as_ref()), &[])?;
+    }
+    Ok(builder.build()?)
+}
+
+impl Session {
+    /// Appends a batch with `acks=all`, and returns its offset.
+    pub(super) fn produce(&self, topic: &str, partition: i32, batch: Bytes) -> Result<i64> {
+        Ok(self.block_on(self.client().produce(topic, partition, batch))?)
+    }
+
+    /// The values of all committed records of a partition.
+    pub(super) fn values(&self, topic: &str, partition: i32) -> Result<Vec<String>> {
+        let read = records::read(self.client(), topic, partition, Isolation::ReadCommitted);
+        Ok(self.block_on(read)?.into_iter().filter_map(|record| record.value).collect())
+    }
+}

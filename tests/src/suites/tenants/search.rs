@@ -1,0 +1,62 @@
+//! Searches files for a text, as somebody would who has found the disks.
+//!
+//! The search knows nothing of journals or objects, so it also finds what is left in recycled
+//! space. It decompresses every record batch and every zstd frame, wherever one begins.
+
+use std::io::{ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use memchr::{memchr_iter, memmem};
+use strandline_protocol::record_batch::RecordBatch;
+
+/// The position and the value of the version in a record batch.
+const MAGIC_AT: usize = 16;
+const MAGIC: u8 = 2;
+
+const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+
+const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
+
+/// The files in and below `path` that contain `marker`.
+pub(crate) fn search(path: &Path, marker: &str) -> Result<Vec<PathBuf>> {
+    let (mut found, mut left) = (Vec::new(), vec![path.to_owned()]);
+    while let Some(path) = left.pop() {
+        let visited = if path.is_dir() {
+            std::fs::read_dir(&path).and_then(|mut entries| {
+                entries.try_for_each(|entry| entry.map(|entry| left.push(entry.path())))
+            })
+        } else {
+            std::fs::read(&path).map(|bytes| {
+                found.extend(contains(&bytes.into(), marker.as_bytes()).then(|| path.clone()));
+            })
+        };
+        // Brokers delete files meanwhile.
+        if !visited.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+            visited.with_context(|| format!("failed to read {}", path.display()))?;
+        }
+    }
+    found.sort();
+    Ok(found)
+}
+
+fn contains(bytes: &Bytes, marker: &[u8]) -> bool {
+    let has_marker = |bytes: &[u8]| memmem::find(bytes, marker).is_some();
+    let is_in_batch = |start: usize| {
+        let records = RecordBatch::parse(&bytes.slice(start..))
+            .and_then(|batch| batch.records(DECOMPRESSED_BYTES_MAX));
+        records.is_ok_and(|records| has_marker(records.bytes()))
+    };
+    let is_in_frame = |start: usize| {
+        let mut plain = Vec::new();
+        if let Ok(frame) = zstd::Decoder::with_buffer(&bytes[start..]) {
+            // Ignored: the beginning of a damaged frame is readable too.
+            let _ = frame.single_frame().take(DECOMPRESSED_BYTES_MAX as u64).read_to_end(&mut plain);
+        }
+        has_marker(&plain)
+    };
+    has_marker(bytes)
+        || memchr_iter(MAGIC, bytes).filter_map(|at| at.checked_sub(MAGIC_AT)).any(is_in_batch)
+        || memmem::find_iter(bytes, &ZSTD_MAGIC).any(is_in_frame)
+}
