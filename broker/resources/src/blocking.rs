@@ -2,18 +2,37 @@
 
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Runs blocking work on a bounded number of threads.
 #[derive(Debug, Clone)]
 pub struct Blocking {
     permits: Arc<Semaphore>,
+    threads: usize,
+    /// The threads that one tenant may use.
+    share: Option<Arc<Semaphore>>,
 }
 
 impl Blocking {
     /// At most `threads` at once.
     pub fn new(threads: usize) -> Self {
-        Self { permits: Arc::new(Semaphore::new(threads.max(1))) }
+        Self { permits: Arc::new(Semaphore::new(threads.max(1))), threads, share: None }
+    }
+
+    /// The same threads for one tenant, which may use half of them at once.
+    #[must_use]
+    pub fn tenant_share(&self) -> Self {
+        self.share_of_at_most(usize::MAX)
+    }
+
+    pub(super) fn share_of_at_most(&self, threads: usize) -> Self {
+        let share = Semaphore::new((self.threads / 2).min(threads).max(1));
+        Self { share: Some(Arc::new(share)), ..self.clone() }
+    }
+
+    /// Waits for a thread of the share, if this is one.
+    pub(super) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(self.share.as_ref()?).acquire_owned().await.ok()
     }
 
     /// Runs `work` when a thread is free. `None` if it panicked, or the process stops. The work continues
@@ -23,9 +42,21 @@ impl Blocking {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
+        self.run_in(self.turn().await, work).await
+    }
+
+    pub(super) async fn run_in<T, F>(
+        &self,
+        turn: Option<OwnedSemaphorePermit>,
+        work: F,
+    ) -> Option<T>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
         let running = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
+            let _held = (permit, turn);
             work()
         });
         running.await.ok()

@@ -12,7 +12,7 @@ const MEMORY_TIMEOUT: Duration = Duration::from_secs(1);
 const BATCH_MAX: u64 = 100 << 20;
 
 /// Decompresses batches on separate threads, because some take too long to share them with reads.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Decompression {
     threads: Blocking,
     pool: Arc<Pool>,
@@ -22,6 +22,14 @@ impl Decompression {
     /// Uses at most `threads` at once, and memory of the pool of requests.
     pub fn new(threads: usize, memory: &MemoryBudget) -> Self {
         Self { threads: Blocking::new(threads), pool: Arc::clone(memory.requests()) }
+    }
+
+    /// The same for one tenant, which may use half of the threads and a quarter of the pool at once.
+    #[must_use]
+    pub fn tenant_share(&self) -> Self {
+        let batches = self.pool.limit() / 4 / (2 * self.batch_max() as u64).max(1);
+        let threads = self.threads.share_of_at_most(usize::try_from(batches).unwrap_or(1));
+        Self { threads, pool: Arc::clone(&self.pool) }
     }
 
     /// The most bytes that one batch may take where it is worth no more, as for a lookup by time.
@@ -40,10 +48,11 @@ impl Decompression {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
+        let turn = self.threads.turn().await;
         // Twice: the codec's window or block plus a record that it cut, or records in one codec plus those
         // in another.
         let memory = self.pool.reserve(2 * self.batch_max(), MEMORY_TIMEOUT).await?;
-        let running = self.threads.run(move || {
+        let running = self.threads.run_in(turn, move || {
             let _memory = memory;
             work()
         });

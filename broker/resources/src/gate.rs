@@ -1,4 +1,5 @@
-//! Closes all client connections while other brokers have taken over from this one.
+//! Closes client connections: all while other brokers have taken over from this one, or those of a
+//! suspended tenant.
 
 use std::sync::Arc;
 
@@ -36,7 +37,7 @@ impl Gate {
     }
 
     /// Lets clients in again.
-    fn open(&self) {
+    pub fn open(&self) {
         let mut token = self.token.lock();
         if token.is_cancelled() {
             *token = CancellationToken::new();

@@ -69,7 +69,15 @@ pub enum MemoryError {
     /// The pool stayed full until the timeout.
     #[error("timed out waiting for space in the memory pool `{pool}` of {limit} bytes")]
     Exhausted { pool: &'static str, limit: u64 },
+    /// The request exceeds its tenant's share, or that stayed full until the timeout.
+    #[error(
+        "no space for {asked} bytes in a tenant's share of the memory pool `{pool}`, which is {limit} bytes"
+    )]
+    Share { pool: &'static str, asked: u64, limit: u64 },
 }
+
+/// The part of a pool that the clients of one tenant may hold together.
+pub const TENANT_SHARE_PERCENT: u64 = 33;
 
 /// The size of a small response, in bytes. Every response may take this much, however little is free.
 pub const SMALL_RESPONSE_BYTES: usize = 64 << 10;
@@ -86,6 +94,8 @@ pub struct Pool {
     name: PoolName,
     limit: u64,
     free: Semaphore,
+    /// The pool that this is a share of. A reservation counts in both.
+    whole: Option<Arc<Self>>,
     /// Bytes that a cache with its own limit reported.
     reported: AtomicU64,
     waits: AtomicU64,
@@ -103,12 +113,35 @@ impl Pool {
             name,
             limit: permits as u64,
             free: Semaphore::new(permits),
+            whole: None,
             reported: AtomicU64::new(0),
             waits: AtomicU64::new(0),
             waiting: AtomicUsize::new(0),
             born: Instant::now(),
             evicted_ms: AtomicU64::new(0),
         }
+    }
+
+    /// A pool for one tenant, with `percent` of this one, which must not be a share itself.
+    fn share(self: &Arc<Self>, percent: u64) -> Arc<Self> {
+        let share = Self::new(self.name, self.limit / 100 * percent);
+        Arc::new(Self { whole: Some(Arc::clone(self)), ..share })
+    }
+
+    fn release(&self, bytes: usize) {
+        self.free.add_permits(bytes);
+        if let Some(whole) = &self.whole {
+            whole.release(bytes);
+        }
+    }
+
+    /// Waits for `permits` of this pool alone.
+    async fn acquire(&self, permits: u32, deadline: Instant) -> Option<SemaphorePermit<'_>> {
+        if let Ok(permit) = self.free.try_acquire_many(permits) {
+            return Some(permit);
+        }
+        let _waiting = Waiting::new(self);
+        tokio::time::timeout_at(deadline, self.free.acquire_many(permits)).await.ok()?.ok()
     }
 
     pub fn name(&self) -> PoolName {
@@ -127,7 +160,8 @@ impl Pool {
 
     /// Bytes that are not reserved.
     pub fn available(&self) -> usize {
-        self.free.available_permits()
+        let own = self.free.available_permits();
+        self.whole.as_ref().map_or(own, |whole| whole.available().min(own))
     }
 
     /// Whether a reservation is pending.
@@ -138,6 +172,9 @@ impl Pool {
     /// Whether the caller must release memory that it holds without using it: a reservation is pending,
     /// nothing is free, and the last eviction was more than [`EVICTION_PAUSE_MS`] ago.
     pub fn must_evict(&self) -> bool {
+        if self.whole.as_ref().is_some_and(|whole| whole.must_evict()) {
+            return true;
+        }
         let now = u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX);
         let last = self.evicted_ms.load(Ordering::Relaxed);
         self.is_contended()
@@ -206,14 +243,18 @@ impl Reservation {
         let Ok(permits) = u32::try_from(more) else {
             return false;
         };
-        match self.pool.free.try_acquire_many(permits) {
-            Ok(permit) => {
-                permit.forget();
-                self.bytes += more;
-                true
-            }
-            Err(_) => false,
+        let Ok(own) = self.pool.free.try_acquire_many(permits) else {
+            return false;
+        };
+        if let Some(whole) = &self.pool.whole {
+            let Ok(permit) = whole.free.try_acquire_many(permits) else {
+                return false;
+            };
+            permit.forget();
         }
+        own.forget();
+        self.bytes += more;
+        true
     }
 
     /// Takes `more` bytes, waiting for them at most `timeout`. Cancel safe: a dropped call takes nothing.
@@ -227,15 +268,19 @@ impl Reservation {
         let (pool, limit) = (self.pool.name.label(), self.pool.limit);
         let asked = (self.bytes + more) as u64;
         let permits = u32::try_from(more).ok().filter(|_| asked <= limit);
+        let of_share = self.pool.whole.as_ref().map(|_| MemoryError::Share { pool, asked, limit });
         let Some(permits) = permits else {
-            return Err(MemoryError::TooLarge { pool, asked, limit });
+            return Err(of_share.unwrap_or(MemoryError::TooLarge { pool, asked, limit }));
         };
-        let waiting = Waiting::new(&self.pool);
-        let granting = tokio::time::timeout(timeout, self.pool.free.acquire_many(permits));
-        let granted = granting.await.ok().and_then(Result::ok);
-        drop(waiting);
-        let permit = granted.ok_or(MemoryError::Exhausted { pool, limit })?;
-        SemaphorePermit::forget(permit);
+        let deadline = Instant::now() + timeout;
+        // The share comes first, so that a tenant beyond it does not wait in front of others.
+        let own = self.pool.acquire(permits, deadline).await;
+        let own = own.ok_or_else(|| of_share.unwrap_or(MemoryError::Exhausted { pool, limit }))?;
+        if let Some(whole) = &self.pool.whole {
+            let permit = whole.acquire(permits, deadline).await;
+            permit.ok_or(MemoryError::Exhausted { pool, limit: whole.limit })?.forget();
+        }
+        own.forget();
         self.bytes += more;
         Ok(())
     }
@@ -243,7 +288,7 @@ impl Reservation {
     /// Releases everything above `bytes`.
     pub fn shrink_to(&mut self, bytes: usize) {
         if bytes < self.bytes {
-            self.pool.free.add_permits(self.bytes - bytes);
+            self.pool.release(self.bytes - bytes);
             self.bytes = bytes;
         }
     }
@@ -251,7 +296,7 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.pool.free.add_permits(self.bytes);
+        self.pool.release(self.bytes);
     }
 }
 
@@ -284,6 +329,19 @@ impl MemoryBudget {
         let pool =
             |(name, percent): (PoolName, u64)| Arc::new(Pool::new(name, total / 100 * percent));
         Self { pools: Arc::new(PoolName::SHARES.map(pool)) }
+    }
+
+    /// A budget for the connections of one tenant: a share of each pool of requests and responses.
+    #[must_use]
+    pub fn tenant_share(&self) -> Self {
+        use PoolName::{Requests, Responses, SmallRequests, SmallResponses};
+        let share = |pool: &Arc<Pool>| match pool.name {
+            Requests | SmallRequests | Responses | SmallResponses => {
+                pool.share(TENANT_SHARE_PERCENT)
+            }
+            _ => Arc::clone(pool),
+        };
+        Self { pools: Arc::new(self.pools.each_ref().map(share)) }
     }
 
     pub fn pool(&self, name: PoolName) -> &Arc<Pool> {
@@ -357,6 +415,25 @@ mod tests {
         budget.pool(PoolName::TailCache).report(1000);
         assert_eq!(budget.tail_cache_bytes(0), 400 + 880 / 8 * 7);
         drop(requests);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_tenant_waits_within_its_share() {
+        let budget = MemoryBudget::new(10_000);
+        let (whole, tenant) = (budget.responses(), budget.tenant_share());
+        let share = tenant.responses();
+        let held = share.try_reserve(share.available()).unwrap();
+        assert_eq!((whole.used(), whole.limit()), (594, 1800));
+        let refused = share.reserve(1, Duration::from_secs(1)).await;
+        assert!(matches!(refused, Err(MemoryError::Share { .. })));
+        assert_eq!(whole.waits(), 0);
+        drop(held);
+        let others = whole.try_reserve(1800).unwrap();
+        assert!(share.try_reserve(1).is_none());
+        let refused = share.reserve(1, Duration::from_secs(1)).await;
+        assert!(matches!(refused, Err(MemoryError::Exhausted { .. })));
+        drop(others);
+        assert_eq!((share.used(), whole.used()), (0, 0));
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,9 +1,14 @@
 //! ACLs as in Kafka's `StandardAuthorizer`.
+//!
+//! The administrators and super users of a tenant need no rules, and the tenant's own rules do not
+//! restrict them. The operator's DENY rules do.
 
 use std::cmp::Ordering;
 use std::net::IpAddr;
 
-use strandline_metadata::{AclRule, Acls, Metadata, PatternType, ResourcePattern, Topology};
+use strandline_metadata::{
+    AclRule, Acls, Metadata, PatternType, ResourcePattern, TenantState, Topology,
+};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{
     ALLOW_EVERYONE_IF_NO_ACL_FOUND, AUTHORIZER_CLASS_NAME, SUPER_USERS,
@@ -25,6 +30,9 @@ pub const ANY_HOST: &str = "*";
 
 /// The name of a principal that stands for everybody.
 const ANY_USER: &str = "*";
+
+/// The name in a literal pattern that covers every resource.
+const ANY_RESOURCE: &str = "*";
 
 /// Decides by the rules in the metadata, as they are at that moment.
 #[derive(Debug)]
@@ -48,6 +56,18 @@ impl AclAuthorizer {
             is_open: settings.get(&ALLOW_EVERYONE_IF_NO_ACL_FOUND),
         })
     }
+
+    fn is_super_user(&self, caller: Caller<'_>) -> bool {
+        let mut super_users = self.super_users.iter();
+        super_users.any(|(tenant, user)| tenant == caller.tenant && user == caller.principal)
+    }
+
+    fn administers_tenant(&self, topology: &Topology, caller: Caller<'_>) -> bool {
+        let Caller { principal, tenant, .. } = caller;
+        let entry = topology.tenant(tenant.name()).filter(|_| principal.kind() == Principal::USER);
+        self.is_super_user(caller)
+            || entry.is_some_and(|entry| entry.administrators.contains(principal.name()))
+    }
 }
 
 /// The super users, who are allowed every operation.
@@ -62,13 +82,19 @@ pub(super) fn super_users(settings: &Settings) -> Result<Vec<(Tenant, Principal)
 
 impl Authorizer for AclAuthorizer {
     fn check(&self, caller: Caller<'_>, operation: Operation, resource: Resource<'_>) -> bool {
-        let is_caller = |(tenant, principal): &(Tenant, Principal)| {
-            tenant == caller.tenant && principal == caller.principal
-        };
-        if self.super_users.iter().any(is_caller) {
+        if caller.tenant.is_none() && self.is_super_user(caller) {
             return true;
         }
         let topology = self.metadata.topology();
+        if !caller.tenant.is_none() {
+            if topology.tenant_state(caller.tenant.name()) != TenantState::Active {
+                return false;
+            }
+            if self.administers_tenant(&topology, caller) {
+                let rules = rules_of_operator(&topology, caller);
+                return rules.is_none_or(|of| of.decide(operation, resource) != Decision::Denied);
+            }
+        }
         match rules_about(&topology, caller).map(|rules| rules.decide(operation, resource)).max() {
             Some(Decision::Denied | Decision::NotNamed) => false,
             Some(Decision::Allowed) => true,
@@ -82,6 +108,15 @@ impl Authorizer for AclAuthorizer {
             return true;
         }
         let topology = self.metadata.topology();
+        if topology.tenant_state(caller.tenant.name()) != TenantState::Active {
+            return false;
+        }
+        if self.administers_tenant(&topology, caller) {
+            let (resource_type, pattern_type) = (kind as i8, PatternType::Literal);
+            let all = ResourcePattern { resource_type, pattern_type, name: ANY_RESOURCE };
+            return rules_of_operator(&topology, caller)
+                .is_none_or(|of| !of.deny_all(all, operation));
+        }
         let rules: Vec<_> = rules_about(&topology, caller).collect();
         decide_any(&rules, operation, kind)
     }
@@ -120,9 +155,14 @@ fn rules_about<'a>(
     let Caller { principal, tenant, host } = caller;
     let own = topology.acls(tenant.name());
     let own = own.map(|acls| Rules { acls, tenant: "", principal, host });
-    let common = topology.acls("").filter(|_| !tenant.is_none());
-    let common = common.map(|acls| Rules { acls, tenant: tenant.name(), principal, host });
-    own.into_iter().chain(common)
+    own.into_iter().chain(rules_of_operator(topology, caller))
+}
+
+/// The operator's rules as they apply to a user of a tenant.
+fn rules_of_operator<'a>(topology: &'a Topology, caller: Caller<'a>) -> Option<Rules<'a>> {
+    let Caller { principal, tenant, host } = caller;
+    let acls = topology.acls("").filter(|_| !tenant.is_none())?;
+    Some(Rules { acls, tenant: tenant.name(), principal, host })
 }
 
 impl Rules<'_> {

@@ -12,14 +12,16 @@ use strandline_metrics::Metrics;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::{HighWatermarks, Partition, Partitions};
-use strandline_resources::{Blocking, Decompression, Gate, MemoryBudget};
+use strandline_resources::{Blocking, Gate, MemoryBudget};
 use strandline_security::quota::Quotas;
 use strandline_security::{Audit, Authorizer, Namespace, Users};
 use strandline_settings::Settings;
 use strandline_telemetry::{ClientMetrics, Exporter};
+use strandline_tenancy::{Shares, Tenancy};
 use strandline_tiering::Tier;
 use tokio_util::sync::CancellationToken;
 
+use super::RequestContext;
 use super::fetch::FetchSessions;
 use super::fetch::linked::MarkersAhead;
 use super::init_producer_id::ProducerIds;
@@ -54,7 +56,7 @@ pub struct Broker {
     pub audit: Arc<Audit>,
     pub memory: MemoryBudget,
     pub blocking: Blocking,
-    pub decompression: Decompression,
+    pub tenancy: Arc<Tenancy>,
     pub metrics: Arc<Metrics>,
     pub client_metrics: Arc<ClientMetrics>,
     /// `None` without a collector.
@@ -67,6 +69,11 @@ pub struct Broker {
 }
 
 impl Broker {
+    /// The memory and threads that a client may use: its tenant's share, or all of them.
+    pub fn shares_of<'a>(&'a self, context: &'a RequestContext) -> &'a Shares {
+        self.tenancy.shares(context.account.as_deref())
+    }
+
     /// The partition `tp`, if this broker leads it.
     ///
     /// # Errors

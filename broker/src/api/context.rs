@@ -11,6 +11,7 @@ use strandline_security::quota;
 use strandline_security::{Caller, InvalidTenant, Principal, SaslSession, Tenant};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TENANT_USERS;
+use strandline_tenancy::Account;
 
 use super::listener::Listener;
 use super::metadata_freshness::MetadataFreshness;
@@ -36,6 +37,8 @@ pub struct RequestContext {
     pub local: SocketAddr,
     pub principal: Principal,
     pub tenant: Tenant,
+    /// The limits and shares of the tenant, from the login on.
+    pub account: Option<Arc<Account>>,
     /// Whether a broker asks in its own name: neither ACLs nor quotas apply.
     pub(super) is_broker: bool,
     /// The counters of the tenant, from its first request on.
@@ -70,6 +73,7 @@ impl RequestContext {
             local,
             principal: Principal::anonymous(),
             tenant: Tenant::default(),
+            account: None,
             is_broker: false,
             usage: None,
             software: Arc::default(),
@@ -97,6 +101,11 @@ impl RequestContext {
     /// The client as the authorizer sees it.
     pub fn caller(&self) -> Caller<'_> {
         Caller { principal: &self.principal, tenant: &self.tenant, host: self.peer.ip() }
+    }
+
+    /// The account whose rates apply to the client.
+    pub fn rated_account(&self) -> Option<&Arc<Account>> {
+        self.account.as_ref().filter(|_| !self.is_broker)
     }
 
     /// The client as quotas see it.

@@ -16,12 +16,13 @@ use strandline_security::quota::{
     CONSUMER_BYTE_RATE, Charge, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE,
 };
 use strandline_telemetry::RequestTrace;
+use strandline_tenancy::{Account, Rate};
 
 use super::broker::Broker;
 use super::context::RequestContext;
 use super::metadata_freshness::is_administrative;
 use super::request::{Incoming, RequestError};
-use super::{answer, api_versions, fetch, produce};
+use super::{answer, api_versions, fetch, produce, sasl_authenticate};
 
 /// The reply to a request.
 #[derive(Debug)]
@@ -65,9 +66,21 @@ impl std::fmt::Debug for StartedRequest {
 /// Size of responses whose memory is not reserved: a connection writes them before it gathers much more.
 const RESPONSE_BYTES_FREE: usize = 4 << 10;
 
+/// The longest pause because of a tenant's request rate: a client must not lose its group membership
+/// because of its heartbeats.
+const REQUEST_PAUSE_MAX: Duration = Duration::from_secs(1);
+
 /// Whether a request may start before earlier ones are answered. Others wait, though the client pipelines them.
 pub fn is_pipelined(incoming: &Incoming) -> bool {
     incoming.api == ApiKey::Produce
+}
+
+/// Whether a produce request may have to wait because of its tenant's rates.
+pub fn is_throttled(context: &RequestContext) -> bool {
+    let is_over = |account: &Arc<Account>| {
+        [Rate::Requests, Rate::BytesIn].into_iter().any(|rate| !account.pause(rate).is_zero())
+    };
+    context.rated_account().is_some_and(is_over)
 }
 
 /// Starts a request. `context` describes it already; ApiVersions changes its software.
@@ -83,6 +96,12 @@ pub async fn begin(
         && let Some(reason) = sasl.disconnect_reason(incoming.api, context.received)
     {
         return Ok(StartedRequest::Done(Reply::Close(reason.to_owned())));
+    }
+    if let Some(account) = context.rated_account() {
+        account.pass(Rate::Requests, 1).await;
+        if incoming.api == ApiKey::Produce {
+            account.pass(Rate::BytesIn, incoming.bytes).await;
+        }
     }
     context.freshness.begin(broker.metadata.is_single_node());
     let mut response = ResponseTo::new(broker, context, &incoming);
@@ -115,7 +134,7 @@ pub async fn begin(
         if let Reply::Response { memory, .. } = &mut reply {
             *memory = fetched.memory;
         }
-        return Ok(StartedRequest::Done(reserve_response_memory(broker, reply).await));
+        return Ok(StartedRequest::Done(response.reserve_memory(reply).await));
     }
     if incoming.api == ApiKey::ApiVersions {
         context.software = api_versions::software(incoming.body.clone(), incoming.version)?;
@@ -130,7 +149,7 @@ pub async fn begin(
     let reply =
         answer_with_current_metadata(broker, context, &mut incoming, &response).boxed().await?;
     response.observe();
-    Ok(StartedRequest::Done(reserve_response_memory(broker, reply).await))
+    Ok(StartedRequest::Done(response.reserve_memory(reply).await))
 }
 
 /// Lets the handler answer, and again with newer metadata if the first answer was a refusal that this may lift: as if the
@@ -153,28 +172,21 @@ async fn answer_with_current_metadata(
     answer(broker, context, incoming, to).await
 }
 
-/// Small responses need none.
-async fn reserve_response_memory(broker: &Broker, mut reply: Reply) -> Reply {
-    let Reply::Response { segments, memory, .. } = &mut reply else {
-        return reply;
-    };
-    let bytes: usize = segments.iter().map(Bytes::len).sum();
-    if bytes <= RESPONSE_BYTES_FREE || memory.is_some() {
-        return reply;
-    }
-    if i32::try_from(bytes).is_err() {
-        return Reply::Close(format!("a response of {bytes} bytes cannot be sent"));
-    }
-    let pool = broker.memory.response_pool(bytes);
-    // The response exists already: one that is larger than the pool takes all of it.
-    let bytes = bytes.min(usize::try_from(pool.limit()).unwrap_or(usize::MAX));
-    match pool.reserve(bytes, MEMORY_TIMEOUT).await {
-        Ok(held) => {
-            *memory = Some(held);
-            reply
-        }
-        Err(error) => Reply::Close(error.to_string()),
-    }
+/// The encoded response to a SaslAuthenticate request whose user is refused although its proof is right.
+pub fn refuse_login(correlation_id: i32, version: i16, reason: &str) -> Option<Vec<Bytes>> {
+    let response = sasl_authenticate::refusal(reason);
+    try_encode((ApiKey::SaslAuthenticate, correlation_id), &response, version).ok()
+}
+
+fn try_encode<M: Message>(
+    (api, correlation_id): (ApiKey, i32),
+    response: &M,
+    version: i16,
+) -> Result<Vec<Bytes>, CodecError> {
+    let mut writer = Writer::new();
+    ResponseHeader { correlation_id }.encode(&mut writer, api.response_header_version(version))?;
+    response.encode(&mut writer, version)?;
+    Ok(writer.into_segments())
 }
 
 async fn begin_produce(
@@ -208,7 +220,7 @@ async fn begin_produce(
         let reply = response.encode(&mut produced, pause);
         response.observe();
         drop(incoming);
-        reserve_response_memory(&response.broker, reply).await
+        response.reserve_memory(reply).await
     }))
 }
 
@@ -221,6 +233,7 @@ pub struct ResponseTo {
     correlation_id: i32,
     received: Duration,
     tenant: Option<TenantMetrics>,
+    account: Option<Arc<Account>>,
     /// The quota for computing time, if the client has one.
     computing: Option<Charge>,
     traced: Option<Box<Traced>>,
@@ -239,7 +252,10 @@ struct Traced {
 impl ResponseTo {
     fn new(broker: &Arc<Broker>, context: &mut RequestContext, incoming: &Incoming) -> Self {
         if context.usage.is_none() && !context.tenant.is_none() {
-            context.usage = Some(broker.metrics.tenant(context.tenant.name()));
+            let usage = context.usage.insert(broker.metrics.tenant(context.tenant.name()));
+            if !context.is_broker {
+                usage.connected();
+            }
         }
         let client = context.quota_client();
         // Clients without a login share a quota: it must not delay logins.
@@ -260,6 +276,7 @@ impl ResponseTo {
             correlation_id: incoming.correlation_id,
             received: context.received,
             tenant: context.usage.clone(),
+            account: context.rated_account().cloned(),
             computing: computing.flatten(),
         }
     }
@@ -284,7 +301,15 @@ impl ResponseTo {
         let quotas = &self.broker.quotas;
         let computing = self.computing.map(|charge| quotas.add_computing(charge, computed));
         let bytes = bytes.map(|(charge, count)| quotas.add(charge, count as f64));
-        computing.max(bytes).unwrap_or_default()
+        let of_tenant = self.account.as_ref().map(|account| {
+            let bytes = match self.api {
+                ApiKey::Produce => account.pause(Rate::BytesIn),
+                ApiKey::Fetch | ApiKey::ShareFetch => account.pause(Rate::BytesOut),
+                _ => Duration::ZERO,
+            };
+            bytes.max(account.pause(Rate::Requests).min(REQUEST_PAUSE_MAX))
+        });
+        computing.max(bytes).max(of_tenant).unwrap_or_default()
     }
 
     /// The reply that carries `response`. The client pauses for the longer of `pause` and what the handler wrote into the
@@ -300,13 +325,37 @@ impl ResponseTo {
     }
 
     fn encode_at<M: Message>(&self, response: &M, version: i16, mute: Duration) -> Reply {
-        match self.try_encode(response, version) {
+        match try_encode((self.api, self.correlation_id), response, version) {
             Ok(segments) => Reply::Response { segments, mute, memory: None, trace: self.trace() },
             Err(error) => {
                 // A bug: the handler set a field that this version does not have.
                 tracing::error!(api = self.api.name(), version, %error, "cannot encode a response");
                 Reply::Close(format!("the response cannot be encoded: {error}"))
             }
+        }
+    }
+
+    /// Reserves the memory of a response. Small ones need none.
+    async fn reserve_memory(&self, mut reply: Reply) -> Reply {
+        let Reply::Response { segments, memory, .. } = &mut reply else {
+            return reply;
+        };
+        let bytes: usize = segments.iter().map(Bytes::len).sum();
+        if bytes <= RESPONSE_BYTES_FREE || memory.is_some() {
+            return reply;
+        }
+        if i32::try_from(bytes).is_err() {
+            return Reply::Close(format!("a response of {bytes} bytes cannot be sent"));
+        }
+        let pool = self.broker.tenancy.shares(self.account.as_deref()).memory.response_pool(bytes);
+        // The response exists already: one that is larger than the pool takes all of it.
+        let bytes = bytes.min(usize::try_from(pool.limit()).unwrap_or(usize::MAX));
+        match pool.reserve(bytes, MEMORY_TIMEOUT).await {
+            Ok(held) => {
+                *memory = Some(held);
+                reply
+            }
+            Err(error) => Reply::Close(error.to_string()),
         }
     }
 
@@ -326,19 +375,11 @@ impl ResponseTo {
         }))
     }
 
-    fn try_encode<M: Message>(&self, response: &M, version: i16) -> Result<Vec<Bytes>, CodecError> {
-        let mut writer = Writer::new();
-        let header = ResponseHeader { correlation_id: self.correlation_id };
-        header.encode(&mut writer, self.api.response_header_version(version))?;
-        response.encode(&mut writer, version)?;
-        Ok(writer.into_segments())
-    }
-
     fn observe(&self) {
         let metrics = self.broker.metrics.api(self.api.code(), self.api.name());
         metrics.observe(self.broker.clock.monotonic().saturating_sub(self.received));
         if let Some(tenant) = &self.tenant {
-            tenant.requests.inc();
+            tenant.answered();
         }
     }
 }

@@ -22,6 +22,7 @@ use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_resources::{Reservation, TimeSlice};
 use strandline_security::{Operation, Resource};
 use strandline_settings::broker_settings::{FETCH_MAX_BYTES, REPLICA_SELECTOR_CLASS};
+use strandline_tenancy::{Rate, Shares};
 
 use self::session::{Kind, Wanted};
 use super::leader_hints::{LeaderHints, LeaderNode};
@@ -80,6 +81,7 @@ pub async fn handle(
         Ok(begun) => begun,
         Err(error) => return Fetched::failed(error),
     };
+    let bytes_max = within_plan(context, bytes_max);
     if bytes_max == Some(0) {
         return Fetched::throttled(kind);
     }
@@ -87,8 +89,13 @@ pub async fn handle(
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = Instant::now() + max_wait.min(WAIT_MAX);
     let limits = limits(broker, &request, bytes_max);
-    let round = wait(broker, &entries, limits, deadline).await;
-    let (mut data, memory) = round.complete(broker, deadline).await;
+    let shares = broker.shares_of(context);
+    let round = wait(broker, shares, &entries, limits, deadline).await;
+    let (mut data, memory) = round.complete(broker, shares, deadline).await;
+    if let Some(account) = context.rated_account() {
+        let bytes = data.iter().filter_map(|data| data.records.as_ref()).map(Records::len).sum();
+        account.pass(Rate::BytesOut, bytes).await;
+    }
     if limits.isolation == Isolation::ReadCommitted {
         aborted::add(broker, &entries, &mut data).await;
     }
@@ -98,6 +105,12 @@ pub async fn handle(
         response.node_endpoints.clear();
     }
     Fetched { response, memory }
+}
+
+/// The lower one of `bytes_max` and what the rate of the client's tenant allows for one response.
+pub(super) fn within_plan(context: &RequestContext, bytes_max: Option<usize>) -> Option<usize> {
+    let of_tenant = context.rated_account().and_then(|account| account.fetch_bytes_max());
+    bytes_max.into_iter().chain(of_tenant).min()
 }
 
 fn is_replica(request: &FetchRequest) -> bool {
@@ -116,11 +129,17 @@ fn limits(broker: &Broker, request: &FetchRequest, bytes_max: Option<usize>) -> 
 }
 
 /// Waits until the partitions have enough bytes, one of them has an error, or the deadline is reached.
-async fn wait(broker: &Arc<Broker>, entries: &[Entry], limits: Limits, deadline: Instant) -> Round {
+async fn wait(
+    broker: &Arc<Broker>,
+    shares: &Shares,
+    entries: &[Entry],
+    limits: Limits,
+    deadline: Instant,
+) -> Round {
     let partitions = || entries.iter().filter_map(|e| e.partition.as_ref().ok());
     let mut waiting: Option<Arc<DelayedFetch>> = None;
     loop {
-        let round = Round::start(broker, entries, limits);
+        let round = Round::start(broker, shares, entries, limits);
         let over = entries.is_empty() || Instant::now() >= deadline;
         if over || round.satisfies(limits) || broker.stopping.is_cancelled() {
             return round;

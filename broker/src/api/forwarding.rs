@@ -10,7 +10,7 @@ use strandline_client::{Client, ClientError, ClientOptions, ForwardedResponse, F
 use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::messages::EnvelopeRequest;
 use strandline_resources::MEMORY_TIMEOUT;
-use strandline_security::{Principal, Tenant};
+use strandline_security::{Principal, Tenant, refusal_of_tenant};
 use strandline_transport::{Lane, Link, LinkError, Service, answer};
 
 use super::dispatch::{self, Reply, StartedRequest};
@@ -74,7 +74,13 @@ impl Forwarding {
     async fn handle(&self, envelope: EnvelopeRequest) -> io::Result<Bytes> {
         let broker = &self.broker;
         let mut context = self.context(&envelope).ok_or(io::ErrorKind::InvalidData)?;
-        let pool = broker.memory.requests();
+        let refusal = refusal_of_tenant(&broker.metadata.topology(), context.tenant.name());
+        if let Some(reason) = refusal.filter(|_| !context.is_broker) {
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
+        }
+        context.account = broker.tenancy.account(&context.tenant);
+        let suspension = context.rated_account().map(|account| account.suspension());
+        let pool = broker.shares_of(&context).memory.requests();
         let memory = pool.reserve(envelope.request_data.len(), MEMORY_TIMEOUT).await;
         let incoming =
             Incoming::parse(envelope.request_data, memory.map_err(io::Error::other)?, pool);
@@ -89,7 +95,13 @@ impl Forwarding {
                 Err(error) => Reply::Close(error.to_string()),
             }
         };
-        match broker.stopping.run_until_cancelled(handled).await {
+        let handled = async {
+            match suspension {
+                Some(suspension) => suspension.run_until_cancelled(handled).await,
+                None => Some(handled.await),
+            }
+        };
+        match broker.stopping.run_until_cancelled(Box::pin(handled)).await.flatten() {
             Some(Reply::Response { segments, mute, .. }) => {
                 // There is no connection to pause instead.
                 tokio::time::sleep(mute).await;

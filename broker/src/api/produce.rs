@@ -1,6 +1,7 @@
 //! Kafka API: Produce. Validates and appends batches in the order of requests; the response waits until
 //! they are durable as `acks` requires.
 
+mod metered;
 mod transaction;
 
 use std::sync::Arc;
@@ -19,7 +20,10 @@ use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::batch_validation::{self, RECORD_ERRORS_MAX, Rejected, Rules, Validated};
 use strandline_replica::{Acks, DelayedProduce, Partition};
 use strandline_security::{Operation, Resource};
+use strandline_tenancy::Admitted;
+use tokio::time::Instant;
 
+use self::metered::MeteredBatches;
 use self::transaction::Transaction;
 use super::leader_hints::LeaderHints;
 use super::topic_ref::TopicRef;
@@ -37,6 +41,7 @@ pub struct Produced {
     response: ProduceResponse,
     wait: Arc<DelayedProduce>,
     timeout: Duration,
+    _metered: MeteredBatches,
 }
 
 /// The shortest timeout for followers, whatever the client sets: its batch is written anyway, and an error
@@ -73,6 +78,8 @@ pub async fn append(
         record_errors_left: RECORD_ERRORS_MAX,
         leaders: LeaderHints::default(),
         has_waited: false,
+        first_admission: None,
+        metered: MeteredBatches::default(),
     };
     let mut responses = Vec::with_capacity(request.topic_data.len());
     for topic in request.topic_data {
@@ -88,7 +95,7 @@ pub async fn append(
             rack: node.rack,
         }),
     };
-    Produced { response, wait, timeout }
+    Produced { response, _metered: append.metered, wait, timeout }
 }
 
 fn acks(acks: i16) -> Option<Acks> {
@@ -129,9 +136,12 @@ struct Append<'a> {
     leaders: LeaderHints,
     /// A request waits for one change of a leader at most.
     has_waited: bool,
+    /// When the tenant's account was asked about the first batch.
+    first_admission: Option<Instant>,
+    metered: MeteredBatches,
 }
 
-impl Append<'_> {
+impl<'a> Append<'a> {
     async fn topic(&mut self, topic: TopicProduceData) -> TopicProduceResponse {
         let resolved = self.broker.check(self.context, || self.resolve(&topic)).await;
         let mut partition_responses = Vec::with_capacity(topic.partition_data.len());
@@ -185,7 +195,8 @@ impl Append<'_> {
         if let Some(link) = config.active_link() {
             let (topology, now) =
                 (self.broker.metadata.topology(), self.broker.clock.unix_millis());
-            let (code, text) = strandline_link::produce_error(&topology, link, now);
+            let tenant = self.context.tenant.name();
+            let (code, text) = strandline_link::produce_error(&topology, tenant, link, now);
             return Err(Rejected::new(code, text));
         }
         if partition.is_behind_store() {
@@ -204,7 +215,7 @@ impl Append<'_> {
             batch_validation::validate(records.as_ref(), rules)
         };
         let valid = if decompresses {
-            let validated = self.broker.decompression.run(validate).await;
+            let validated = self.broker.shares_of(self.context).decompression.run(validate).await;
             let validated = validated.map_err(|error| {
                 let code = partition.rejection_error(&refusable, ErrorCode::KafkaStorageError);
                 Rejected::new(code, error.to_string())
@@ -214,8 +225,10 @@ impl Append<'_> {
             validate()?
         };
         let bytes = valid.batch.len() as u64;
+        let _admitted = self.admit(&partition, &valid).await?;
         let appended = self.append(&partition, &valid).await;
         let appended = appended.map_err(|code| Rejected::new(code, error_message(code)))?;
+        self.metered.add((&partition, &appended), (self.wait, self.slot), bytes);
         if !appended.duplicate {
             partition.topic().metrics.appended(bytes, valid.records.into());
         }
@@ -225,6 +238,26 @@ impl Append<'_> {
             log_append_time_ms: appended.log_append_time_ms,
             log_start_offset: partition.log().log_start_offset(),
             ..PartitionProduceResponse::default()
+        })
+    }
+
+    /// Checks the tenant's limits on stored and local bytes.
+    async fn admit(
+        &mut self,
+        partition: &Partition,
+        valid: &Validated,
+    ) -> Result<Option<Admitted<'a>>, Rejected> {
+        let Some(account) = &self.context.account else { return Ok(None) };
+        let config = partition.topic().config();
+        let is_uploaded = config.tiered && !config.tier_copy_disabled && !config.tier_local_copy;
+        let began = *self.first_admission.get_or_insert_with(Instant::now);
+        let admitted = account.store(valid.batch.len() as u64, is_uploaded, began).await;
+        admitted.map(Some).map_err(|refused| {
+            let code = match refused.is_temporary() {
+                true => partition.rejection_error(&valid.batch, ErrorCode::KafkaStorageError),
+                false => ErrorCode::PolicyViolation,
+            };
+            Rejected::new(code, refused.to_string())
         })
     }
 

@@ -16,11 +16,6 @@ pub async fn handle(
     context: &RequestContext,
     request: SaslAuthenticateRequest,
 ) -> SaslAuthenticateResponse {
-    let failed = |code: ErrorCode, text: String| SaslAuthenticateResponse {
-        error_code: code.code(),
-        error_message: Some(StrBytes::from(text)),
-        ..Default::default()
-    };
     let Some(sasl) = &context.sasl else {
         let text = "SASL is not enabled on this listener.";
         return failed(ErrorCode::IllegalSaslState, text.to_owned());
@@ -35,8 +30,18 @@ pub async fn handle(
         Step::Done { message, lifetime } => {
             answer(message, i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX))
         }
-        Step::Failed(reason) => {
-            failed(ErrorCode::SaslAuthenticationFailed, format!("Authentication failed: {reason}"))
-        }
+        Step::Failed(reason) => refusal(&reason),
+    }
+}
+
+pub(super) fn refusal(reason: &str) -> SaslAuthenticateResponse {
+    failed(ErrorCode::SaslAuthenticationFailed, format!("Authentication failed: {reason}"))
+}
+
+fn failed(code: ErrorCode, text: String) -> SaslAuthenticateResponse {
+    SaslAuthenticateResponse {
+        error_code: code.code(),
+        error_message: Some(StrBytes::from(text)),
+        ..Default::default()
     }
 }

@@ -21,12 +21,13 @@ use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_security::Operation;
 use strandline_security::quota::CONSUMER_BYTE_RATE;
 use strandline_settings::broker_settings::FETCH_MAX_BYTES;
+use strandline_tenancy::Rate;
 use tokio::time::Instant;
 
 use self::batches::{batches, cut};
-use super::fetch::aborted;
 use super::fetch::read::{Entry, Limits, Round, count_records};
 use super::fetch::session::Wanted;
+use super::fetch::{aborted, within_plan};
 use super::leader_hints::{LeaderHints, LeaderNode};
 use super::share_consumer::ShareConsumer;
 use super::topic_ref::TopicRef;
@@ -73,6 +74,7 @@ pub async fn handle(
     };
     let limited = broker.quotas.charge(CONSUMER_BYTE_RATE, context.quota_client());
     let bytes_max = limited.map(|charge| broker.quotas.response_bytes_max(charge));
+    let bytes_max = within_plan(context, bytes_max);
     let mut results = acknowledge(broker, context, &consumer, &mut request).await;
     if opened.is_final {
         consumer.release(broker, &opened.partitions);
@@ -85,6 +87,9 @@ pub async fn handle(
         fetch.run(opened.partitions, &mut results).await;
     }
     let bytes: usize = results.values().map(|result| result.records.len()).sum();
+    if let Some(account) = context.rated_account() {
+        account.pass(Rate::BytesOut, bytes).await;
+    }
     let mut response = respond(broker, context, &consumer, results);
     if let Some(charge) = limited {
         let pause = broker.quotas.add(charge, bytes as f64).as_millis();
@@ -269,11 +274,12 @@ impl Fetch<'_> {
                 entries.push(entry(*tp, shared, offset, self.request.max_bytes));
             }
         }
-        let round = Round::start(self.broker, &entries, limits);
+        let resources = self.broker.shares_of(self.context);
+        let round = Round::start(self.broker, resources, &entries, limits);
         if !is_last && !round.satisfies(limits) {
             return Read::Nothing;
         }
-        let (mut data, _memory) = round.complete(self.broker, self.deadline).await;
+        let (mut data, _memory) = round.complete(self.broker, resources, self.deadline).await;
         if limits.isolation == Isolation::ReadCommitted {
             aborted::add(self.broker, &entries, &mut data).await;
         }

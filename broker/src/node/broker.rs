@@ -17,7 +17,9 @@ use strandline_settings::broker_settings::{
 };
 use strandline_settings::own_settings::{THREADS, TIER_READ_ONLY};
 use strandline_telemetry::ClientMetrics;
+use strandline_tenancy::{Shares, Tenancy, TenancyOptions};
 use strandline_tiering::Tier;
+use strandline_transport::Link;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics::MemoryMetrics;
@@ -77,6 +79,53 @@ impl Parts {
         groups
     }
 
+    /// Limits tenants until the broker stops.
+    fn limit_tenants(
+        &self,
+        (metadata, partitions): (&Metadata, &Arc<Partitions>),
+        (tier, link): (Option<Arc<Tier>>, Option<Arc<dyn Link>>),
+        stopping: &CancellationToken,
+    ) -> Arc<Tenancy> {
+        let threads = usize::try_from(self.settings.get(&THREADS)).unwrap_or(1);
+        let tenancy = Arc::new(Tenancy::new(TenancyOptions {
+            metadata: metadata.clone(),
+            partitions: Arc::clone(partitions),
+            tier,
+            link,
+            clock: Arc::clone(&self.clock),
+            whole: Shares {
+                memory: self.memory.clone(),
+                blocking: Blocking::new((threads * 2).clamp(4, 16)),
+                decompression: Decompression::new(threads, &self.memory),
+                read_ahead: None,
+            },
+        }));
+        drop(tokio::spawn(stopping.clone().run_until_cancelled_owned(Arc::clone(&tenancy).run())));
+        tenancy
+    }
+
+    /// Builds the authorizer unless there is one, and gives the admin port its access control.
+    fn control_access(
+        &self,
+        metadata: &Metadata,
+        authorizer: Option<Arc<dyn Authorizer>>,
+        audit: &Arc<Audit>,
+    ) -> (Users, Arc<dyn Authorizer>) {
+        let authorizer = authorizer.unwrap_or_else(|| {
+            let rules = AclAuthorizer::from_settings(&self.settings, metadata);
+            rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
+        });
+        let users = Users::new(metadata.clone(), Arc::clone(&self.clock));
+        // The broker is made once, so the cell is empty.
+        let _ = self.admin_access.set(Access {
+            users: users.clone(),
+            authorizer: Arc::clone(&authorizer),
+            audit: Arc::clone(audit),
+            metadata: metadata.clone(),
+        });
+        (users, authorizer)
+    }
+
     pub(super) fn broker(
         self,
         metadata: Metadata,
@@ -86,22 +135,21 @@ impl Parts {
             TransactionMarkers,
             HighWatermarks,
         ),
-        tier: Option<Arc<Tier>>,
+        (tier, link): (Option<Arc<Tier>>, Option<Arc<dyn Link>>),
         (authorizer, audit): (Option<Arc<dyn Authorizer>>, Arc<Audit>),
     ) -> Arc<Broker> {
         let slots = self.settings.get(&MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS);
-        let threads = usize::try_from(self.settings.get(&THREADS)).unwrap_or(1);
         let stopping = CancellationToken::new();
+        let tenancy = self.limit_tenants((&metadata, &partitions), (tier.clone(), link), &stopping);
         let sessions = self.settings.get(&GROUP_SHARE_MAX_SHARE_SESSIONS);
         let archived = self.metrics.share_archived_records.clone();
-        let shares = SharePartitions::new(metadata.clone(), Arc::clone(&self.clock), archived);
+        let offsets = strandline_coordinator::OffsetMemory::from_settings(&self.settings);
+        let shares =
+            SharePartitions::new(metadata.clone(), Arc::clone(&self.clock), archived, offsets);
         drop(tokio::spawn(
             stopping.clone().run_until_cancelled_owned(high_watermarks.clone().serve()),
         ));
-        let authorizer = authorizer.unwrap_or_else(|| {
-            let rules = AclAuthorizer::from_settings(&self.settings, &metadata);
-            rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
-        });
+        let (users, authorizer) = self.control_access(&metadata, authorizer, &audit);
         let groups = self.coordinate_groups(&metadata, &authorizer, &stopping);
         let transactions = TransactionCoordinator::start(
             self.node_id,
@@ -119,11 +167,6 @@ impl Parts {
         self.metrics.add_source(Box::new(MemoryMetrics(self.memory.clone())));
         let client_metrics = Arc::new(ClientMetrics::new(&self.settings, Arc::clone(&self.clock)));
         self.metrics.add_source(Box::new(Arc::clone(&client_metrics)));
-        let users = Users::new(metadata.clone());
-        let (rules, log) = (Arc::clone(&authorizer), Arc::clone(&audit));
-        let access = Access { users: users.clone(), authorizer: rules, audit: log };
-        // The broker is made once, so the cell is empty.
-        let _ = self.admin_access.set(access);
         Arc::new(Broker {
             node_id: self.node_id,
             users,
@@ -146,8 +189,8 @@ impl Parts {
             authorizer,
             quotas,
             audit,
-            blocking: Blocking::new((threads * 2).clamp(4, 16)),
-            decompression: Decompression::new(threads, &self.memory),
+            blocking: tenancy.shares(None).blocking.clone(),
+            tenancy,
             memory: self.memory,
             metrics: self.metrics,
             client_metrics,

@@ -13,7 +13,8 @@
 //! that have started are answered, as one of them may be the change itself, but a waiting fetch is not.
 //!
 //! **Cancellation.** All state lives in [`Connection`]; the futures in its `select!` may be dropped at any
-//! point. Handlers are dropped only when the broker's gate is closed, and fetches on a revocation.
+//! point. Handlers are dropped only when the broker's gate is closed or the tenant is suspended, and
+//! fetches on a revocation.
 
 mod authentication;
 
@@ -29,6 +30,7 @@ use strandline_resources::{TIME_SLICE, yield_now};
 use strandline_security::PasswordWatch;
 use strandline_settings::broker_settings::{CONNECTIONS_MAX_IDLE_MS, SOCKET_REQUEST_MAX_BYTES};
 use strandline_telemetry::RequestTrace;
+use strandline_tenancy::Seat;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -67,6 +69,8 @@ pub(super) enum CloseReason {
     Authentication(String),
     #[error("its user was deleted or has a new password")]
     Revoked,
+    #[error("its tenant was suspended or deleted")]
+    Suspended,
     #[error("{0}")]
     Io(#[from] std::io::Error),
 }
@@ -88,7 +92,7 @@ impl CloseReason {
             Self::Refused(_) => Some("refused"),
             Self::Handshake(_) => Some("tls"),
             Self::Authentication(_) => Some("authentication"),
-            Self::Revoked => Some("revoked"),
+            Self::Revoked | Self::Suspended => Some("revoked"),
         }
     }
 }
@@ -110,6 +114,8 @@ pub(super) struct Connection<S> {
     context: RequestContext,
     /// What the client has logged in with, if it can be revoked.
     password: Option<Arc<PasswordWatch>>,
+    /// Counts the connection for its tenant.
+    seat: Option<Seat>,
     pending: VecDeque<PendingReply>,
     held: Option<Incoming>,
     /// Of the responses that are not written yet.
@@ -133,6 +139,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             send_buffer: SendBuffer::default(),
             context,
             password: None,
+            seat: None,
             pending: VecDeque::new(),
             held: None,
             traces: Vec::new(),
@@ -149,11 +156,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     }
 
     /// Serves until the connection ends: after `shutdown` as soon as its requests are answered, and at once
-    /// when the broker's gate is closed.
+    /// when the broker's gate is closed or the tenant is suspended.
     pub(super) async fn run(&mut self, shutdown: &CancellationToken) -> CloseReason {
         let gate = self.broker.gate.token();
+        let suspension = self.context.account.as_ref().map(|account| account.suspension());
+        let suspended = async {
+            match &suspension {
+                Some(suspension) => suspension.cancelled().await,
+                None => std::future::pending().await,
+            }
+        };
         tokio::select! {
             biased;
+            // First, so that no further request starts.
+            () = suspended => CloseReason::Suspended,
             ended = self.serve(shutdown) => ended,
             () = gate.cancelled() => CloseReason::Shutdown,
         }
@@ -232,9 +248,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     /// Starts the request of a frame, or holds it until all earlier ones are answered.
     async fn receive(&mut self, frame: Frame) -> Result<(), CloseReason> {
         self.last_activity = Instant::now();
-        let incoming = Incoming::parse(frame.bytes, frame.memory, self.broker.memory.requests())?;
-        // A request that waits for memory waits alone: earlier replies hold some.
-        let alone = incoming.may_wait() || !dispatch::is_pipelined(&incoming);
+        let pool = self.broker.shares_of(&self.context).memory.requests();
+        let incoming = Incoming::parse(frame.bytes, frame.memory, pool)?;
+        // A request that waits for memory waits alone: earlier replies hold some. So does one that waits for
+        // a rate, which would delay them.
+        let alone = incoming.may_wait()
+            || !dispatch::is_pipelined(&incoming)
+            || dispatch::is_throttled(&self.context);
         if alone && !self.pending.is_empty() {
             self.held = Some(incoming);
             return Ok(());

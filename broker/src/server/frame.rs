@@ -101,6 +101,11 @@ impl FrameReader {
         std::mem::replace(&mut self.limit, limit)
     }
 
+    /// Takes the memory of the following frames from `budget`.
+    pub(super) fn set_budget(&mut self, budget: MemoryBudget) {
+        self.budget = budget;
+    }
+
     /// The next frame of `stream`.
     ///
     /// # Errors

@@ -19,7 +19,10 @@ use std::sync::{Arc, OnceLock};
 
 use axum::http::HeaderMap;
 use strandline_admin_api::{Code, Problem, Result};
-use strandline_security::{Audit, Authenticator, Authorizer, Principal, ServerTls, Users};
+use strandline_metadata::Metadata;
+use strandline_security::{
+    Audit, Authenticator, Authorizer, Principal, ServerTls, Users, refusal_of_tenant,
+};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTHORIZER_CLASS_NAME, LISTENER_SECURITY_PROTOCOL_MAP};
 use strandline_settings::listeners::ADMIN;
@@ -40,6 +43,7 @@ pub struct Access {
     pub users: Users,
     pub authorizer: Arc<dyn Authorizer>,
     pub audit: Arc<Audit>,
+    pub metadata: Metadata,
 }
 
 /// TLS and login of the admin port.
@@ -141,7 +145,7 @@ impl Guard {
     /// The sender of the request `asked`.
     ///
     /// # Errors
-    /// If its login is wrong.
+    /// If its login is wrong, or its tenant is suspended.
     async fn admit(&self, peer: &Peer, headers: &HeaderMap, asked: String) -> Result<Visitor> {
         let host = peer.address.ip();
         let anonymous = Visitor::user(Default::default(), host, &self.access);
@@ -188,6 +192,11 @@ impl Guard {
             Ok(user) => Visitor { user, is_guest, ..anonymous },
             Err(reason) => return Err(refuse_login(access, login, host, &reason).await),
         };
+        if let Some(reason) = refusal_of_tenant(&access.metadata.topology(), visitor.user.0.name())
+        {
+            access.audit.login_refused(Some(&visitor.user), host, ADMIN, &reason);
+            return Err(Code::Forbidden.because(reason));
+        }
         if visitor.user.1 != Principal::anonymous() && peer.is_new(&visitor.user) {
             access.audit.logged_in(visitor.caller(), ADMIN);
         }

@@ -10,6 +10,7 @@ use strandline_protocol::record_batch::BatchHeader;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::{Isolation, Partition};
 use strandline_resources::{MEMORY_TIMEOUT, Reservation, SMALL_RESPONSE_BYTES};
+use strandline_tenancy::Shares;
 use strandline_tiering::{ErrorKind, TierError};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -97,8 +98,13 @@ pub(in crate::api) struct Round {
 
 impl Round {
     /// Reads what is in memory of every partition, in order. Does not block.
-    pub(in crate::api) fn start(broker: &Broker, entries: &[Entry], limits: Limits) -> Self {
-        let share = broker.memory.responses().available() / FREE_SHARE;
+    pub(in crate::api) fn start(
+        broker: &Broker,
+        shares: &Shares,
+        entries: &[Entry],
+        limits: Limits,
+    ) -> Self {
+        let share = shares.memory.responses().available() / FREE_SHARE;
         let mut round = Self {
             data: Vec::with_capacity(entries.len()),
             max_bytes: limits.max_bytes.min(share.max(SMALL_RESPONSE_BYTES)),
@@ -228,13 +234,14 @@ impl Round {
     pub(in crate::api) async fn complete(
         mut self,
         broker: &Arc<Broker>,
+        shares: &Shares,
         deadline: Instant,
     ) -> (Vec<PartitionData>, Option<Reservation>) {
         let needed = self.bytes + self.elsewhere;
         if needed == 0 {
             return (self.data, None);
         }
-        let pool = broker.memory.response_pool(needed);
+        let pool = shares.memory.response_pool(needed);
         // One batch may be larger than the limits, or than the whole pool.
         let needed = needed.min(usize::try_from(pool.limit()).unwrap_or(usize::MAX));
         let Ok(mut memory) = pool.reserve(needed, MEMORY_TIMEOUT).await else {
@@ -244,10 +251,10 @@ impl Round {
             return (self.data, None);
         };
         if self.elsewhere > 0 {
-            let mut remote = self.begin_remote(broker);
-            self.read_files(broker).await;
+            let mut remote = self.begin_remote(broker, shares);
+            self.read_files(broker, shares).await;
             // Ranges that turned out to be damaged on disk.
-            remote.extend(self.begin_remote(broker));
+            remote.extend(self.begin_remote(broker, shares));
             self.finish_remote(remote, deadline).await;
         }
         let bytes: usize =
@@ -257,7 +264,7 @@ impl Round {
     }
 
     /// Runs the plans on a thread that may block.
-    async fn read_files(&mut self, broker: &Arc<Broker>) {
+    async fn read_files(&mut self, broker: &Arc<Broker>, shares: &Shares) {
         let (mut places, mut plans) = (Vec::new(), Vec::new());
         for (index, source) in self.sources.iter_mut().enumerate() {
             if matches!(source, Source::Disk(..))
@@ -270,7 +277,7 @@ impl Round {
         if plans.is_empty() {
             return;
         }
-        let Some(results) = broker.blocking.run(move || ReadPlan::run_all(plans)).await else {
+        let Some(results) = shares.blocking.run(move || ReadPlan::run_all(plans)).await else {
             return;
         };
         for ((index, copy), result) in places.into_iter().zip(results) {
@@ -291,7 +298,7 @@ impl Round {
 
     /// Starts a task for each read from the object store. The task continues after a timeout: its data is
     /// in the cache when the client retries.
-    fn begin_remote(&mut self, broker: &Broker) -> Vec<(usize, RemoteRead)> {
+    fn begin_remote(&mut self, broker: &Broker, shares: &Shares) -> Vec<(usize, RemoteRead)> {
         let Some(tier) = &broker.tier else {
             return Vec::new();
         };
@@ -305,8 +312,15 @@ impl Round {
             let batch_bytes =
                 partition.as_ref().map_or(0, |p| p.topic().config().max_message_bytes);
             self.remote_batch_bytes = self.remote_batch_bytes.max(batch_bytes.min(BATCH_BYTES_MAX));
+            let ahead = shares.read_ahead.clone();
             let read = async move {
-                let read = tier.read(plan.tp, plan.offset, plan.max_bytes, plan.limit_offset);
+                let read = tier.read_within(
+                    ahead,
+                    plan.tp,
+                    plan.offset,
+                    plan.max_bytes,
+                    plan.limit_offset,
+                );
                 let error = match read.await {
                     Ok(records) => return Ok(records),
                     Err(error) => error,

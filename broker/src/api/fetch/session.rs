@@ -6,7 +6,8 @@
 //!
 //! **Bounds.** At most `slots` sessions with [`PARTITIONS_MAX`] partitions in total. If there is no
 //! room, a session that was idle for [`EVICTION_AGE_MIN`] is evicted, or a smaller one of that age;
-//! otherwise the client works without a session.
+//! otherwise the client works without a session. A tenant has at most a third of both, and beyond
+//! that it evicts only its own sessions.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_response::PartitionData;
-use strandline_resources::random_bytes;
+use strandline_resources::{TENANT_SHARE_PERCENT, random_bytes};
 use strandline_security::Tenant;
 
 use crate::api::topic_ref::TopicRef;
@@ -95,6 +96,19 @@ impl Kind {
 struct Cache {
     sessions: HashMap<i32, Session>,
     partitions: usize,
+    /// Only tenants that have sessions.
+    by_tenant: HashMap<Tenant, Held>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Held {
+    sessions: usize,
+    partitions: usize,
+}
+
+/// The part of `whole` that a tenant may have; everything for clients without one.
+fn share(tenant: &Tenant, whole: usize) -> usize {
+    if tenant.is_none() { whole } else { (whole * TENANT_SHARE_PERCENT as usize).div_ceil(100) }
 }
 
 #[derive(Debug)]
@@ -157,8 +171,11 @@ impl FetchSessions {
         session.last_used = now;
         session.next_epoch = following(epoch);
         let before = session.partitions.len();
-        session.update(request, by_id, PARTITIONS_MAX.saturating_sub(cache.partitions));
+        let held = cache.by_tenant.get_mut(tenant).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let room = share(tenant, PARTITIONS_MAX).saturating_sub(held.partitions);
+        session.update(request, by_id, room.min(PARTITIONS_MAX.saturating_sub(cache.partitions)));
         cache.partitions = cache.partitions - before + session.partitions.len();
+        held.partitions = held.partitions - before + session.partitions.len();
         let next_epoch = session.next_epoch;
         let all = session.partitions.iter().map(|c| c.wanted.clone()).collect();
         Ok((Kind::Incremental { id, next_epoch }, all))
@@ -202,7 +219,7 @@ impl FetchSessions {
             return 0;
         }
         let mut cache = self.cache.lock();
-        if !cache.make_room(self.slots, results.len(), now) {
+        if !cache.make_room(tenant, self.slots, results.len(), now) {
             return 0;
         }
         let id = loop {
@@ -226,6 +243,9 @@ impl FetchSessions {
             partitions: partitions.collect(),
         };
         cache.partitions += session.partitions.len();
+        let held = cache.by_tenant.entry(tenant.clone()).or_default();
+        held.sessions += 1;
+        held.partitions += session.partitions.len();
         cache.sessions.insert(id, session);
         id
     }
@@ -233,24 +253,45 @@ impl FetchSessions {
 
 impl Cache {
     fn remove(&mut self, id: i32) {
-        if let Some(session) = self.sessions.remove(&id) {
-            self.partitions -= session.partitions.len();
+        let Some(session) = self.sessions.remove(&id) else { return };
+        self.partitions -= session.partitions.len();
+        if let Some(held) = self.by_tenant.get_mut(&session.tenant) {
+            held.sessions -= 1;
+            held.partitions -= session.partitions.len();
+            if held.sessions == 0 {
+                self.by_tenant.remove(&session.tenant);
+            }
         }
     }
 
     /// Whether a session with `partitions` fits, after evicting at most one other.
-    fn make_room(&mut self, slots: usize, partitions: usize, now: Duration) -> bool {
+    fn make_room(
+        &mut self,
+        tenant: &Tenant,
+        slots: usize,
+        partitions: usize,
+        now: Duration,
+    ) -> bool {
+        let fits_share = |cache: &Self| {
+            let held = cache.by_tenant.get(tenant).copied().unwrap_or_default();
+            held.sessions < share(tenant, slots)
+                && held.partitions + partitions <= share(tenant, PARTITIONS_MAX)
+        };
         let fits = |cache: &Self| {
-            cache.sessions.len() < slots && cache.partitions + partitions <= PARTITIONS_MAX
+            cache.sessions.len() < slots
+                && cache.partitions + partitions <= PARTITIONS_MAX
+                && fits_share(cache)
         };
         if fits(self) {
             return true;
         }
         let old = |since: Duration| now.saturating_sub(since) > EVICTION_AGE_MIN;
-        let idle = self.sessions.iter().filter(|(_, s)| old(s.last_used));
+        let evicts_any = tenant.is_none() || fits_share(self);
+        let candidates = || self.sessions.iter().filter(|(_, s)| evicts_any || s.tenant == *tenant);
+        let idle = candidates().filter(|(_, s)| old(s.last_used));
         let idle = idle.min_by_key(|(_, s)| s.last_used).map(|(id, _)| *id);
         let smaller = || {
-            let lived = self.sessions.iter().filter(|(_, s)| old(s.created));
+            let lived = candidates().filter(|(_, s)| old(s.created));
             let smaller = lived.filter(|(_, s)| s.partitions.len() < partitions);
             smaller.min_by_key(|(_, s)| s.partitions.len()).map(|(id, _)| *id)
         };

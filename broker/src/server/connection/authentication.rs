@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_security::{Principal, SaslSession, Step};
+use strandline_security::{Principal, SaslSession, Step, refusal_of_tenant};
+use strandline_tenancy::Rate;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{CloseReason, Connection, frame_close_reason};
 use crate::api::dispatch::{self, Reply, StartedRequest};
 use crate::api::request::Incoming;
 use crate::server::frame::Frame;
+use crate::server::send_buffer::SendBuffer;
 
 /// Maximum size of a request. Tokens of identity providers are the largest.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
@@ -20,6 +22,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         if let Some(session) = self.context.sasl.clone() {
             self.log_in(&session).await?;
             self.password = session.password();
+        } else {
+            self.enter_tenant().await.map_err(CloseReason::Authentication)?;
         }
         let context = &self.context;
         if context.principal != Principal::anonymous() {
@@ -33,17 +37,22 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         let limit = self.reader.set_limit(REQUEST_BYTES_MAX);
         loop {
             let frame = self.reader.next(&mut self.stream).await.map_err(frame_close_reason)?;
-            if session.sends_bare_tokens() {
+            let correlation_id = if session.sends_bare_tokens() {
                 self.answer_token(session, frame).await?;
+                None
             } else {
-                self.answer_request(frame).await?;
-            }
+                Some(self.answer_request(frame).await?)
+            };
             match session.outcome() {
                 None => self.write().await?,
                 Some(Ok(principal)) => {
-                    self.write().await?;
                     let identified = self.context.identify(&self.broker.settings, principal);
                     identified.map_err(|error| CloseReason::Authentication(error.to_string()))?;
+                    if let Err(reason) = self.enter_tenant().await {
+                        self.refuse(correlation_id, &reason).await;
+                        return Err(CloseReason::Authentication(reason));
+                    }
+                    self.write().await?;
                     self.reader.set_limit(limit);
                     return Ok(());
                 }
@@ -55,7 +64,35 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         }
     }
 
-    async fn answer_request(&mut self, frame: Frame) -> Result<(), CloseReason> {
+    /// Counts the connection for the tenant of its client, or returns why that is refused.
+    async fn enter_tenant(&mut self) -> Result<(), String> {
+        let (broker, tenant) = (&self.broker, &self.context.tenant);
+        if let Some(reason) = refusal_of_tenant(&broker.metadata.topology(), tenant.name()) {
+            return Err(reason);
+        }
+        if let Some(account) = broker.tenancy.account(tenant) {
+            account.pass(Rate::Requests, 1).await;
+            self.seat = Some(account.connect().await.map_err(|refused| refused.to_string())?);
+            self.reader.set_budget(account.shares().memory.clone());
+            self.context.account = Some(account);
+        }
+        Ok(())
+    }
+
+    /// Sends a refusal instead of the queued response that would complete the login. A bare token,
+    /// which has no `correlation_id`, has no form for it.
+    async fn refuse(&mut self, correlation_id: Option<i32>, reason: &str) {
+        self.send_buffer = SendBuffer::default();
+        let version = self.context.api_version;
+        let refusal = correlation_id.and_then(|id| dispatch::refuse_login(id, version, reason));
+        if let Some(segments) = refusal {
+            self.send_buffer.push_response(segments, None);
+            let _ = self.write().await;
+        }
+    }
+
+    /// Queues the response, and returns its correlation id.
+    async fn answer_request(&mut self, frame: Frame) -> Result<i32, CloseReason> {
         let incoming = Incoming::parse(frame.bytes, frame.memory, self.broker.memory.requests())?;
         if !incoming.is_login() {
             let api = incoming.api.name();
@@ -64,13 +101,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             )));
         }
         self.enter(&incoming);
-        match dispatch::begin(&self.broker, &mut self.context, incoming).await? {
-            StartedRequest::Done(reply) => self.queue(reply),
-            StartedRequest::Pending(reply) => {
-                let reply = reply.await;
-                self.queue(reply)
-            }
-        }
+        let correlation_id = incoming.correlation_id;
+        let reply = match dispatch::begin(&self.broker, &mut self.context, incoming).await? {
+            StartedRequest::Done(reply) => reply,
+            StartedRequest::Pending(reply) => reply.await,
+        };
+        self.queue(reply).map(|()| correlation_id)
     }
 
     /// Answers a token without a request around it, as clients send it after SaslHandshake version 0.
