@@ -8,7 +8,7 @@ use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cluster, connections, consume, failover, growth, history, idle, link, partitions,
-    produce, rebalance, recovery, replication, start, tls, transactions,
+    produce, rebalance, recovery, replication, start, tenants, tls, transactions,
 };
 use crate::report;
 use crate::row::Row;
@@ -133,6 +133,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("failover", failover::rows),
     ("transactions", transactions::rows),
     ("rebalance", rebalance::rows),
+    ("tenants", tenants::rows),
 ];
 
 /// Names that `--only` takes.

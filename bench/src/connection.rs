@@ -104,6 +104,11 @@ impl Connection {
         Ok(id)
     }
 
+    /// Sends bytes that need not be a whole frame.
+    pub(crate) fn send_raw(&mut self, bytes: &[u8]) -> Result<()> {
+        Ok(self.stream.get_mut().write_all(bytes)?)
+    }
+
     /// Receives the response to the request with `correlation_id`, which must be the oldest one
     /// in flight: brokers answer in order.
     pub(crate) fn receive<R: Request>(

@@ -146,6 +146,29 @@ impl Strandline {
         Ok(Self { binary, name: "Strandline" })
     }
 
+    /// Starts a broker on `dir` with `settings`, whose listener for clients is `bootstrap`.
+    pub(crate) fn spawn_with(
+        &self,
+        dir: &Path,
+        bootstrap: String,
+        settings: &[String],
+    ) -> Result<Broker> {
+        let mut command = Command::new(&self.binary);
+        command.arg("server").arg("--data").arg(dir);
+        for setting in settings {
+            command.arg("--set").arg(setting);
+        }
+        let diagnostics = std::fs::File::create(dir.join("diagnostics.txt"))?;
+        let spawned = Instant::now();
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(diagnostics)
+            .spawn()
+            .context("start strandline")?;
+        Ok(Broker::new(child, bootstrap, spawned))
+    }
+
     /// Runs a command for the admin port of the broker that was spawned on `dir`.
     pub(crate) fn administer(&self, dir: &Path, arguments: &[&str]) -> Result<()> {
         let command = strandline_harness::broker::Broker::command_of(&self.binary).args(arguments);
@@ -183,26 +206,15 @@ impl System for Strandline {
     fn spawn(&self, dir: &Path, tls: Option<&TlsListener>) -> Result<Broker> {
         let bootstrap = format!("127.0.0.1:{}", free_port()?);
         let mut listeners = format!("listeners=PLAINTEXT://{bootstrap}");
-        let mut command = Command::new(&self.binary);
-        command.arg("server").arg("--data").arg(dir);
         let admin = format!("127.0.0.1:{}", free_port()?);
         std::fs::write(dir.join(ADMIN_FILE), &admin)?;
-        command.arg("--set").arg(format!("admin.listener={admin}"));
+        let mut settings = vec![format!("admin.listener={admin}")];
         if let Some(TlsListener { address, certificate }) = tls {
             listeners.push_str(&format!(",SSL://{address}"));
-            let certificate = certificate.display();
-            command.arg("--set").arg(format!("ssl.keystore.location={certificate}"));
+            settings.push(format!("ssl.keystore.location={}", certificate.display()));
         }
-        command.arg("--set").arg(listeners);
-        let diagnostics = std::fs::File::create(dir.join("diagnostics.txt"))?;
-        let spawned = Instant::now();
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(diagnostics)
-            .spawn()
-            .context("start strandline")?;
-        Ok(Broker::new(child, bootstrap, spawned))
+        settings.push(listeners);
+        self.spawn_with(dir, bootstrap, &settings)
     }
 
     fn prepare_cluster(&self, dir: &Path) -> Result<()> {

@@ -12,7 +12,7 @@ pub(crate) use consumer::{Consumed, consume};
 pub(crate) use crowd::{Answered, Crowd};
 pub(crate) use fetch::{FETCH_VERSION, FETCH_WAIT_MS, fetch_request};
 pub(crate) use leader::Leader;
-pub(crate) use producer::{ProduceLoad, Produced, produce, produce_one};
+pub(crate) use producer::{ProduceLoad, Produced, batch, check, frame, produce, produce_one};
 pub(crate) use topic::{
     create_led_topic, create_replicated_topic, create_topic, end_offsets, wait_until_served,
 };

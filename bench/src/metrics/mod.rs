@@ -15,6 +15,7 @@ pub(crate) mod rebalance;
 pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod start;
+pub(crate) mod tenants;
 pub(crate) mod tls;
 pub(crate) mod transactions;
 

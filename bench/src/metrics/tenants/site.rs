@@ -1,0 +1,106 @@
+//! A broker with logins, ACLs and tenants.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use strandline_harness::http;
+use strandline_protocol::messages::create_topics_request::CreatableTopic;
+use strandline_protocol::messages::{
+    CreateTopicsRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+};
+
+use crate::connection::Connection;
+use crate::metrics::TOPIC;
+use crate::system::{Broker, Strandline, free_port};
+
+/// The password of every user. They are in the settings, so that a login costs the broker about as
+/// little as one with SCRAM.
+const PASSWORD: &str = "pw";
+
+/// The user `op` with that password.
+const OPERATOR: &str = "Authorization: Basic b3A6cHc=";
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Debug)]
+pub(super) struct Site {
+    broker: Broker,
+    admin: String,
+}
+
+impl Site {
+    /// Starts a broker at which the administrators of `tenants` can log in.
+    pub(super) fn start<'a>(
+        strandline: &Strandline,
+        dir: &Path,
+        tenants: impl Iterator<Item = &'a str>,
+    ) -> Result<Self> {
+        let users = tenants.map(|tenant| format!("{tenant}/admin")).chain(["op".to_owned()]);
+        let users: Vec<_> = users.map(|user| format!("user_{user}=\"{PASSWORD}\"")).collect();
+        let [bootstrap, admin] =
+            [free_port()?, free_port()?].map(|port| format!("127.0.0.1:{port}"));
+        let settings = [
+            format!("listeners=SASL_PLAINTEXT://{bootstrap}"),
+            format!("admin.listener={admin}"),
+            format!("plain.sasl.jaas.config=PlainLoginModule required {};", users.join(" ")),
+            "sasl.enabled.mechanisms=PLAIN".to_owned(),
+            "sasl.plain.without.tls=true".to_owned(),
+            "tenant.users=true".to_owned(),
+            "authorizer.class.name=acl".to_owned(),
+            "super.users=User:op".to_owned(),
+        ];
+        let mut broker = strandline.spawn_with(dir, bootstrap, &settings)?;
+        broker.wait_until_listening()?;
+        Ok(Self { broker, admin })
+    }
+
+    pub(super) fn pid(&self) -> u32 {
+        self.broker.pid()
+    }
+
+    /// Sends a request of the operator to the admin port. `line` is its method and path.
+    pub(super) fn administer(&self, line: &str, body: &str) -> Result<()> {
+        let answer = http::send(&self.admin, line, &[OPERATOR], body, TIMEOUT)?;
+        ensure!(answer.status < 300, "{line}: {} {}", answer.status, answer.body);
+        Ok(())
+    }
+
+    /// Creates a tenant, with `limits` that replace those of its plan, and its topic.
+    pub(super) fn create_tenant(
+        &self,
+        name: &str,
+        plan: &str,
+        limits: &Value,
+        partitions: i32,
+    ) -> Result<()> {
+        let tenant = json!({ "name": name, "plan": plan, "limits": limits });
+        self.administer("POST /v1/tenants", &tenant.to_string())?;
+        create_topic(&mut self.connect(name)?, TOPIC, partitions)
+    }
+
+    /// A connection of the tenant's administrator.
+    pub(super) fn connect(&self, tenant: &str) -> Result<Connection> {
+        let mut connection = Connection::open(&self.broker.bootstrap)?;
+        connection.call(&SaslHandshakeRequest { mechanism: "PLAIN".into() }, 1)?;
+        let auth_bytes = format!("\0{tenant}/admin\0{PASSWORD}").into();
+        let answer = connection.call(&SaslAuthenticateRequest { auth_bytes }, 1)?;
+        ensure!(answer.error_code == 0, "login to {tenant}: {:?}", answer.error_message);
+        Ok(connection)
+    }
+}
+
+pub(super) fn create_topic(connection: &mut Connection, name: &str, partitions: i32) -> Result<()> {
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: partitions,
+        replication_factor: -1,
+        ..Default::default()
+    };
+    let request =
+        CreateTopicsRequest { topics: vec![topic], timeout_ms: 60_000, validate_only: false };
+    let answer = connection.call(&request, 5)?;
+    ensure!(answer.topics[0].error_code == 0, "create {name}: {:?}", answer.topics[0]);
+    Ok(())
+}
