@@ -67,6 +67,7 @@ pub(crate) const SUITES: &[Suite] = &[
     logins::SUITE,
     console::SUITE,
     admin::SUITE,
+    tenants::SUITE,
     tenants::PLANS_SUITE,
     cluster::SUITE,
     share::SUITE,

@@ -2,13 +2,36 @@
 //!
 //! `STRANDLINE_TEST_PARTS=NAME,NAME tests/run plans` runs only these of its [`PARTS`].
 
+mod bucket;
+mod commands;
+mod customer;
+mod erasure;
 mod kafka;
+mod life_cycle;
+mod limits;
+mod links;
+mod manual;
+mod metering;
+mod rates;
 mod search;
+mod self_service;
 mod site;
 
 use anyhow::{Result, ensure};
 
-use crate::suite::{Class, Run, Suite, When};
+pub(super) use self::search::search;
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "tenants",
+    about: "a customer from creation to erasure through the admin API, on three brokers with kills",
+    when: When::Always,
+    class: Class::Waiting,
+    budget_seconds: 120,
+    needs: &[Need::Minio],
+    inputs: &[],
+    run: life_cycle::run,
+};
 
 pub(crate) const PLANS_SUITE: Suite = Suite {
     name: "plans",
@@ -16,7 +39,7 @@ pub(crate) const PLANS_SUITE: Suite = Suite {
     when: When::Changed(&["broker", "docs/operations/tenants.md", "tests/src/suites/tenants"]),
     class: Class::Waiting,
     budget_seconds: 300,
-    needs: &[],
+    needs: &[Need::Minio, Need::Faketime],
     inputs: &["docs/operations/tenants.md"],
     run: run_parts,
 };
@@ -27,6 +50,15 @@ const SELECTED: &str = "STRANDLINE_TEST_PARTS";
 type Part = (&'static str, fn(&mut Run) -> Result<()>);
 
 const PARTS: &[Part] = &[
+    ("manual", manual::run),
+    ("bucket", bucket::run),
+    ("links", links::run),
+    ("rates", rates::run),
+    ("metering", metering::run),
+    ("erasure", erasure::run),
+    ("commands", commands::run),
+    ("self_service", self_service::run),
+    ("limits", limits::run),
 ];
 
 fn run_parts(run: &mut Run) -> Result<()> {

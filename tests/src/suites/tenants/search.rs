@@ -19,8 +19,9 @@ const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
-/// The files in and below `path` that contain `marker`.
-pub(crate) fn search(path: &Path, marker: &str) -> Result<Vec<PathBuf>> {
+/// The files in and below `path` that contain any of the `markers`.
+pub(crate) fn search(path: &Path, markers: &[impl AsRef<str>]) -> Result<Vec<PathBuf>> {
+    let markers: Vec<_> = markers.iter().map(|it| memmem::Finder::new(it.as_ref())).collect();
     let (mut found, mut left) = (Vec::new(), vec![path.to_owned()]);
     while let Some(path) = left.pop() {
         let visited = if path.is_dir() {
@@ -29,7 +30,7 @@ pub(crate) fn search(path: &Path, marker: &str) -> Result<Vec<PathBuf>> {
             })
         } else {
             std::fs::read(&path).map(|bytes| {
-                found.extend(contains(&bytes.into(), marker.as_bytes()).then(|| path.clone()));
+                found.extend(contains(&trimmed(bytes), &markers).then(|| path.clone()));
             })
         };
         // Brokers delete files meanwhile.
@@ -41,8 +42,18 @@ pub(crate) fn search(path: &Path, marker: &str) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-fn contains(bytes: &Bytes, marker: &[u8]) -> bool {
-    let has_marker = |bytes: &[u8]| memmem::find(bytes, marker).is_some();
+/// Most of the files of a broker are space that it has reserved.
+fn trimmed(mut bytes: Vec<u8>) -> Bytes {
+    const ZEROS: [u8; 8192] = [0; 8192];
+    while bytes.ends_with(&ZEROS) {
+        // Half of them stay, because a batch can end with zeros.
+        bytes.truncate(bytes.len() - ZEROS.len() / 2);
+    }
+    bytes.into()
+}
+
+fn contains(bytes: &Bytes, markers: &[memmem::Finder<'_>]) -> bool {
+    let has_marker = |bytes: &[u8]| markers.iter().any(|marker| marker.find(bytes).is_some());
     let is_in_batch = |start: usize| {
         let records = RecordBatch::parse(&bytes.slice(start..))
             .and_then(|batch| batch.records(DECOMPRESSED_BYTES_MAX));
@@ -52,7 +63,8 @@ fn contains(bytes: &Bytes, marker: &[u8]) -> bool {
         let mut plain = Vec::new();
         if let Ok(frame) = zstd::Decoder::with_buffer(&bytes[start..]) {
             // Ignored: the beginning of a damaged frame is readable too.
-            let _ = frame.single_frame().take(DECOMPRESSED_BYTES_MAX as u64).read_to_end(&mut plain);
+            let _ =
+                frame.single_frame().take(DECOMPRESSED_BYTES_MAX as u64).read_to_end(&mut plain);
         }
         has_marker(&plain)
     };

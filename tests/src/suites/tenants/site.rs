@@ -61,6 +61,8 @@ pub(super) struct Site {
     pub(super) minio: Option<Minio>,
     /// Those of the brokers that start from now on.
     settings: Vec<(String, String)>,
+    /// And their environment.
+    pub(super) env: Vec<(&'static str, String)>,
 }
 
 #[derive(Debug)]
@@ -97,8 +99,13 @@ impl Site {
         settings: &[(&str, &str)],
     ) -> Result<Self> {
         std::fs::create_dir_all(dir.join("store"))?;
-        let mut site =
-            Self { dir: dir.to_owned(), nodes: Vec::new(), minio: None, settings: Vec::new() };
+        let mut site = Self {
+            dir: dir.to_owned(),
+            nodes: Vec::new(),
+            minio: None,
+            settings: Vec::new(),
+            env: Vec::new(),
+        };
         let mut url = dir.join("store").display().to_string();
         if store == Store::Versioned {
             let minio = site.minio.insert(Minio::start(&dir.join("store"))?);
@@ -148,6 +155,7 @@ impl Site {
     pub(super) fn start_again(&mut self, ids: &[usize]) -> Result<()> {
         for &id in ids {
             let command = strandline("server --config")?.arg(self.write_settings(id)?);
+            let command = self.env.iter().fold(command, |it, (name, value)| it.env(name, value));
             let process = Process::start(&format!("broker {id}"), command)?;
             process.log_to(&self.data(id).with_extension("log"))?;
             self.nodes[id - 1].process = Some(process);
@@ -240,7 +248,7 @@ impl Site {
 
     /// The files of all brokers, also of those that are down, that contain `marker`.
     pub(super) fn search_disks(&self, marker: &str) -> Result<Vec<PathBuf>> {
-        let found = (1..=self.nodes.len()).map(|id| search(&self.data(id), marker));
+        let found = (1..=self.nodes.len()).map(|id| search(&self.data(id), &[marker]));
         Ok(found.collect::<Result<Vec<_>>>()?.concat())
     }
 
@@ -249,10 +257,10 @@ impl Site {
     pub(super) fn search_store(&self, marker: &str) -> Result<Vec<PathBuf>> {
         let store = self.dir.join("store");
         if self.minio.is_none() {
-            return search(&store, marker);
+            return search(&store, &[marker]);
         }
-        let uploads = search(&store.join(".minio.sys/multipart"), marker)?;
-        Ok([search(&store.join(BUCKET), marker)?, uploads].concat())
+        let uploads = search(&store.join(".minio.sys/multipart"), &[marker])?;
+        Ok([search(&store.join(BUCKET), &[marker])?, uploads].concat())
     }
 
     /// The complete lines of all brokers' audit logs.

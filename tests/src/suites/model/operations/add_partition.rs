@@ -9,7 +9,7 @@ use strandline_protocol::messages::create_partitions_request::CreatePartitionsTo
 use super::produce::write_some;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::Topic;
-use crate::suites::model::world::{TIMEOUT_MS, World, check, persist};
+use crate::suites::model::world::{PARTITIONS_MAX, TIMEOUT_MS, World, check, persist};
 
 pub(super) const OPERATION: Operation = Operation {
     name: "add-partition",
@@ -19,11 +19,11 @@ pub(super) const OPERATION: Operation = Operation {
     run,
 };
 
-const PARTITIONS_MAX: usize = 3;
-
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let has_room = |topic: &Topic| topic.logs.len() < PARTITIONS_MAX;
-    let Some((name, mut topic)) = world.pick_topic(random, has_room) else {
+    let picked = world.pick_topic(random, has_room);
+    let Some((name, mut topic)) = picked.filter(|(name, _)| world.reference().has_room(name, 0, 1))
+    else {
         return Ok(Done::NotApplicable);
     };
     topic.add_partition();

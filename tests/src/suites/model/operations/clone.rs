@@ -5,7 +5,7 @@ use rand::Rng as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::split;
+use crate::suites::model::reference::{TENANT, qualified, split};
 use crate::suites::model::world::{World, now, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -48,14 +48,19 @@ pub(super) fn is_too_old(world: &World, time: i64) -> bool {
 /// Runs a command that creates the topic `name` from its state at a time. Returns false if that
 /// state has become too old.
 pub(super) fn create_from_store(
-    world: &World,
+    world: &mut World,
     words: &str,
     name: &str,
     at: Option<i64>,
 ) -> Result<bool> {
-    world.note(words);
+    let as_tenant = world.is_tenants_turn(name);
+    world.note(format_args!("{words}, as its tenant: {as_tenant}"));
+    let command = || match as_tenant {
+        true => world.as_tenant(world.cluster.admin(&words.replace(&qualified(TENANT, ""), ""))?),
+        false => world.cluster.admin(words),
+    };
     persist(|| {
-        let Err(error) = world.cluster.admin(words)?.output() else {
+        let Err(error) = command()?.output() else {
             return Ok(true);
         };
         world.note(format_args!("{error:#}"));

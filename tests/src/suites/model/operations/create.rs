@@ -28,6 +28,11 @@ pub(super) fn create(
     name: &str,
     is_tiered: bool,
 ) -> Result<()> {
+    let topic = draw_topic(world, random, is_tiered);
+    create_drawn(world, random, name, topic)
+}
+
+pub(super) fn draw_topic(world: &mut World, random: &mut SmallRng, is_tiered: bool) -> Topic {
     let replicas = random.random_range(2..=3);
     let mut all = configs(&[
         ("remote.storage.enable", &is_tiered.to_string()),
@@ -37,8 +42,16 @@ pub(super) fn create(
     for (config, values) in CHOICES {
         all.extend(configs(&[(config, values[random.random_range(0..values.len())])]));
     }
-    let topic = Topic::new(world.next_number(), random.random_range(1..=2), replicas, all);
-    world.note(format_args!("create {name} with {replicas} replicas: {:?}", topic.configs));
+    Topic::new(world.next_number(), random.random_range(1..=2), replicas, all)
+}
+
+pub(super) fn create_drawn(
+    world: &mut World,
+    random: &mut SmallRng,
+    name: &str,
+    topic: Topic,
+) -> Result<()> {
+    world.note(format_args!("create {name} with {} replicas: {:?}", topic.replicas, topic.configs));
     persist(|| world.cluster.address().create_topic(name, &topic))?;
     world.put_topic(name, topic)?;
     write_some(world, random, name)

@@ -29,8 +29,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
 
 pub(super) fn delete(world: &mut World, name: &str) -> Result<()> {
     let (topic, began) = (world.topic(name)?, now());
-    world.note(format_args!("delete {name}"));
-    persist(|| world.cluster.address().delete_topic(name))?;
+    let as_tenant = world.is_tenants_turn(name);
+    world.note(format_args!("delete {name}, as its tenant: {as_tenant}"));
+    persist(|| world.cluster.address().delete_topic(name, as_tenant))?;
     let is_stored = topic.is_tiered() && world.cluster.is_whole() && now() - began < UPLOAD_WAIT_MS;
     let reference = world.timeline.change();
     reference.topics.remove(name);

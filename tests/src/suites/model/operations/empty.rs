@@ -1,5 +1,5 @@
 //! Deletes everything. Once retention has passed, the disks must have no records, and the store only
-//! the cluster's identity and its last restore point.
+//! the cluster's identity, its last restore point, its bills and its list of erasures.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -23,6 +23,9 @@ const RETENTION_MS: i64 = 1_000;
 /// One object of each kind stays: the owner, the lineage of a restored cluster, and its last point.
 const KEPT: [&str; 3] = ["/owner", ".life", ".point"];
 
+/// These stay as well: the bills, and the erasures that every restore must honour.
+const RECORDS: [&str; 2] = ["usage", "erasure"];
+
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     decide_all(world, random)?;
     if world.reference().topics.values().any(|topic| topic.is_linked) {
@@ -38,6 +41,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         let mut left = files(&world.cluster.store)?;
         // A broker that is killed during an upload leaves a file that is not an object.
         left.retain(|path| !path.to_string_lossy().contains('#'));
+        left.retain(|path| !RECORDS.iter().any(|kind| path.extension() == Some(kind.as_ref())));
         for kept in KEPT {
             if let Some(at) = left.iter().position(|path| path.to_string_lossy().ends_with(kept)) {
                 left.remove(at);

@@ -68,6 +68,7 @@ pub(super) fn follow_source(world: &mut World) -> Result<()> {
     let Source { name, topic: source, .. } = world.source.as_ref().context("no source")?;
     let mut topic = world.topic(name).unwrap_or_else(|_| {
         let mut topic = Topic { history, replicas: 3, is_linked: true, ..source.clone() };
+        topic.is_original = false;
         topic.configure(&configs(&[("remote.storage.enable", "true")]));
         topic
     });

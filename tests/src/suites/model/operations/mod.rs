@@ -16,8 +16,10 @@ mod cutover;
 mod damage;
 mod delete;
 mod delete_records;
+mod delete_tenant;
 mod drill;
 mod empty;
+mod erase;
 mod every_path;
 mod every_point;
 mod evict;
@@ -25,6 +27,7 @@ mod expire;
 mod follow;
 mod grant;
 mod kill;
+mod limit;
 mod link;
 mod move_tier;
 mod older_disks;
@@ -35,9 +38,11 @@ mod reassign;
 mod replace_broker;
 mod restore;
 mod restore_copy;
+mod restore_tenant;
 mod snapshot;
 mod store_lost;
 mod store_outage;
+mod suspend;
 mod tenant;
 mod transact;
 mod undelete;
@@ -77,6 +82,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
     restore_copy::OPERATION,
     drill::OPERATION,
     api::OPERATION,
+    limit::OPERATION,
+    suspend::OPERATION,
+    erase::OPERATION,
+    delete_tenant::OPERATION,
+    restore_tenant::OPERATION,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,

@@ -9,7 +9,6 @@ use strandline_protocol::messages::alter_partition_reassignments_request::{
 };
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::split;
 use crate::suites::model::world::{TIMEOUT_MS, World, check, persist, pick, pick_partition};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -21,9 +20,7 @@ pub(super) const OPERATION: Operation = Operation {
 };
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    let picked = pick(random, &world.reference().topics);
-    // The operator cannot name a tenant's topic, and a tenant may not move replicas.
-    let Some((name, topic)) = picked.filter(|(name, _)| split(name).0.is_empty()) else {
+    let Some((name, topic)) = pick(random, &world.reference().topics) else {
         return Ok(Done::NotApplicable);
     };
     let partition_index = pick_partition(random, topic).0;

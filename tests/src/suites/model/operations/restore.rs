@@ -80,11 +80,14 @@ pub(super) fn restore(world: &mut World, at: Option<i64>, has_all_records: bool)
     let report = world.cluster.found(&restore_words(at))?;
     let mut window = world.timeline.window(at);
     window.has_all_records = has_all_records;
-    let mut state = identify(world, &window, &world.cluster.address(), &report)?;
+    let mut state = identify(world, &window, world.cluster.any(), &report)?;
     for topic in state.topics.values_mut() {
         topic.history = world.next_number();
     }
     *world.timeline.change() = state;
+    if world.reference().terms.is_suspended {
+        world.set_suspended(false)?;
+    }
     // From here on the newest point is one of the restored cluster.
     world.snapshot().map(drop)
 }

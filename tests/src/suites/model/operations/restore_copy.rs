@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::restore::usable_points;
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Mismatch, Reference, Window};
-use crate::suites::model::world::{Address, Node, World, now, persist, pick};
+use crate::suites::model::reference::{Mismatch, Reference, Seen, Window};
+use crate::suites::model::world::{Node, Ports, World, now, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
     name: "restore-copy",
@@ -52,6 +52,9 @@ pub(super) fn check_copy(
     at: Option<i64>,
     is_gone: impl Fn(&World, i64) -> Result<bool>,
 ) -> Result<()> {
+    if at.is_some_and(|at| !world.timeline.is_known(at)) {
+        return Ok(());
+    }
     let number = world.next_number();
     world.note(format_args!("copy-{number} at {at:?}"));
     let (dir, store) = (world.dir.join(format!("copy-{number}")), world.dir.join("store-of-copy"));
@@ -62,7 +65,7 @@ pub(super) fn check_copy(
         let checked = report.and_then(|report| {
             node.spawn(node.command("server", &store)?)?;
             node.wait_until_ready()?;
-            identify(world, &world.timeline.window(at), &node.ports.address(), &report)
+            identify(world, &world.timeline.window(at), node.ports, &report)
         });
         checked.with_context(|| format!("copy-{number}, restored at {at:?}"))?;
         node.kill()?;
@@ -75,15 +78,22 @@ pub(super) fn check_copy(
 }
 
 /// Finds the state that a restored cluster has, and checks what the restore has reported about it.
+/// A tenant that is suspended in that state is resumed, so that it can be read.
 pub(super) fn identify(
     world: &World,
     window: &Window<'_>,
-    address: &Address,
+    ports: Ports,
     report: &str,
 ) -> Result<Reference> {
     let rows: Vec<Value> = serde_json::from_str(report).with_context(|| report.to_owned())?;
     let source = world.source.as_ref().map(|source| &source.topic);
-    let state = persist(|| Ok(window.identify(&address.observe()?, source)?));
+    let terms = persist(|| ports.terms())?;
+    if terms.is_suspended {
+        persist(|| ports.check_locked_out())?;
+        persist(|| ports.set_suspended(false))?;
+    }
+    let observe = || anyhow::Ok(Seen { terms, ..ports.address().observe()? });
+    let state = persist(|| Ok(window.identify(&observe()?, source)?));
     let state =
         state.with_context(|| format!("the restore reported {}", Value::from(rows.clone())))?;
     // A link may have created its topic again since.

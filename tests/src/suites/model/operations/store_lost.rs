@@ -9,7 +9,7 @@ use super::produce::write_some;
 use super::restore_copy::{check_copy, may_have_expired};
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::split;
-use crate::suites::model::world::{PASSWORD, TENANT_ADMIN, World, configs, persist, strandline};
+use crate::suites::model::world::{World, configs, persist, strandline};
 
 pub(super) const OPERATION: Operation = Operation {
     name: "store-lost",
@@ -54,15 +54,8 @@ fn download(world: &World, name: &str) -> Result<()> {
     if tenant.is_empty() {
         return persist(|| world.cluster.client(&words)?.output().map(drop));
     }
-    let file = world.dir.join("tenant.properties");
-    let properties = format!(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=\
-         org.apache.kafka.common.security.scram.ScramLoginModule required \
-         username=\"{TENANT_ADMIN}\" password=\"{PASSWORD}\";\n"
-    );
-    std::fs::write(&file, properties)?;
     persist(|| {
         let command = strandline(&words)?.args(["--bootstrap", &world.cluster.address().sasl]);
-        command.arg("--command-config").arg(&file).output().map(drop)
+        world.as_tenant(command)?.output().map(drop)
     })
 }

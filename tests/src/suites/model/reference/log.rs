@@ -127,6 +127,11 @@ impl Log {
         self.first_open_from(0)
     }
 
+    /// The text that only each of its records has.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &String> {
+        self.entries.values().map(|(record, _)| &record.id)
+    }
+
     pub(crate) fn has_record_after(&self, time: i64) -> bool {
         self.entries.values().any(|(record, _)| record.timestamp > time)
     }

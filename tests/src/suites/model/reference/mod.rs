@@ -5,6 +5,7 @@
 mod log;
 mod mismatch;
 mod seen;
+mod tenant;
 mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use self::log::{Log, Outcome, Record};
 pub(crate) use self::mismatch::Mismatch;
 pub(crate) use self::seen::{Read, Rights, Seen, SeenLog, SeenTopic};
+pub(crate) use self::tenant::{Erased, TENANT, Terms, is_tenants};
 pub(crate) use self::timeline::{Timeline, Window};
 
 /// The only `retention.ms` that ends within a history.
@@ -32,6 +34,7 @@ pub(crate) struct Reference {
     pub(crate) users: BTreeSet<String>,
     /// Who may read which topic: the user and the topic.
     pub(crate) acls: BTreeSet<(String, String)>,
+    pub(crate) terms: Terms,
 }
 
 #[derive(Debug, Clone)]
@@ -39,6 +42,10 @@ pub(crate) struct Topic {
     /// While this is unchanged, each offset keeps its record. It changes when the topic is
     /// recreated, undeleted or restored.
     pub(crate) history: u64,
+    /// The same in a topic and in all copies of it.
+    pub(crate) family: u64,
+    /// Whether it is no copy of another topic, here or in a link's source.
+    pub(crate) is_original: bool,
     /// The configs that were set. Others are not compared.
     pub(crate) configs: Configs,
     pub(crate) replicas: usize,
@@ -74,6 +81,9 @@ impl Reference {
         let names: Vec<_> = self.served(path).map(|(name, _)| name).collect();
         Mismatch::unless_equal("other topics", "", &names, &seen.topics.keys().collect())?;
         Mismatch::unless_equal("other ACLs", "", &self.acls, &seen.acls)?;
+        if path != Path::Replica {
+            Mismatch::unless_equal("other terms", TENANT, &self.terms, &seen.terms)?;
+        }
         let users: Vec<_> = self.users.iter().collect();
         Mismatch::unless_equal("other users", "", &users, &seen.users.keys().collect())?;
         for (user, rights) in &seen.users {
@@ -117,8 +127,10 @@ impl Reference {
 impl Topic {
     pub(crate) fn new(history: u64, partitions: usize, replicas: usize, configs: Configs) -> Self {
         let logs = vec![Log::default(); partitions];
-        let offsets = Offsets::new();
-        let mut topic = Self { history, configs, replicas, is_linked: false, logs, offsets };
+        let (family, offsets) = (history, Offsets::new());
+        let (is_original, is_linked) = (true, false);
+        let mut topic =
+            Self { history, family, is_original, configs, replicas, is_linked, logs, offsets };
         topic.configure(&Configs::new());
         topic
     }
@@ -146,6 +158,7 @@ impl Topic {
     /// transactions are aborted.
     pub(crate) fn copy(&self, history: u64) -> Self {
         let mut copy = Self { history, is_linked: false, offsets: Offsets::new(), ..self.clone() };
+        copy.is_original = false;
         copy.logs.iter_mut().for_each(Log::abort_open);
         copy
     }

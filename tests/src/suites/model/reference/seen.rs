@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Configs, Offsets, Record};
+use super::{Configs, Offsets, Record, Terms};
 
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
@@ -10,6 +10,7 @@ pub(crate) struct Seen {
     /// The users who can log in.
     pub(crate) users: BTreeMap<String, Rights>,
     pub(crate) acls: BTreeSet<(String, String)>,
+    pub(crate) terms: Terms,
 }
 
 /// The topics of one user.

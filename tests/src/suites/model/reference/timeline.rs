@@ -5,7 +5,9 @@
 //! before T up to the last change that had begun at T. For the time of an acknowledged point, that
 //! is exactly one state.
 
-use super::{Configs, Mismatch, Path, Reference, Seen, SeenTopic, Topic};
+use std::ops::Range;
+
+use super::{Configs, Erased, Mismatch, Path, Reference, Seen, SeenTopic, Topic};
 
 /// Times are milliseconds since 1970.
 #[derive(Debug)]
@@ -17,6 +19,8 @@ pub(crate) struct Timeline {
     /// No change that is still to be recorded has begun before this time.
     quiet_until: i64,
     has_lost_points: bool,
+    /// The times at which the cluster had states that are not recorded.
+    unknown: Vec<Range<i64>>,
 }
 
 /// The states that a restore may return, oldest first.
@@ -34,6 +38,7 @@ impl Timeline {
             points: Vec::new(),
             quiet_until: 0,
             has_lost_points: false,
+            unknown: Vec::new(),
         }
     }
 
@@ -63,6 +68,32 @@ impl Timeline {
     pub(crate) fn lose_points(&mut self) {
         self.points.clear();
         self.has_lost_points = true;
+    }
+
+    /// An erasure changes the past too.
+    pub(crate) fn erase(&mut self, erased: Erased) {
+        self.states.iter_mut().for_each(|(_, state)| state.erase(erased));
+    }
+
+    /// Whether an erasure leaves something to make a restore point of, now and at every point.
+    pub(crate) fn keeps_tiered_topic(&self, erased: Erased) -> bool {
+        self.points().map(|(_, state)| state).chain([self.current()]).all(|state| {
+            state.topics.iter().any(|(name, it)| it.is_tiered() && !erased.covers(name, it))
+        })
+    }
+
+    /// The topics of all states.
+    pub(crate) fn all_topics(&self) -> impl Iterator<Item = (&String, &Topic)> {
+        self.states.iter().flat_map(|(_, state)| &state.topics)
+    }
+
+    /// Notes that a restore to these times may return states that are not recorded.
+    pub(crate) fn forget(&mut self, times: Range<i64>) {
+        self.unknown.push(times);
+    }
+
+    pub(crate) fn is_known(&self, time: i64) -> bool {
+        !self.unknown.iter().any(|times| times.contains(&time))
     }
 
     /// Whether a point with this time must be complete. After the store was lost, those before the

@@ -9,6 +9,7 @@ mod producer;
 mod requests;
 mod session;
 mod source;
+mod tenant;
 mod waiting;
 
 use std::collections::BTreeMap;
@@ -34,6 +35,8 @@ use super::reference::{Configs, Mismatch, Path, Reference, Timeline, Topic, qual
 /// Few, so that names are used again.
 const TOPIC_NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
+pub(crate) const PARTITIONS_MAX: usize = 3;
+
 /// The ports of one history.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WorldPorts {
@@ -57,6 +60,8 @@ pub(crate) struct World {
     pub(crate) transactions: BTreeMap<usize, Producer>,
     /// Whether there was a fault that brokers rightly log errors about.
     pub(crate) expects_errors: bool,
+    /// If so, its name is no longer free for a tenant that exists only by name.
+    pub(crate) has_deleted_tenant: bool,
     last_number: u64,
     trace: File,
 }
@@ -97,6 +102,7 @@ impl World {
             replica: None,
             transactions: BTreeMap::new(),
             expects_errors: false,
+            has_deleted_tenant: false,
             last_number: 0,
         })
     }
@@ -161,7 +167,7 @@ impl World {
     /// Reads everything from the cluster, and compares it with the reference.
     pub(crate) fn compare(&self) -> Result<()> {
         let path = if self.cluster.is_whole() { Path::WholeCluster } else { Path::SomeBrokers };
-        persist(|| Ok(self.reference().compare(&self.cluster.address().observe()?, path)?))
+        persist(|| Ok(self.reference().compare(&self.cluster.any().observe()?, path)?))
     }
 
     /// Waits until every broker that is up knows a topic as the reference does, or has forgotten it.
@@ -217,14 +223,23 @@ impl World {
 
     /// A name for a new topic of a tenant.
     pub(crate) fn pick_free_name(&self, random: &mut SmallRng, tenant: &str) -> Option<String> {
-        let names = TOPIC_NAMES.into_iter().map(|name| qualified(tenant, name));
-        pick(random, names.filter(|name| self.is_free(name)))
+        pick(random, self.unused_names(tenant).filter(|name| self.is_free(name)))
     }
 
-    /// Whether a topic with this name can be created, and then be read by somebody.
+    pub(crate) fn unused_names(&self, tenant: &str) -> impl Iterator<Item = String> {
+        let names = TOPIC_NAMES.map(|name| qualified(tenant, name));
+        names.into_iter().filter(|name| !self.reference().topics.contains_key(name))
+    }
+
+    pub(crate) fn has_tenant(&self) -> bool {
+        self.reference().users.contains(TENANT_ADMIN)
+    }
+
+    /// Whether any topic with this name can be created, and then be read by somebody.
     pub(crate) fn is_free(&self, name: &str) -> bool {
-        let has_owner = split(name).0.is_empty() || self.reference().users.contains(TENANT_ADMIN);
-        has_owner && !self.reference().topics.contains_key(name)
+        (split(name).0.is_empty() || self.has_tenant())
+            && !self.reference().topics.contains_key(name)
+            && self.reference().has_room(name, 1, PARTITIONS_MAX)
     }
 
     /// Adds a line to `trace.txt`, which a failed history keeps.

@@ -34,7 +34,7 @@ const KEYS: u32 = 12;
 
 #[derive(Debug)]
 pub(crate) struct Producer {
-    tenant: String,
+    pub(crate) tenant: String,
     /// The producer id and epoch, unless it is a plain producer.
     identity: Option<(i64, i16)>,
     transactional_id: Option<String>,

@@ -32,6 +32,13 @@ pub(crate) fn configs(pairs: &[(&str, &str)]) -> Configs {
 
 impl Address {
     pub(crate) fn create_topic(&self, name: &str, topic: &Topic) -> Result<()> {
+        let (code, message) = self.try_to_create_topic(name, topic)?;
+        let created = check(code, &[ErrorCode::TopicAlreadyExists]);
+        created.with_context(|| format!("create {name}: {message}"))
+    }
+
+    /// Returns the error code and the message.
+    pub(crate) fn try_to_create_topic(&self, name: &str, topic: &Topic) -> Result<(i16, String)> {
         let (session, name) = self.owner_of(name)?;
         let config = |(name, value): (&String, &String)| CreatableTopicConfig {
             name: name.as_str().into(),
@@ -46,12 +53,13 @@ impl Address {
         }];
         let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
         let result = session.ask(&request)?.topics.pop().context("no answer")?;
-        check(result.error_code, &[ErrorCode::TopicAlreadyExists])
-            .with_context(|| format!("create {name}: {:?}", result.error_message))
+        Ok((result.error_code, result.error_message.unwrap_or_default().to_string()))
     }
 
-    pub(crate) fn delete_topic(&self, name: &str) -> Result<()> {
-        let (session, name) = self.owner_of(name)?;
+    /// Deletes a topic as its tenant, or as the operator.
+    pub(crate) fn delete_topic(&self, name: &str, as_tenant: bool) -> Result<()> {
+        let (session, name) =
+            if as_tenant { self.owner_of(name)? } else { (self.open(None)?, name) };
         let topics = vec![DeleteTopicState { name: Some(name.into()), ..Default::default() }];
         let request = DeleteTopicsRequest { topics, timeout_ms: TIMEOUT_MS, ..Default::default() };
         let result = session.ask(&request)?.responses.pop().context("no answer")?;

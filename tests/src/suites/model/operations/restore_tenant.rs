@@ -1,0 +1,68 @@
+//! `tenant restore` to an acknowledged point. Nothing outside the tenant may change.
+
+use anyhow::Result;
+use rand::rngs::SmallRng;
+
+use super::clone::is_too_old;
+use super::produce::write_some;
+use super::{Done, Needs, Operation, Role};
+use crate::suites::model::reference::{Reference, TENANT, is_tenants};
+use crate::suites::model::world::{TENANT_ADMIN, World, past_now, persist, pick};
+
+pub(super) const OPERATION: Operation = Operation {
+    name: "restore-tenant",
+    role: Role::Optional,
+    needs: Needs::Everything,
+    after: Some("tenant"),
+    run,
+};
+
+fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
+    if !world.has_tenant() {
+        return Ok(Done::NotApplicable);
+    }
+    if candidates(world).is_empty() {
+        world.snapshot()?;
+    }
+    let Some((at, former)) = pick(random, candidates(world)) else {
+        return Ok(Done::NotApplicable);
+    };
+    let own = world.reference().topics.keys().filter(|name| is_tenants(name));
+    if let Some(name) = pick(random, own.cloned()) {
+        write_some(world, random, &name)?;
+    }
+    world.set_suspended(true)?;
+    let (began, words) = (past_now(), format!("tenant restore {TENANT} --at {at}"));
+    world.note(&words);
+    let is_restored = persist(|| match world.cluster.admin(&words)?.output() {
+        Ok(_) => Ok(true),
+        Err(error) => {
+            world.note(format_args!("{error:#}"));
+            if is_too_old(world, at) { Ok(false) } else { Err(error) }
+        }
+    })?;
+    if is_restored {
+        let mut state = world.reference().clone();
+        state.restore_tenant(&former, || world.next_number());
+        *world.timeline.change() = state;
+        world.transactions.retain(|_, producer| producer.tenant != TENANT);
+    }
+    world.set_suspended(false)?;
+    // The restore replaces one thing after the other, in an order that it does not promise.
+    let ended = world.snapshot()?;
+    world.timeline.forget(began..ended);
+    world.compare()?;
+    Ok(if is_restored { Done::Yes } else { Done::NotApplicable })
+}
+
+/// The points at which the tenant existed, and had no more than it may have now.
+fn candidates(world: &World) -> Vec<(i64, Reference)> {
+    let unused = Reference { terms: world.reference().terms, ..Reference::default() };
+    let points = world.timeline.points().filter(|(time, state)| {
+        let (topics, partitions) = state.used();
+        state.users.contains(TENANT_ADMIN)
+            && unused.has_room(TENANT_ADMIN, topics, partitions)
+            && !is_too_old(world, *time)
+    });
+    points.map(|(time, state)| (time, state.clone())).collect()
+}

@@ -1,0 +1,76 @@
+//! The one tenant: what it may have, and what an erasure or its restore makes of a state.
+
+use super::{Reference, Topic, split};
+
+pub(crate) const TENANT: &str = "acme";
+
+/// What the operator has decided about the tenant. Without a tenant, nothing is limited.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Terms {
+    pub(crate) topics_max: Option<usize>,
+    pub(crate) partitions_max: Option<usize>,
+    pub(crate) is_suspended: bool,
+}
+
+/// What an erasure removes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Erased {
+    /// A topic and all copies of it.
+    Family(u64),
+    Tenant,
+}
+
+/// Whether a topic or a user belongs to the tenant.
+pub(crate) fn is_tenants(name: &str) -> bool {
+    split(name).0 == TENANT
+}
+
+impl Erased {
+    pub(crate) fn covers(self, name: &str, topic: &Topic) -> bool {
+        match self {
+            Self::Family(family) => topic.family == family,
+            Self::Tenant => is_tenants(name),
+        }
+    }
+}
+
+impl Reference {
+    /// The numbers of the tenant's topics and partitions.
+    pub(crate) fn used(&self) -> (usize, usize) {
+        let own = self.topics.iter().filter(|(name, _)| is_tenants(name));
+        (own.clone().count(), own.map(|(_, topic)| topic.logs.len()).sum())
+    }
+
+    /// Whether the owner of the topic `name` may add so many topics and partitions.
+    pub(crate) fn has_room(&self, name: &str, topics: usize, partitions: usize) -> bool {
+        let fits =
+            |used, more, max: Option<usize>| more == 0 || max.is_none_or(|it| used + more <= it);
+        let used = self.used();
+        !is_tenants(name)
+            || (fits(used.0, topics, self.terms.topics_max)
+                && fits(used.1, partitions, self.terms.partitions_max))
+    }
+
+    pub(crate) fn erase(&mut self, erased: Erased) {
+        self.topics.retain(|name, topic| !erased.covers(name, topic));
+        self.deleted.retain(|name, (topic, _)| !erased.covers(name, topic));
+        if matches!(erased, Erased::Tenant) {
+            self.users.retain(|user| !is_tenants(user));
+            self.acls.retain(|(user, _)| !is_tenants(user));
+            self.terms = Terms::default();
+        }
+    }
+
+    /// Gives the tenant what it had in the `former` state, but for its terms.
+    pub(crate) fn restore_tenant(&mut self, former: &Self, mut next_history: impl FnMut() -> u64) {
+        let terms = self.terms;
+        self.erase(Erased::Tenant);
+        self.terms = terms;
+        for (name, topic) in former.topics.iter().filter(|(name, _)| is_tenants(name)) {
+            let topic = Topic { offsets: topic.offsets.clone(), ..topic.copy(next_history()) };
+            self.topics.insert(name.clone(), topic);
+        }
+        self.users.extend(former.users.iter().filter(|user| is_tenants(user)).cloned());
+        self.acls.extend(former.acls.iter().filter(|(user, _)| is_tenants(user)).cloned());
+    }
+}
