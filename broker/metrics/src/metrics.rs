@@ -15,6 +15,7 @@ use prometheus_client::registry::Registry;
 
 use super::declared::find;
 use super::histogram::Histogram;
+use super::meter::{Measure, Meter, Meters};
 use super::samples::{MetricsSource, Sources};
 use super::snapshot::{Reading, Snapshot};
 use super::tenants::{TenantMetrics, Tenants};
@@ -32,7 +33,7 @@ const TOPIC_SERIES: usize = 4;
 const TOPIC_SHARE: usize = 2;
 
 /// Maximum number of tenants with their own series. It is independent of the series limit, because
-/// tenants are billed by these metrics.
+/// tenants may be billed by these metrics.
 const TENANTS_MAX: usize = 10_000;
 
 /// Label value for topics and tenants beyond the limit.
@@ -86,10 +87,16 @@ pub struct TopicMetrics {
     out_records: Counter,
     /// `None` for a topic without a tenant.
     tenant: Option<TenantMetrics>,
+    meter: Option<Arc<dyn Meter>>,
 }
 
 impl TopicMetrics {
-    /// Counts an appended batch.
+    /// The durable counters of a tenant's topic.
+    pub fn meter(&self) -> Option<&Arc<dyn Meter>> {
+        self.meter.as_ref()
+    }
+
+    /// Counts an appended batch. It is metered only when it is acknowledged.
     pub fn appended(&self, bytes: u64, records: u64) {
         self.in_bytes.inc_by(bytes);
         self.in_records.inc_by(records);
@@ -104,6 +111,9 @@ impl TopicMetrics {
         self.out_records.inc_by(records);
         if let Some(tenant) = &self.tenant {
             tenant.out_bytes.inc_by(bytes);
+        }
+        if let Some(meter) = &self.meter {
+            meter.add(Measure::OutBytes, bytes);
         }
     }
 }
@@ -140,6 +150,7 @@ pub struct Metrics {
     topics_max: usize,
     topic_families: [Family<Labels, Counter>; 4],
     tenants: Arc<Tenants>,
+    meters: OnceLock<Arc<dyn Meters>>,
     /// Connections accepted since start.
     pub connections_accepted: Counter,
     refused: Family<Labels, Counter>,
@@ -228,6 +239,7 @@ impl Metrics {
             topics_max,
             topic_families,
             tenants,
+            meters: OnceLock::new(),
             connections_accepted,
             refused,
             refused_by_reason: Mutex::default(),
@@ -254,15 +266,29 @@ impl Metrics {
         })
     }
 
+    /// Meters the tenants and topics whose metrics are requested from now on. Only the first call
+    /// has an effect.
+    pub fn set_meters(&self, meters: Arc<dyn Meters>) {
+        let _ = self.meters.set(meters);
+    }
+
+    fn meter(&self, tenant: &str, topic: &str) -> Option<Arc<dyn Meter>> {
+        self.meters.get().filter(|_| !tenant.is_empty())?.meter(tenant, topic)
+    }
+
     /// The counters of a tenant. Frequent callers must keep them.
     pub fn tenant(&self, name: &str) -> TenantMetrics {
-        self.tenants.get(name)
+        TenantMetrics { meter: self.meter(name, ""), ..self.tenants.get(name) }
     }
 
     /// The metrics of a topic; `tenant` is empty if it has none. Frequent callers must keep them.
     pub fn topic(&self, tenant: &str, name: &str) -> TopicMetrics {
+        TopicMetrics { meter: self.meter(tenant, name), ..self.topic_series(tenant, name) }
+    }
+
+    fn topic_series(&self, tenant: &str, name: &str) -> TopicMetrics {
         let name = &*topic_label(tenant, name);
-        let tenant = (!tenant.is_empty()).then(|| self.tenant(tenant));
+        let tenant = (!tenant.is_empty()).then(|| self.tenants.get(tenant));
         let mut topics = self.topics.lock();
         if let Some(metrics) = topics.get(name) {
             return metrics.clone();
@@ -276,6 +302,7 @@ impl Metrics {
             out_bytes: out_bytes.get_or_create_owned(&labels),
             out_records: out_records.get_or_create_owned(&labels),
             tenant,
+            meter: None,
         };
         topics.insert(label.to_owned(), metrics.clone());
         metrics

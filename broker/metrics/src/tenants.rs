@@ -6,6 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
+use super::meter::{Measure, Meter};
 use super::metrics::OTHERS;
 use super::samples::{MetricsSource, Sample};
 
@@ -18,6 +19,20 @@ pub struct TenantMetrics {
     pub out_bytes: Counter,
     /// Answered requests.
     pub requests: Counter,
+    pub(super) meter: Option<Arc<dyn Meter>>,
+}
+
+impl TenantMetrics {
+    /// Counts an answered request.
+    pub fn answered(&self) {
+        self.requests.inc();
+        self.meter.iter().for_each(|meter| meter.add(Measure::Requests, 1));
+    }
+
+    /// Counts a new connection.
+    pub fn connected(&self) {
+        self.meter.iter().for_each(|meter| meter.add(Measure::Connections, 1));
+    }
 }
 
 /// The counters of all tenants.

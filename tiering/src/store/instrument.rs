@@ -3,6 +3,7 @@
 //! These numbers determine the cost, because PUT and GET are billed per request. They count the
 //! driver's requests; retries inside the S3 client are not visible here.
 
+use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,10 +18,15 @@ use object_store::{
     CopyOptions, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload, ObjectMeta,
     ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result, UploadPart,
 };
+use parking_lot::Mutex;
+use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 
 use super::classify::class_of;
 use crate::error::StoreFaultClass;
+
+/// Maximum number of topics whose requests are counted until they are taken.
+const TOPICS_MAX: usize = 100_000;
 
 /// Operations of an object store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -84,6 +90,7 @@ struct OperationCounters {
 #[derive(Debug, Default)]
 pub struct StoreStats {
     operations: [OperationCounters; Operation::ALL.len()],
+    topics: Mutex<HashMap<Uuid, u64>>,
 }
 
 /// The counters of one operation at one moment.
@@ -128,7 +135,18 @@ impl StoreStats {
         self.operations[operation as usize].requests.load(Ordering::Relaxed)
     }
 
-    fn request(&self, operation: Operation, micros: u128) {
+    /// The requests for the objects of each topic since the last call.
+    pub(crate) fn take_topic_requests(&self) -> HashMap<Uuid, u64> {
+        std::mem::take(&mut self.topics.lock())
+    }
+
+    fn request(&self, operation: Operation, topic_id: Option<Uuid>, micros: u128) {
+        if let Some(topic_id) = topic_id {
+            let mut topics = self.topics.lock();
+            if topics.len() < TOPICS_MAX {
+                *topics.entry(topic_id).or_default() += 1;
+            }
+        }
         let counters = &self.operations[operation as usize];
         counters.requests.fetch_add(1, Ordering::Relaxed);
         counters.micros.fetch_add(u64::try_from(micros).unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -142,6 +160,11 @@ impl StoreStats {
         let class = class_of(error) as usize;
         self.operations[operation as usize].errors[class].fetch_add(1, Ordering::Relaxed);
     }
+}
+
+/// The topic of a key or prefix that begins with `CLUSTER/TOPIC`.
+fn topic_of(key: &Path) -> Option<Uuid> {
+    key.as_ref().split('/').nth(1)?.parse().ok()
 }
 
 /// A store that counts.
@@ -164,9 +187,10 @@ impl InstrumentedStore {
 
     fn count_listing(
         &self,
+        prefix: Option<&Path>,
         listing: BoxStream<'static, Result<ObjectMeta>>,
     ) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.stats.request(Operation::List, 0);
+        self.stats.request(Operation::List, prefix.and_then(topic_of), 0);
         let stats = Arc::clone(&self.stats);
         let count = move |entry: &Result<ObjectMeta>| {
             if let Err(error) = entry {
@@ -179,11 +203,13 @@ impl InstrumentedStore {
     async fn count<T>(
         &self,
         operation: Operation,
+        key: Option<&Path>,
         request: impl Future<Output = Result<T>>,
     ) -> Result<T> {
         let started = self.clock.monotonic();
         let result = request.await;
-        self.stats.request(operation, self.clock.monotonic().saturating_sub(started).as_micros());
+        let micros = self.clock.monotonic().saturating_sub(started).as_micros();
+        self.stats.request(operation, key.and_then(topic_of), micros);
         if let Err(error) = &result {
             self.stats.failed(operation, error);
         }
@@ -212,8 +238,9 @@ impl ObjectStore for InstrumentedStore {
         opts: PutOptions,
     ) -> Result<PutResult> {
         let bytes = payload.content_length();
-        let result =
-            self.count(Operation::Put, self.inner.put_opts(location, payload, opts)).await?;
+        let result = self
+            .count(Operation::Put, Some(location), self.inner.put_opts(location, payload, opts))
+            .await?;
         self.stats.moved(Operation::Put, bytes);
         Ok(result)
     }
@@ -223,10 +250,16 @@ impl ObjectStore for InstrumentedStore {
         location: &Path,
         opts: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        let inner =
-            self.count(Operation::Multipart, self.inner.put_multipart_opts(location, opts)).await?;
+        let inner = self
+            .count(
+                Operation::Multipart,
+                Some(location),
+                self.inner.put_multipart_opts(location, opts),
+            )
+            .await?;
         Ok(Box::new(CountedUpload {
             inner,
+            topic_id: topic_of(location),
             stats: Arc::clone(&self.stats),
             clock: Arc::clone(&self.clock),
         }))
@@ -234,7 +267,8 @@ impl ObjectStore for InstrumentedStore {
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
         let operation = if options.head { Operation::Head } else { Operation::Get };
-        let mut result = self.count(operation, self.inner.get_opts(location, options)).await?;
+        let mut result =
+            self.count(operation, Some(location), self.inner.get_opts(location, options)).await?;
         if operation == Operation::Get {
             let stats = Arc::clone(&self.stats);
             result.payload = match result.payload {
@@ -257,7 +291,9 @@ impl ObjectStore for InstrumentedStore {
     }
 
     async fn get_ranges(&self, location: &Path, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
-        let result = self.count(Operation::Get, self.inner.get_ranges(location, ranges)).await?;
+        let result = self
+            .count(Operation::Get, Some(location), self.inner.get_ranges(location, ranges))
+            .await?;
         self.stats.moved(Operation::Get, result.iter().map(Bytes::len).sum());
         Ok(result)
     }
@@ -270,7 +306,7 @@ impl ObjectStore for InstrumentedStore {
         self.inner
             .delete_stream(locations)
             .inspect(move |deleted| {
-                stats.request(Operation::Delete, 0);
+                stats.request(Operation::Delete, deleted.as_ref().ok().and_then(topic_of), 0);
                 if let Err(error) = deleted {
                     stats.failed(Operation::Delete, error);
                 }
@@ -279,7 +315,7 @@ impl ObjectStore for InstrumentedStore {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.count_listing(self.inner.list(prefix))
+        self.count_listing(prefix, self.inner.list(prefix))
     }
 
     fn list_with_offset(
@@ -287,20 +323,21 @@ impl ObjectStore for InstrumentedStore {
         prefix: Option<&Path>,
         offset: &Path,
     ) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.count_listing(self.inner.list_with_offset(prefix, offset))
+        self.count_listing(prefix, self.inner.list_with_offset(prefix, offset))
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
-        self.count(Operation::List, self.inner.list_with_delimiter(prefix)).await
+        self.count(Operation::List, prefix, self.inner.list_with_delimiter(prefix)).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
-        self.count(Operation::Copy, self.inner.copy_opts(from, to, options)).await
+        self.count(Operation::Copy, Some(to), self.inner.copy_opts(from, to, options)).await
     }
 }
 
 struct CountedUpload {
     inner: Box<dyn MultipartUpload>,
+    topic_id: Option<Uuid>,
     stats: Arc<StoreStats>,
     clock: Arc<dyn Clock>,
 }
@@ -317,11 +354,12 @@ impl MultipartUpload for CountedUpload {
         let bytes = data.content_length();
         let part = self.inner.put_part(data);
         let (stats, clock) = (Arc::clone(&self.stats), Arc::clone(&self.clock));
+        let topic_id = self.topic_id;
         async move {
             let started = clock.monotonic();
             let result = part.await;
-            stats
-                .request(Operation::PutPart, clock.monotonic().saturating_sub(started).as_micros());
+            let micros = clock.monotonic().saturating_sub(started).as_micros();
+            stats.request(Operation::PutPart, topic_id, micros);
             match &result {
                 Ok(()) => stats.moved(Operation::PutPart, bytes),
                 Err(error) => stats.failed(Operation::PutPart, error),
@@ -332,7 +370,7 @@ impl MultipartUpload for CountedUpload {
     }
 
     async fn complete(&mut self) -> Result<PutResult> {
-        self.stats.request(Operation::Multipart, 0);
+        self.stats.request(Operation::Multipart, self.topic_id, 0);
         let result = self.inner.complete().await;
         if let Err(error) = &result {
             self.stats.failed(Operation::Multipart, error);
@@ -341,7 +379,7 @@ impl MultipartUpload for CountedUpload {
     }
 
     async fn abort(&mut self) -> Result<()> {
-        self.stats.request(Operation::Multipart, 0);
+        self.stats.request(Operation::Multipart, self.topic_id, 0);
         self.inner.abort().await
     }
 }

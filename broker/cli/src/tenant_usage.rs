@@ -1,0 +1,113 @@
+//! `strandline tenant usage`: the figures for a bill, as a table, JSON or CSV.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use strandline_admin_api::types::{ListTenantUsage, ListUsage, Usage, UsageGrouping};
+
+use super::admin::AdminPort;
+use super::arguments::{DataFormat, TenantUsage, UsageFormat, UsageRows};
+use super::output::{line, note, table};
+
+const FIGURES: [&str; 9] = [
+    "IN-BYTES",
+    "OUT-BYTES",
+    "LOCAL-BYTE-HOURS",
+    "TIERED-BYTE-HOURS",
+    "PARTITION-HOURS",
+    "CONNECTIONS",
+    "CONNECTION-HOURS",
+    "REQUESTS",
+    "STORE-REQUESTS",
+];
+
+pub(super) async fn run(admin: &AdminPort, arguments: TenantUsage) -> Result<()> {
+    let TenantUsage { name, from: from_ms, to: to_ms, by, output } = arguments;
+    let by = match by {
+        UsageRows::Tenant => UsageGrouping::Tenant,
+        UsageRows::Topic => UsageGrouping::Topic,
+        UsageRows::Hour => UsageGrouping::Hour,
+        UsageRows::TopicHour => UsageGrouping::TopicHour,
+    };
+    let items = match name {
+        Some(tenant) => {
+            admin.all(ListTenantUsage { tenant, from_ms, to_ms, by, ..Default::default() }).await?
+        }
+        None => admin.all(ListUsage { from_ms, to_ms, by, ..Default::default() }).await?,
+    };
+    let names =
+        [by.has_hours().then_some("HOUR"), Some("TENANT"), by.has_topics().then_some("TOPIC")];
+    let columns: Vec<_> = names.into_iter().flatten().chain(FIGURES).collect();
+    let rows = |name: fn(&str) -> String| items.iter().map(move |of| row(of, by, name));
+    let format = match output {
+        UsageFormat::Text => DataFormat::Text,
+        UsageFormat::Json => DataFormat::Json,
+        UsageFormat::Csv => {
+            line(columns.join(",").to_ascii_lowercase().replace('-', "_"))?;
+            return Ok(rows(as_text).try_for_each(|row| line(csv_line(&row)))?);
+        }
+    };
+    table(format, &columns, &rows(str::to_owned).collect::<Vec<_>>())?;
+    if format == DataFormat::Text && from_ms.is_none() {
+        note("these figures cover 24 hours; choose another range with --from and --to");
+    }
+    Ok(())
+}
+
+fn row(of: &Usage, by: UsageGrouping, name: fn(&str) -> String) -> Vec<Value> {
+    let date = |ms: i64| UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs());
+    let hour = of.hour_ms.map(|ms| json!(humantime::format_rfc3339_seconds(date(ms)).to_string()));
+    let topic = by.has_topics().then(|| json!(of.topic.as_deref().map(name)));
+    let figures = [
+        json!(of.in_bytes),
+        json!(of.out_bytes),
+        json!(of.local_byte_hours),
+        json!(of.tiered_byte_hours),
+        json!(of.partition_hours),
+        json!(of.connections),
+        json!(of.connection_hours),
+        json!(of.requests),
+        json!(of.store_requests),
+    ];
+    [hour, Some(json!(name(&of.tenant))), topic].into_iter().flatten().chain(figures).collect()
+}
+
+/// Names have no commas, quotes or line breaks, so no cell needs quotes.
+fn csv_line(row: &[Value]) -> String {
+    let cell = |value: &Value| match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        number => number.to_string(),
+    };
+    row.iter().map(cell).collect::<Vec<_>>().join(",")
+}
+
+/// Marks a name that a spreadsheet would turn into a formula, number, date or truth value. No name
+/// has an apostrophe of its own.
+fn as_text(name: &str) -> String {
+    const MONTHS: &str =
+        "january february march april may june july august september october november december";
+    let lower = name.to_ascii_lowercase();
+    let word = lower.split(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default();
+    let is_date = word.len() >= 3
+        && MONTHS.split(' ').any(|month| month.starts_with(word))
+        && name.contains(|c: char| c.is_ascii_digit());
+    let is_value = word.is_empty() && !name.starts_with('_') || lower == "true" || lower == "false";
+    if is_date || is_value { format!("'{name}") } else { name.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_text_in_a_spreadsheet() {
+        for name in ["-x", "=1", "1e5", "2024-01", "007", ".5", "TRUE", "SEPT2", "march-1"] {
+            assert_eq!(as_text(name), format!("'{name}"));
+        }
+        for name in ["acme", "orders-2024", "_schemas", "marketing1", "may"] {
+            assert_eq!(as_text(name), name);
+        }
+    }
+}
