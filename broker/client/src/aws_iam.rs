@@ -1,10 +1,11 @@
 //! Logs in to Amazon MSK with IAM, as Amazon's `aws-msk-iam-auth` does: the client presents a URL
 //! for the action `kafka-cluster:Connect` that it has signed with Signature Version 4.
 
+use std::pin::Pin;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
-use aws_config::{BehaviorVersion, Region};
+use aws_config::{BehaviorVersion, Region, SdkConfig};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials as _;
 use aws_sigv4::http_request::{
@@ -39,6 +40,8 @@ pub struct AwsIam {
     profile: Option<String>,
     /// Credentials that take the place of the default chain.
     given: Option<Credentials>,
+    /// Whether `AWS_REGION` is ignored.
+    is_confined: bool,
     /// Temporary credentials from the chain.
     found: Mutex<Option<Credentials>>,
 }
@@ -48,8 +51,9 @@ impl AwsIam {
         region: Option<String>,
         profile: Option<String>,
         given: Option<Credentials>,
+        is_confined: bool,
     ) -> Self {
-        Self { region, profile, given, found: Mutex::default() }
+        Self { region, profile, given, is_confined, found: Mutex::default() }
     }
 
     /// The only message of `AWS_MSK_IAM` to the broker with the name `host`.
@@ -81,9 +85,13 @@ impl AwsIam {
 
     fn region(&self, host: &str) -> Result<String> {
         let named = self.region.as_deref().or_else(|| region_in(host)).map(str::to_owned);
-        named.or_else(|| std::env::var("AWS_REGION").ok()).with_context(|| {
-            format!("the name {host} has no AWS region; add awsRegion=\"...\" to sasl.jaas.config")
-        })
+        named
+            .or_else(|| std::env::var("AWS_REGION").ok().filter(|_| !self.is_confined))
+            .with_context(|| {
+                format!(
+                    "the name {host} has no AWS region; add awsRegion=\"...\" to sasl.jaas.config"
+                )
+            })
     }
 
     /// The `X-Amz-` parameters of the signed URL.
@@ -117,7 +125,9 @@ impl AwsIam {
             loader = loader.profile_name(profile);
         }
         let missing = "no AWS credentials were found in the environment, a profile or a role";
-        let chain = Box::pin(loader.load()).await.credentials_provider().context(missing)?;
+        // Without `dyn`, the SDK's types exceed the compiler's recursion limit in callers.
+        let loading: Pin<Box<dyn Future<Output = SdkConfig> + Send>> = Box::pin(loader.load());
+        let chain = loading.await.credentials_provider().context(missing)?;
         Ok(found.insert(chain.provide_credentials().await.context(missing)?).clone())
     }
 }

@@ -18,7 +18,7 @@ use strandline_protocol::messages::{
 use tokio::sync::Mutex;
 
 use crate::whole_batches::whole_batches;
-use crate::{ClientError, Connection, Forwarder, Security};
+use crate::{ClientError, Confinement, Connection, Forwarder, Security};
 
 /// `ListOffsets`: the log start offset.
 pub const EARLIEST: i64 = -2;
@@ -32,6 +32,10 @@ const FETCH_BY_NAME: i16 = 12;
 
 /// Attempts of a request that fails with a retriable error: leaders and coordinators move.
 const ATTEMPTS_MAX: u32 = 20;
+
+/// What a confined client remembers of earlier responses. A cluster that invents new names in each
+/// must not fill the memory.
+const CACHED_BYTES_MAX: usize = 1 << 20;
 
 /// Pause between attempts.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -58,6 +62,8 @@ pub struct ClientOptions {
     pub timeout: Duration,
     /// TLS and SASL.
     pub security: Security,
+    /// Limits for its connections. `security` must have been made with the same.
+    pub confinement: Option<Confinement>,
 }
 
 impl Default for ClientOptions {
@@ -66,6 +72,7 @@ impl Default for ClientOptions {
             client_id: "strandline".to_owned(),
             timeout: Duration::from_secs(30),
             security: Security::default(),
+            confinement: None,
         }
     }
 }
@@ -102,6 +109,15 @@ struct State {
     connections: HashMap<i32, Arc<Connection>>,
     /// Leaders by topic and partition.
     leaders: HashMap<String, HashMap<i32, i32>>,
+}
+
+impl State {
+    /// An estimate of the memory for addresses and leaders.
+    fn cached_bytes(&self) -> usize {
+        let brokers = self.brokers.values().map(|address| 64 + address.len());
+        let topics = self.leaders.iter().map(|(name, of)| 128 + name.len() + 16 * of.len());
+        brokers.chain(topics).sum()
+    }
 }
 
 impl Client {
@@ -219,6 +235,10 @@ impl Client {
         };
         let answer = self.request(&request).await?;
         let mut state = self.state.lock().await;
+        if self.options.confinement.is_some() && state.cached_bytes() > CACHED_BYTES_MAX {
+            state.brokers.clear();
+            state.leaders.clear();
+        }
         for broker in &answer.brokers {
             state.brokers.insert(broker.node_id, format!("{}:{}", broker.host, broker.port));
         }

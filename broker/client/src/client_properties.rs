@@ -10,12 +10,22 @@ use rustls::client::WebPkiServerVerifier;
 use rustls::{ClientConfig, RootCertStore};
 use strandline_auth::{KeyStore, PemSource, Secret, TrustStore, provider};
 
-use crate::Security;
 use crate::login_properties::login;
 use crate::skip_hostname_check::SkipHostnameCheck;
+use crate::{Confinement, Security};
 
 const TRUST_FILE: &str = "ssl.truststore.location";
 const TRUST_TEXT: &str = "ssl.truststore.certificates";
+const KEY_FILE: &str = "ssl.keystore.location";
+const KEY_TEXT: &str = "ssl.keystore.key";
+const CHAIN_TEXT: &str = "ssl.keystore.certificate.chain";
+
+/// Properties that refer to this machine, and what takes their place.
+const LOCAL: [(&str, &str); 3] = [
+    (TRUST_FILE, "the certificates as PEM in ssl.truststore.certificates"),
+    (KEY_FILE, "ssl.keystore.key and ssl.keystore.certificate.chain as PEM"),
+    ("config.providers", "the values themselves"),
+];
 
 /// Properties by name; the last value of a name counts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -43,14 +53,10 @@ impl ClientProperties {
     /// they work on any machine. They stay as they are if this machine has no such certificates.
     #[must_use]
     pub fn with_trusted_certificates(mut self) -> Self {
-        const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-        const END: &str = "-----END CERTIFICATE-----";
         let path = self.get(TRUST_FILE).filter(|_| self.get(TRUST_TEXT).is_none());
         let text = path.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
         // The file may hold a private key as well.
-        let bodies = text.split(BEGIN).skip(1).filter_map(|rest| rest.split_once(END));
-        let certificates: String =
-            bodies.map(|(body, _)| format!("{BEGIN}{body}{END}\n")).collect();
+        let certificates = pem_sections(&text, "CERTIFICATE");
         if !certificates.is_empty() {
             self.0.remove(TRUST_FILE);
             self.0.insert(TRUST_TEXT.to_owned(), certificates);
@@ -58,11 +64,39 @@ impl ClientProperties {
         self
     }
 
+    /// The same properties with the key and the certificates of the key store in place of its path;
+    /// `None` if this machine has no such file.
+    #[must_use]
+    pub fn with_key_store(mut self) -> Option<Self> {
+        let text = fs::read_to_string(self.get(KEY_FILE)?).ok()?;
+        let labels = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
+        let key = labels.map(|label| pem_sections(&text, label)).concat();
+        self.0.remove(KEY_FILE).filter(|_| !key.is_empty())?;
+        self.0.insert(KEY_TEXT.to_owned(), key);
+        self.0.insert(CHAIN_TEXT.to_owned(), pem_sections(&text, "CERTIFICATE"));
+        Some(self)
+    }
+
+    /// TLS and SASL as they say, without the files, environment or cloud identity of this machine.
+    ///
+    /// # Errors
+    /// The property that is missing or cannot be used, and its alternative.
+    pub fn confined_security(&self, confinement: &Confinement) -> Result<Security> {
+        if let Some((name, instead)) = LOCAL.iter().find(|(name, _)| self.get(name).is_some()) {
+            bail!("{name}: files and variables of the broker cannot be used; give {instead}");
+        }
+        self.security_within(Some(confinement))
+    }
+
     /// TLS and SASL as they say.
     ///
     /// # Errors
     /// The property that is missing or cannot be used.
     pub fn security(&self) -> Result<Security> {
+        self.security_within(None)
+    }
+
+    fn security_within(&self, confinement: Option<&Confinement>) -> Result<Security> {
         let name = self.get("security.protocol").unwrap_or("PLAINTEXT");
         let (has_tls, has_sasl) = match &*name.to_ascii_uppercase() {
             "PLAINTEXT" => (false, false),
@@ -75,7 +109,7 @@ impl ClientProperties {
         };
         Ok(Security {
             tls: has_tls.then(|| self.tls()).transpose()?,
-            login: has_sasl.then(|| login(self)).transpose()?,
+            login: has_sasl.then(|| login(self, confinement)).transpose()?,
         })
     }
 
@@ -98,10 +132,9 @@ impl ClientProperties {
         } else {
             builder.with_root_certificates(roots)
         };
-        let own = ["ssl.keystore.key", "ssl.keystore.certificate.chain"];
-        let config = match self.store("ssl.keystore.location", &own) {
+        let config = match self.store(KEY_FILE, &[KEY_TEXT, CHAIN_TEXT]) {
             Some(source) => {
-                let own = KeyStore::read(&source).context("ssl.keystore.location")?;
+                let own = KeyStore::read(&source).context(KEY_FILE)?;
                 builder.with_client_auth_cert(own.chain, own.key)?
             }
             None => builder.with_no_client_auth(),
@@ -117,6 +150,13 @@ impl ClientProperties {
         }
         self.get(location).map(|path| PemSource::File(PathBuf::from(path)))
     }
+}
+
+/// The sections of a PEM text that have this label.
+fn pem_sections(text: &str, label: &str) -> String {
+    let (begin, end) = (format!("-----BEGIN {label}-----"), format!("-----END {label}-----"));
+    let bodies = text.split(&begin).skip(1).filter_map(|rest| rest.split_once(&end));
+    bodies.map(|(body, _)| format!("{begin}{body}{end}\n")).collect()
 }
 
 /// The authorities that this machine trusts.
@@ -172,6 +212,21 @@ mod tests {
         assert_eq!(stored.get(TRUST_TEXT), Some(made.cert.pem().trim()));
         assert!(stored.security().is_ok() && given.security().is_err());
         assert_eq!(given.clone().with_trusted_certificates(), given);
+    }
+
+    #[test]
+    fn a_key_store_works_in_confinement_only_without_its_file() {
+        let made = rcgen::generate_simple_self_signed(["ca".to_owned()]).unwrap();
+        let (file, pem) = (tempfile::NamedTempFile::new().unwrap(), made.cert.pem());
+        fs::write(&file, made.signing_key.serialize_pem() + &pem).unwrap();
+        let path = file.path().to_str().unwrap();
+        let given = [("security.protocol", "SSL"), (TRUST_TEXT, &pem), (KEY_FILE, path)];
+        let given: ClientProperties =
+            given.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let confinement = Confinement::new(|_| false);
+        let refusal = given.confined_security(&confinement).unwrap_err();
+        assert!(refusal.to_string().contains(KEY_TEXT));
+        given.with_key_store().unwrap().confined_security(&confinement).unwrap();
     }
 
     #[test]

@@ -15,11 +15,12 @@ use strandline_protocol::messages::{
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::client::TlsStream;
 
+use crate::confinement::{self, Confinement};
 use crate::security::encrypt;
 use crate::versions::Versions;
 use crate::{ClientError, ClientOptions, Forwarder};
@@ -64,6 +65,8 @@ pub struct Connection {
     expires_at: Option<Instant>,
     /// Whether the client has logged in, or was answered without.
     is_admitted: AtomicBool,
+    /// Its place among the connections of a confined client.
+    _counted: Option<OwnedSemaphorePermit>,
 }
 
 #[derive(Debug)]
@@ -105,10 +108,20 @@ impl Connection {
     pub async fn connect(address: &str, options: &ClientOptions) -> Result<Self, ClientError> {
         let limit = options.timeout;
         let failed = |source| ClientError::Connect { address: address.to_owned(), source };
-        let stream = timeout(limit, TcpStream::connect(address))
+        let counted = options.confinement.as_ref().map(Confinement::count_connection);
+        let counted = counted.transpose().map_err(failed)?;
+        let connecting = async {
+            let stream = match &options.confinement {
+                Some(confinement) => {
+                    TcpStream::connect(&*confinement.resolve(address).await?).await
+                }
+                None => TcpStream::connect(address).await,
+            };
+            stream.map_err(failed)
+        };
+        let stream = timeout(limit, Box::pin(connecting))
             .await
-            .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-            .map_err(failed)?;
+            .unwrap_or_else(|_| Err(failed(io::ErrorKind::TimedOut.into())))?;
         stream.set_nodelay(true).map_err(failed)?;
         let probes =
             TcpKeepalive::new().with_time(KEEP_ALIVE_IDLE).with_interval(KEEP_ALIVE_INTERVAL);
@@ -116,13 +129,13 @@ impl Connection {
         let mut connection = match &options.security.tls {
             None => {
                 let (reader, writer) = stream.into_split();
-                Self::new(Writing::Plain(writer), options).reading(reader)
+                Self::new(Writing::Plain(writer), options, counted).reading(reader, options)
             }
             Some(config) => {
                 let encrypted = timeout(limit, encrypt(config, address, stream)).await;
                 let timed_out = |_| failed(io::ErrorKind::TimedOut.into());
                 let (reader, writer) = tokio::io::split(encrypted.map_err(timed_out)??);
-                Self::new(Writing::Encrypted(writer), options).reading(reader)
+                Self::new(Writing::Encrypted(writer), options, counted).reading(reader, options)
             }
         };
         connection.versions = Versions::new(&connection.api_versions().await?);
@@ -141,12 +154,16 @@ impl Connection {
         broker: Option<i32>,
         options: &ClientOptions,
     ) -> Result<Self, ClientError> {
-        let mut connection = Self::new(Writing::Forwarded(forwarder, broker), options);
+        let mut connection = Self::new(Writing::Forwarded(forwarder, broker), options, None);
         connection.versions = Versions::new(&connection.api_versions().await?);
         Ok(connection)
     }
 
-    fn new(stream: Writing, options: &ClientOptions) -> Self {
+    fn new(
+        stream: Writing,
+        options: &ClientOptions,
+        counted: Option<OwnedSemaphorePermit>,
+    ) -> Self {
         Self {
             writer: tokio::sync::Mutex::new(Outgoing { stream, next_correlation_id: 0 }),
             waiting: Arc::new(Mutex::new(Some(VecDeque::new()))),
@@ -159,11 +176,17 @@ impl Connection {
             expires_at: None,
             // The first request tells the versions, with or without a login.
             is_admitted: AtomicBool::new(true),
+            _counted: counted,
         }
     }
 
-    fn reading(mut self, reader: impl AsyncRead + Unpin + Send + 'static) -> Self {
-        let receiving = receive(reader, Arc::clone(&self.waiting), Arc::clone(&self.bad_length));
+    fn reading(
+        mut self,
+        reader: impl AsyncRead + Unpin + Send + 'static,
+        options: &ClientOptions,
+    ) -> Self {
+        let (waiting, bad_length) = (Arc::clone(&self.waiting), Arc::clone(&self.bad_length));
+        let receiving = receive(reader, waiting, bad_length, options.confinement.clone());
         self.receiver = Some(tokio::spawn(receiving).abort_handle());
         self
     }
@@ -323,8 +346,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Passes responses to the waiting requests until the connection ends.
-async fn receive(mut reader: impl AsyncRead + Unpin, waiting: Waiting, bad_length: Arc<AtomicI32>) {
-    while let Ok(body) = frame(&mut reader, &bad_length).await {
+async fn receive(
+    mut reader: impl AsyncRead + Unpin,
+    waiting: Waiting,
+    bad_length: Arc<AtomicI32>,
+    confinement: Option<Confinement>,
+) {
+    while let Ok(body) = frame(&mut reader, &bad_length, confinement.as_ref()).await {
         let next = lock(&waiting).as_mut().and_then(VecDeque::pop_front);
         let id = body.get(..4).and_then(|id| id.try_into().ok()).map(i32::from_be_bytes);
         match next {
@@ -337,14 +365,25 @@ async fn receive(mut reader: impl AsyncRead + Unpin, waiting: Waiting, bad_lengt
     lock(&waiting).take();
 }
 
-async fn frame(reader: &mut (impl AsyncRead + Unpin), bad_length: &AtomicI32) -> io::Result<Bytes> {
+async fn frame(
+    reader: &mut (impl AsyncRead + Unpin),
+    bad_length: &AtomicI32,
+    confinement: Option<&Confinement>,
+) -> io::Result<Bytes> {
     let begin = reader.read_i32().await?;
     let length = usize::try_from(begin).unwrap_or(usize::MAX);
-    if length > ANSWER_BYTES_MAX {
+    if length > confinement.map_or(ANSWER_BYTES_MAX, |_| confinement::RESPONSE_BYTES_MAX) {
         bad_length.store(begin, Ordering::Relaxed);
         return Err(io::ErrorKind::InvalidData.into());
     }
+    let reservation = match confinement {
+        Some(of) => Some(of.reserve(length).await.ok_or(io::ErrorKind::OutOfMemory)?),
+        None => None,
+    };
     let mut body = BytesMut::zeroed(length);
     reader.read_exact(&mut body).await?;
-    Ok(body.freeze())
+    Ok(match reservation {
+        Some(reservation) => reservation.hold(body),
+        None => body.freeze(),
+    })
 }

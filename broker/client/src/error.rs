@@ -19,6 +19,12 @@ pub enum ClientError {
         /// Why it failed.
         source: io::Error,
     },
+    /// A confined client may not connect to any address of `HOST:PORT`.
+    #[error(
+        "{0} has no address that the operator allows; ask for it to be added to \
+         tenant.link.allowed.addresses"
+    )]
+    NotAllowed(String),
     /// The connection cannot be encrypted.
     #[error("TLS with {address} failed: {reason}")]
     Tls {
@@ -59,7 +65,7 @@ pub enum ClientError {
         seconds: u64,
     },
     /// The response is larger than this client reads, because a batch in it is.
-    #[error("the response has {0} bytes, but the limit is 256 MiB")]
+    #[error("the response has {0} bytes, but the limit is 256 MiB, or 16 MiB for a tenant")]
     TooLarge(usize),
     /// The response cannot be decoded.
     #[error("malformed response")]

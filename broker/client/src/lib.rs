@@ -7,6 +7,7 @@
 mod aws_iam;
 mod client;
 mod client_properties;
+mod confinement;
 mod connection;
 mod error;
 mod forwarder;
@@ -23,6 +24,7 @@ mod whole_batches;
 pub use aws_iam::AwsIam;
 pub use client::{ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, Fetched, LATEST};
 pub use client_properties::ClientProperties;
+pub use confinement::Confinement;
 pub use connection::Connection;
 pub use error::ClientError;
 pub use forwarder::{ForwardedResponse, Forwarder};

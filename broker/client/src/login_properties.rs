@@ -9,7 +9,7 @@ use reqwest::Url;
 use strandline_auth::{LoginModule, Mechanism, Secret};
 
 use crate::aws_iam::AWS_MSK_IAM;
-use crate::{AwsIam, ClientCredentials, ClientProperties, Login, TokenSource};
+use crate::{AwsIam, ClientCredentials, ClientProperties, Confinement, Login, TokenSource};
 
 const JAAS: &str = "sasl.jaas.config";
 const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
@@ -21,15 +21,19 @@ const IAM_HANDLER: &str = ".IAMOAuthBearerLoginCallbackHandler";
 struct LoginProperties<'a> {
     properties: &'a ClientProperties,
     options: BTreeMap<String, String>,
+    confinement: Option<&'a Confinement>,
 }
 
 /// The login that properties describe.
-pub(crate) fn login(properties: &ClientProperties) -> Result<Login> {
+pub(crate) fn login(
+    properties: &ClientProperties,
+    confinement: Option<&Confinement>,
+) -> Result<Login> {
     let name = properties.get("sasl.mechanism").context("sasl.mechanism is missing")?;
     let module = properties.get(JAAS).map(LoginModule::parse).transpose();
     let module = module.map_err(|error| anyhow!("{JAAS}: {error}"))?;
     let options = module.map(|module| module.options).unwrap_or_default();
-    let given = LoginProperties { properties, options };
+    let given = LoginProperties { properties, options, confinement };
     match Mechanism::from_name(name) {
         Some(Mechanism::OauthBearer) => {
             Ok(Login::Token { source: given.token_source()?, extensions: given.extensions()? })
@@ -67,6 +71,11 @@ impl LoginProperties<'_> {
         let url =
             self.properties.get(ENDPOINT).with_context(|| format!("{ENDPOINT} is missing"))?;
         if let Some(path) = url.strip_prefix("file://") {
+            ensure!(
+                self.confinement.is_none(),
+                "{ENDPOINT}: files of the broker cannot be used; give the https:// URL of the \
+                 identity provider, with clientId and clientSecret in {JAAS}"
+            );
             return Ok(TokenSource::File(path.into()));
         }
         let endpoint = Url::parse(url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
@@ -86,7 +95,9 @@ impl LoginProperties<'_> {
         let id = credential("clientId", "id")?;
         let secret = Secret::new(credential("clientSecret", "secret")?);
         let scope = self.find("scope", &["sasl.oauthbearer.scope"]);
-        Ok(TokenSource::Provider(Arc::new(ClientCredentials::new(endpoint, id, secret, scope))))
+        let provider =
+            ClientCredentials::new(endpoint, id, secret, scope, self.confinement.cloned());
+        Ok(TokenSource::Provider(Arc::new(provider)))
     }
 
     /// SASL extensions (KIP-342), such as Confluent Cloud's `logicalCluster`.
@@ -114,6 +125,14 @@ impl LoginProperties<'_> {
 
     fn aws_iam(&self) -> Result<Arc<AwsIam>> {
         let option = |name: &str| self.options.get(name).cloned();
+        let is_confined = self.confinement.is_some();
+        let is_inline = option("awsAccessKeyId").is_some()
+            && option("awsProfileName").or_else(|| option("awsRoleArn")).is_none();
+        ensure!(
+            is_inline || !is_confined,
+            "{JAAS}: the broker's AWS identity, profiles and roles cannot be used; give \
+             awsAccessKeyId and awsSecretAccessKey instead"
+        );
         // Ignoring it would log in as somebody else.
         ensure!(
             option("awsRoleArn").is_none(),
@@ -124,6 +143,7 @@ impl LoginProperties<'_> {
             let secret = self.require("awsSecretAccessKey", &[])?;
             anyhow::Ok(Credentials::new(id, secret, option("awsSessionToken"), None, JAAS))
         });
-        Ok(Arc::new(AwsIam::new(option("awsRegion"), option("awsProfileName"), given.transpose()?)))
+        let (region, profile) = (option("awsRegion"), option("awsProfileName"));
+        Ok(Arc::new(AwsIam::new(region, profile, given.transpose()?, is_confined)))
     }
 }

@@ -10,6 +10,8 @@ use strandline_auth::Secret;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use crate::Confinement;
+
 /// How long the provider may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -29,13 +31,20 @@ pub struct ClientCredentials {
     id: String,
     secret: Secret,
     scope: Option<String>,
+    confinement: Option<Confinement>,
     /// The token, and when it is replaced.
     current: Mutex<Option<(Secret, Instant)>>,
 }
 
 impl ClientCredentials {
-    pub(crate) fn new(endpoint: Url, id: String, secret: Secret, scope: Option<String>) -> Self {
-        Self { endpoint, id, secret, scope, current: Mutex::default() }
+    pub(crate) fn new(
+        endpoint: Url,
+        id: String,
+        secret: Secret,
+        scope: Option<String>,
+        confinement: Option<Confinement>,
+    ) -> Self {
+        Self { endpoint, id, secret, scope, confinement, current: Mutex::default() }
     }
 
     /// A token with at least a fifth of its lifetime left. Connections share it.
@@ -63,7 +72,13 @@ impl ClientCredentials {
             .extend_pairs(self.scope.iter().map(|scope| ("scope", scope)))
             .finish();
         // The secret is for this endpoint alone.
-        let http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
+        let mut http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
+        if let Some(confinement) = &self.confinement {
+            let host = self.endpoint.host_str().context("the URL has no host")?;
+            let port = self.endpoint.port_or_known_default().context("the URL has no port")?;
+            let allowed = confinement.resolve(&format!("{host}:{port}")).await?;
+            http = http.no_proxy().resolve_to_addrs(host, &allowed);
+        }
         let request = http.timeout(TIMEOUT).build()?.post(self.endpoint.clone());
         let request = request
             .basic_auth(&self.id, Some(self.secret.reveal()))

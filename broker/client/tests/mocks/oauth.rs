@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use strandline_client::{ClientOptions, Connection};
+use strandline_client::{ClientError, ClientOptions, ClientProperties, Confinement, Connection};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -116,4 +116,32 @@ async fn the_providers_refusal_is_reported_without_the_secret() {
     let reason = broker::refusal(&cloud.broker, &cloud.options(&[JAAS])).await;
     assert!(reason.ends_with("it answered 401 Unauthorized, invalid_client"), "{reason}");
     assert!(!reason.contains("a/b"), "{reason}");
+}
+
+#[tokio::test]
+async fn a_confined_client_reaches_only_allowed_brokers_and_token_endpoints() {
+    let cloud = Cloud::start().await;
+    let confined = |allowed: String| {
+        let confinement = Confinement::new(move |address| allowed.contains(&format!("{address}/")));
+        let properties = [
+            ("security.protocol", "SASL_PLAINTEXT"),
+            ("sasl.mechanism", "OAUTHBEARER"),
+            (
+                "sasl.oauthbearer.token.endpoint.url",
+                &cloud.endpoint.replace("127.0.0.1", "localhost"),
+            ),
+            ("sasl.oauthbearer.header.urlencode", "true"),
+            JAAS.split_once('=').unwrap(),
+        ]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let security = ClientProperties::from_iter(properties).confined_security(&confinement);
+        let (security, confinement) = (security.unwrap(), Some(confinement));
+        ClientOptions { security, confinement, ..ClientOptions::default() }
+    };
+    let refused = Connection::connect(&cloud.broker, &confined(cloud.endpoint.clone())).await;
+    assert!(matches!(refused, Err(ClientError::NotAllowed(_))));
+    let reason = broker::refusal(&cloud.broker, &confined(format!("{}/", cloud.broker))).await;
+    assert!(reason.contains("tenant.link.allowed.addresses"), "{reason}");
+    let both = confined(format!("{}/ {}", cloud.broker, cloud.endpoint));
+    assert_eq!(cloud.log_in(&both).await, 1);
 }
