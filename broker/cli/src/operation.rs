@@ -47,8 +47,11 @@ async fn list(admin: &Client, format: DataFormat) -> Result<()> {
     let row = |of: &Operation| {
         let started = UNIX_EPOCH + Duration::from_millis(of.started_ms.unsigned_abs());
         let started = humantime::format_rfc3339_seconds(started).to_string();
-        let texts =
-            [&*of.id, of.kind.word(), &of.subject, of.state.word(), &started, &of.principal];
+        let user = match &of.tenant {
+            Some(tenant) => of.principal.replacen(':', &format!(":{tenant}/"), 1),
+            None => of.principal.clone(),
+        };
+        let texts = [&*of.id, of.kind.word(), &of.subject, of.state.word(), &started, &user];
         texts
             .map(|text| json!(text))
             .into_iter()
@@ -66,6 +69,9 @@ fn result(ended: &Operation, format: DataFormat) -> Result<()> {
     }
     if let Some(report) = &ended.drill {
         return tier_drill::drilled(report, format);
+    }
+    if ended.tenant_restore.is_some() {
+        return super::tenant_restore::restored(ended, format);
     }
     if let Some(found) = &ended.comparison {
         return link::compared(found, "", format);

@@ -6,22 +6,34 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value;
 use strandline_admin_api::types::{Operation, OperationKind, OperationState};
 use strandline_admin_api::{Code, Endpoint, Name, Reporter, Result, Route};
+use strandline_metadata::{Metadata, TenantState};
 use strandline_resources::random_bytes;
-use strandline_security::Principal;
+use strandline_security::{Principal, Tenant};
 use tokio_util::sync::CancellationToken;
 
 use super::session::Session;
 
-const RUNNING_MAX: usize = 32;
+/// How many operations may run, and how many that have ended are remembered.
+#[derive(Debug, Clone, Copy)]
+struct Capacity {
+    running: usize,
+    ended: usize,
+}
 
-/// The number of ended operations that are remembered.
-const ENDED_MAX: usize = 100;
+/// Tenants do not count against the operator's capacity.
+const OPERATOR: Capacity = Capacity { running: 32, ended: 100 };
+const EACH_TENANT: Capacity = Capacity { running: 4, ended: 10 };
+const ALL_TENANTS: Capacity = Capacity { running: 128, ended: 1_000 };
+
+/// Interval between checks of whether the tenant of a running operation is still active.
+const TENANT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub struct Operations {
@@ -36,7 +48,11 @@ pub(super) struct Entry {
     pub(super) id: String,
     pub(super) reporter: Reporter,
     pub(super) cancel: CancellationToken,
-    pub(super) owner: Principal,
+    owner: Principal,
+    /// The owner's.
+    tenant: Tenant,
+    /// Tells that tenant from a later one with its name.
+    tenant_created_ms: Option<i64>,
     /// The request that has started it.
     pub(super) route: &'static Route,
     pub(super) request: Value,
@@ -53,21 +69,37 @@ impl Entry {
     ) -> Self {
         let (state, owner) = (&session.state, session.visitor.principal().clone());
         let id = format!("{}-{:016x}", state.node_id, u64::from_be_bytes(random_bytes()));
+        let (tenant, tenant_created_ms) = (session.visitor.tenant().clone(), created_ms(session));
         let operation = Operation {
             id: id.clone(),
             kind,
             subject,
             principal: owner.to_string(),
+            tenant: (!tenant.is_none()).then(|| tenant.to_string()),
             started_ms: state.clock.unix_millis(),
             ..Operation::default()
         };
         let (reporter, cancel) = (Reporter::new(operation), CancellationToken::new());
-        Self { id, reporter, cancel, owner, route: E::ROUTE, request: request.encode() }
+        Self {
+            id,
+            reporter,
+            cancel,
+            owner,
+            tenant,
+            tenant_created_ms,
+            route: E::ROUTE,
+            request: request.encode(),
+        }
     }
 
-    /// Its messages and results can name any topic.
-    pub(super) fn is_visible(&self, session: &Session) -> bool {
-        self.owner == *session.visitor.principal() || session.sees_all_topics()
+    /// Its messages and results can name any topic of its tenant.
+    pub(super) fn is_visible(&self, session: &Session, sees_all_topics: bool) -> bool {
+        let tenant = session.visitor.tenant();
+        if *tenant != self.tenant {
+            return tenant.is_none() && sees_all_topics;
+        }
+        self.tenant_created_ms == created_ms(session)
+            && (sees_all_topics || self.owner == *session.visitor.principal())
     }
 
     /// Starts `work`. `undo` follows a cancellation.
@@ -77,13 +109,18 @@ impl Entry {
         work: Task,
         undo: Option<Task>,
     ) -> Result<Operation> {
+        let work = match self.tenant.is_none() {
+            true => work,
+            false => Box::pin(while_active(session.metadata()?.clone(), self.tenant.clone(), work)),
+        };
         let operations = &session.state.operations;
         let mut entries = operations.entries.lock();
         let running: Vec<_> = entries.iter().filter(|of| of.reporter.is_running()).collect();
         // Other work can be watched, or done, by several operations at once.
         let is_move = |entry: &Self| entry.route.name == Name::MoveTier;
         if let Some(rival) = running.iter().find(|of| is_move(of) && is_move(&self)) {
-            if rival.request == self.request && rival.is_visible(session) {
+            if rival.request == self.request && rival.is_visible(session, session.sees_all_topics())
+            {
                 return Ok(rival.reporter.read());
             }
             return Err(Code::Conflict.because(format!(
@@ -91,15 +128,12 @@ impl Entry {
                 rival.reporter.read().subject
             )));
         }
-        if running.len() >= RUNNING_MAX {
-            return Err(Code::Conflict.because(format!(
-                "this broker runs {RUNNING_MAX} operations already; see: strandline operation list"
-            )));
-        }
-        if entries.len() - running.len() >= ENDED_MAX
-            && let Some(oldest) = entries.iter().position(|of| !of.reporter.is_running())
-        {
-            entries.remove(oldest);
+        let is_own = |of: &Self| of.tenant == self.tenant;
+        if self.tenant.is_none() {
+            make_room(&mut entries, OPERATOR, is_own)?;
+        } else {
+            make_room(&mut entries, EACH_TENANT, is_own)?;
+            make_room(&mut entries, ALL_TENANTS, |of| !of.tenant.is_none())?;
         }
         let (entry, stop) = (Arc::new(self), operations.stop.clone());
         entries.push_back(Arc::clone(&entry));
@@ -136,6 +170,44 @@ impl Operations {
     pub(super) fn all(&self) -> Vec<Arc<Entry>> {
         self.entries.lock().iter().cloned().collect()
     }
+}
+
+/// When the visitor's tenant was created, if it has an entry.
+fn created_ms(session: &Session) -> Option<i64> {
+    let topology = session.metadata().ok()?.topology();
+    topology.tenant(session.visitor.tenant().name()).map(|tenant| tenant.created_ms)
+}
+
+/// Does a tenant's work, unless the tenant is suspended or deleted first.
+async fn while_active(metadata: Metadata, tenant: Tenant, mut work: Task) -> Result<()> {
+    while metadata.topology().tenant_state(tenant.name()) == TenantState::Active {
+        if let Ok(outcome) = tokio::time::timeout(TENANT_CHECK_INTERVAL, &mut work).await {
+            return outcome;
+        }
+    }
+    Err(Code::Conflict.because(format!("tenant `{tenant}` was suspended or deleted")))
+}
+
+/// Makes room for another operation among those that count.
+fn make_room(
+    entries: &mut VecDeque<Arc<Entry>>,
+    capacity: Capacity,
+    counts: impl Fn(&Entry) -> bool,
+) -> Result<()> {
+    let has_ended = |of: &Arc<Entry>| counts(of) && !of.reporter.is_running();
+    let ended = entries.iter().filter(|of| has_ended(of)).count();
+    if entries.iter().filter(|of| counts(of)).count() - ended >= capacity.running {
+        return Err(Code::Conflict.because(format!(
+            "this broker runs {} operations already; see: strandline operation list",
+            capacity.running
+        )));
+    }
+    if ended >= capacity.ended
+        && let Some(oldest) = entries.iter().position(has_ended)
+    {
+        entries.remove(oldest);
+    }
+    Ok(())
 }
 
 /// The broker that runs an operation.

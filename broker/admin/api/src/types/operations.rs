@@ -1,6 +1,6 @@
 //! Long work, which continues without the client that started it.
 
-use super::{Comparison, Cutover, DrillReport, Repair, Verification};
+use super::{Comparison, Cutover, DrillReport, Repair, TenantRestore, Verification};
 use crate::page::lists;
 use crate::problem::{Code, Problem, Result};
 use crate::shape::{choices, objects};
@@ -26,6 +26,7 @@ choices! {
         VerifyLinks = "verify_links",
         Cutover = "cutover",
         Import = "import",
+        RestoreTenant = "restore_tenant",
     }
 
     /// The state of an operation.
@@ -63,7 +64,7 @@ objects! {
     }
 
     /// Long work. A user sees the operations that it has started, and all others if it may describe
-    /// every topic.
+    /// every topic. A tenant's user sees only those of the tenant.
     struct Operation {
         /// Its id, which every broker knows.
         id: String,
@@ -73,6 +74,8 @@ objects! {
         subject: String,
         /// The user who started it.
         principal: String,
+        /// That user's tenant, if it has one.
+        tenant: Option<String>,
         /// When it started, in milliseconds since 1970.
         started_ms: i64,
         /// Its state.
@@ -95,6 +98,8 @@ objects! {
         cutover: Option<Cutover>,
         /// The result of `repair`.
         repair: Option<Repair>,
+        /// The plan and the result of `restore_tenant`.
+        tenant_restore: Option<TenantRestore>,
         /// The result of `replace`: the number of partitions that stay assigned to the lost broker,
         /// because only it has their records.
         stranded_partitions: Option<usize>,
@@ -130,8 +135,21 @@ impl Operation {
     /// Without its notes and results, with which a list would be too large.
     #[must_use]
     pub fn without_details(self) -> Self {
-        let Self { id, kind, subject, principal, started_ms, state, progress, error, .. } = self;
-        Self { id, kind, subject, principal, started_ms, state, progress, error, ..Self::default() }
+        let Self {
+            id, kind, subject, principal, tenant, started_ms, state, progress, error, ..
+        } = self;
+        Self {
+            id,
+            kind,
+            subject,
+            principal,
+            tenant,
+            started_ms,
+            state,
+            progress,
+            error,
+            ..Self::default()
+        }
     }
 
     pub fn done(&self) -> u64 {
