@@ -7,11 +7,11 @@ mod status;
 
 use std::collections::BTreeMap;
 
-use anyhow::Result;
-use strandline_admin_api::Secret;
+use anyhow::{Result, bail};
 use strandline_admin_api::types::{
-    CutOver, DeleteLink, ImportTopics, ListLinks, OpenTopic, SetLink, VerifyLinks,
+    CancelCutover, CutOver, DeleteLink, ImportTopics, ListLinks, OpenTopic, SetLink, VerifyLinks,
 };
+use strandline_admin_api::{Code, Problem, Secret};
 use strandline_client::ClientProperties;
 
 pub(super) use self::cutover::compared;
@@ -25,32 +25,38 @@ use super::patterns::{NameKind, select};
 const IMPORT: &str = "import";
 
 pub(super) async fn run(arguments: Link) -> Result<()> {
-    let config = CommandConfig { profile: arguments.profile, command_config: None };
+    let config =
+        CommandConfig { profile: arguments.profile, command_config: arguments.admin_config };
     let admin = AdminPort::new(arguments.admin, &config)?;
-    let format = arguments.output.output;
+    let (format, tenant) = (arguments.output.output, arguments.tenant);
     match arguments.command {
         LinkCommand::Create { name, source, topics, groups, acls } => {
-            admin.call(SetLink { acls, ..definition(&name, source, topics, groups)? }).await?;
+            let link = SetLink { acls, tenant, ..definition(&name, source, topics, groups)? };
+            define(link, |link| admin.call(link)).await?;
             Ok(changed(
                 format,
                 format!("created link {name}; follow it with: strandline link status"),
             )?)
         }
-        LinkCommand::Status { groups } => status::show(&admin, groups, format).await,
+        LinkCommand::Status { groups } => status::show(&admin, tenant, groups, format).await,
         LinkCommand::Verify { topics, full } => {
-            cutover::verify(&admin, VerifyLinks { topics, full }, format).await
+            cutover::verify(&admin, VerifyLinks { topics, full, tenant }, format).await
         }
         LinkCommand::Cutover { topics, cancel: true, .. } => {
-            cutover::cancel(&admin, topics, format).await
+            cutover::cancel(&admin, CancelCutover { topics, tenant }, format).await
         }
         LinkCommand::Cutover { topics, verification, cancel: false } => {
-            let request = CutOver { topics, full: verification.full, accept: verification.accept };
+            let (full, accept) = (verification.full, verification.accept);
+            let request = CutOver { topics, full, accept, tenant };
             cutover::run(&admin, request, format).await
         }
-        LinkCommand::Promote { topics } => promote(&admin, &topics, format).await,
+        LinkCommand::Promote { topics } => promote(&admin, tenant, &topics, format).await,
+        LinkCommand::Failback(_) if tenant.is_some() => {
+            bail!("a failback reads the tenant's records: log in as its administrator instead")
+        }
         LinkCommand::Failback(arguments) => failback::run(&admin, config, arguments, format).await,
         LinkCommand::Delete { name } => {
-            admin.call(DeleteLink { name: name.clone() }).await?;
+            admin.call(DeleteLink { name: name.clone(), tenant }).await?;
             Ok(changed(format, format!("deleted link {name}"))?)
         }
     }
@@ -69,41 +75,80 @@ fn definition(
         }
         None => ClientProperties::default(),
     };
-    let properties =
-        properties.iter().map(|(key, value)| (key.to_owned(), Secret(value.to_owned())));
     Ok(SetLink {
         name: name.to_owned(),
         bootstrap: source.from,
         topics,
         groups,
         prefix: source.prefix,
-        properties: properties.collect(),
+        properties: secrets(&properties),
+        tenant: None,
         acls: false,
     })
 }
 
+/// Sends a request that defines a link. The operator's links keep their key stores in files on the
+/// brokers. A tenant's link is refused for that, and is then sent with the key from this machine.
+async fn define<T, F: Future<Output = Result<T, Problem>>>(
+    link: SetLink,
+    send: impl Fn(SetLink) -> F,
+) -> Result<T> {
+    let refusal = match send(link.clone()).await {
+        Err(problem) if problem.code == Code::Invalid => problem,
+        other => return Ok(other?),
+    };
+    let given = link.properties.iter().map(|(key, value)| (key.clone(), value.0.clone()));
+    let inlined = given.collect::<ClientProperties>().with_key_store().ok_or(refusal)?;
+    Ok(send(SetLink { properties: secrets(&inlined), ..link }).await?)
+}
+
+fn secrets(properties: &ClientProperties) -> BTreeMap<String, Secret> {
+    properties.iter().map(|(key, value)| (key.to_owned(), Secret(value.to_owned()))).collect()
+}
+
 /// Running it again resumes an interrupted import.
 pub(super) async fn import(arguments: Import) -> Result<()> {
-    let config = CommandConfig { profile: arguments.profile, command_config: None };
+    let config =
+        CommandConfig { profile: arguments.profile, command_config: arguments.admin_config };
     let admin = AdminPort::new(arguments.admin, &config)?;
-    let SetLink { name, bootstrap, topics, groups, prefix, properties, .. } =
-        definition(IMPORT, arguments.source, arguments.topics, arguments.groups)?;
-    let (full, accept) = (arguments.verification.full, arguments.verification.accept);
-    let request =
-        ImportTopics { name, bootstrap, topics, groups, prefix, properties, full, accept };
-    cutover::import(&admin, request, arguments.output.output).await
+    let link = definition(IMPORT, arguments.source, arguments.topics, arguments.groups)?;
+    let verification = arguments.verification;
+    let start = |link: SetLink| {
+        let SetLink { name, bootstrap, topics, groups, prefix, properties, tenant, .. } = link;
+        let (full, accept) = (verification.full, verification.accept.clone());
+        admin.call(ImportTopics {
+            name,
+            bootstrap,
+            topics,
+            groups,
+            prefix,
+            properties,
+            tenant,
+            full,
+            accept,
+        })
+    };
+    let started = define(SetLink { tenant: arguments.tenant, ..link }, start).await?;
+    cutover::import(&admin, started, arguments.output.output).await
 }
 
 /// The lag of each linked topic.
-async fn lags(admin: &AdminPort) -> Result<BTreeMap<String, Option<i64>>> {
-    let links = admin.all(ListLinks::default()).await?;
+async fn lags(admin: &AdminPort, tenant: Option<&str>) -> Result<BTreeMap<String, Option<i64>>> {
+    let request = ListLinks { tenant: tenant.map(str::to_owned), ..Default::default() };
+    let mut links = admin.all(request).await?;
+    links.retain(|link| tenant.is_some() || link.tenant.is_none());
     Ok(links.into_iter().flat_map(|link| link.topics).map(|it| (it.topic, it.lag)).collect())
 }
 
-async fn promote(admin: &AdminPort, wanted: &[String], format: DataFormat) -> Result<()> {
-    let lags = lags(admin).await?;
+async fn promote(
+    admin: &AdminPort,
+    tenant: Option<String>,
+    wanted: &[String],
+    format: DataFormat,
+) -> Result<()> {
+    let lags = lags(admin, tenant.as_deref()).await?;
     for topic in select(NameKind::LinkedTopic, wanted, &lags.keys().cloned().collect::<Vec<_>>())? {
-        admin.call(OpenTopic { topic: topic.clone(), force: true }).await?;
+        admin.call(OpenTopic { topic: topic.clone(), force: true, tenant: tenant.clone() }).await?;
         let missing = match lags.get(&topic) {
             Some(Some(lag)) => format!("; {lag} offsets of the source were missing"),
             Some(None) => {

@@ -7,12 +7,12 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use strandline_client::Client;
-use strandline_metadata::Metadata;
 use strandline_metadata::records::{AclRecord, AddAcls};
 use strandline_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
+use crate::links::Inner;
 use crate::problems::check_answer;
 
 // Codes of the Kafka protocol.
@@ -23,12 +23,17 @@ const TRANSACTIONAL_ID: i8 = 5;
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
 const DENY: i8 = 2;
+const ALLOW: i8 = 3;
 
 /// Keeps a command small enough for one entry of the metadata log.
 const RULES_PER_COMMAND: usize = 300;
 
+/// The texts of one ACL from the source of a tenant.
+const RULE_BYTES_MAX: usize = 1_024;
+
 /// Adds the ACLs that this cluster lacks.
-pub(crate) async fn copy(client: &Client, prefix: &str, metadata: &Metadata) -> Result<()> {
+pub(crate) async fn copy(client: &Client, prefix: &str, inner: &Inner) -> Result<()> {
+    let (metadata, tenant) = (&inner.options.metadata, inner.tenant.name());
     let request = DescribeAclsRequest {
         resource_type_filter: ANY,
         resource_name_filter: None,
@@ -41,16 +46,29 @@ pub(crate) async fn copy(client: &Client, prefix: &str, metadata: &Metadata) -> 
     let answer = client.request(&request).await?;
     check_answer(answer.error_code, "Describe permission on the cluster")?;
     let mut known = BTreeSet::new();
-    for (pattern, rules) in metadata.topology().acls("").iter().flat_map(|acls| acls.iter()) {
+    for (pattern, rules) in metadata.topology().acls(tenant).iter().flat_map(|acls| acls.iter()) {
         known.extend(rules.iter().map(|rule| key(&pattern.record(rule))));
     }
     let mut rules = local_rules(&answer, prefix);
     rules.retain(|rule| !known.contains(&key(rule)));
+    ensure!(
+        tenant.is_empty() || rules.iter().all(is_plausible),
+        "the source has an ACL that is invalid, or longer than {RULE_BYTES_MAX} bytes"
+    );
     for acls in rules.chunks(RULES_PER_COMMAND) {
-        metadata.propose(AddAcls { tenant: Default::default(), acls: acls.to_vec() }).await?;
+        let added = metadata.propose(AddAcls { tenant: tenant.into(), acls: acls.to_vec() }).await;
+        added.map_err(|error| inner.explain(&error))?;
         tracing::info!(rules = acls.len(), "copied ACLs from the source cluster of a link");
     }
     Ok(())
+}
+
+/// Whether a client could have created the rule, and so can delete it.
+fn is_plausible(rule: &AclRecord) -> bool {
+    rule.resource_name.len() + rule.principal.len() + rule.host.len() <= RULE_BYTES_MAX
+        && matches!((rule.pattern_type, rule.permission), (LITERAL | PREFIXED, DENY | ALLOW))
+        && rule.operation > ANY
+        && rule.principal.contains(':')
 }
 
 fn key(rule: &AclRecord) -> ([i8; 4], [String; 3]) {
@@ -98,7 +116,7 @@ mod tests {
 
     #[test]
     fn rules_follow_the_prefix_and_those_that_deny_are_first() {
-        let (allow, cluster) = (3, 4);
+        let (allow, cluster) = (ALLOW, 4);
         let resource =
             |(resource_type, name, permission_type): (i8, &str, i8)| DescribeAclsResource {
                 resource_type,

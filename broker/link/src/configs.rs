@@ -148,7 +148,7 @@ impl<'a> Defaults<'a> {
         })
     }
 
-    fn is_valid(&self, name: &str, value: &str) -> bool {
+    pub(crate) fn is_valid(&self, name: &str, value: &str) -> bool {
         let one = Configs::from([(name.to_owned(), value.to_owned())]);
         rules::check_topic(self.settings, None, &one).is_ok()
     }

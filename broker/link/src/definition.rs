@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use strandline_client::{Client, ClientOptions, ClientProperties};
+use strandline_client::{Client, ClientOptions, ClientProperties, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::resource_type;
 use strandline_settings::NamePattern;
 
-const BOOTSTRAP: &str = "bootstrap.servers";
+pub(crate) const BOOTSTRAP: &str = "bootstrap.servers";
 const TOPICS: &str = "link.topics";
 const GROUPS: &str = "link.groups";
 const PREFIX: &str = "link.prefix";
@@ -59,7 +59,7 @@ impl Definition {
     }
 
     /// The command that stores it.
-    pub(crate) fn command(&self) -> SetConfigs {
+    pub(crate) fn command(&self, tenant: &str) -> SetConfigs {
         let own = [
             (TOPICS, joined(&self.topics)),
             (GROUPS, joined(&self.groups)),
@@ -67,7 +67,8 @@ impl Definition {
             (ACLS, self.copies_acls.to_string()),
         ];
         // A trust store may be on this broker only.
-        let client = self.client.clone().with_trusted_certificates();
+        let client = self.client.clone();
+        let client = if tenant.is_empty() { client.with_trusted_certificates() } else { client };
         let client = client.iter().map(|(name, value)| (name, value.to_owned()));
         let change = |(name, value): (&str, String)| ConfigChange {
             name: name.into(),
@@ -75,7 +76,7 @@ impl Definition {
         };
         SetConfigs {
             resource_type: resource_type::LINK,
-            tenant: Default::default(),
+            tenant: tenant.into(),
             resource_name: self.name.as_str().into(),
             changes: own.into_iter().chain(client).map(change).collect(),
         }
@@ -91,12 +92,21 @@ impl Definition {
     /// # Errors
     /// If it cannot be reached.
     pub async fn connect(&self) -> Result<Client> {
+        self.connect_within(None).await
+    }
+
+    pub(crate) async fn connect_within(&self, confinement: Option<Confinement>) -> Result<Client> {
+        let security = match &confinement {
+            Some(confinement) => self.client.confined_security(confinement)?,
+            None => self.client.security()?,
+        };
         let options = ClientOptions {
             client_id: format!("strandline-link-{}", self.name),
-            security: self.client.security()?,
+            security,
+            confinement,
             ..ClientOptions::default()
         };
-        Ok(Client::connect(self.bootstrap(), options).await?)
+        Ok(Box::pin(Client::connect(self.bootstrap(), options)).await?)
     }
 
     /// The name that a topic of the source has here; `None` if it is not linked.
@@ -139,7 +149,7 @@ mod tests {
                 .into_iter()
                 .collect(),
         };
-        let stored = definition.command().changes.into_iter();
+        let stored = definition.command("").changes.into_iter();
         let stored =
             stored.map(|change| (change.name.to_string(), change.value.unwrap().to_string()));
         let read = Definition::read("old", &stored.collect());

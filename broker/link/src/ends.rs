@@ -52,6 +52,10 @@ impl<'a> Leaders<'a> {
         self.leaders.contains_key(name)
     }
 
+    pub(crate) fn partitions(&self, name: &str) -> Option<usize> {
+        self.leaders.get(name).map(BTreeMap::len)
+    }
+
     pub(crate) async fn ends(&self) -> Vec<Ends> {
         self.offsets(LATEST, Isolation::ReadUncommitted).await
     }

@@ -6,9 +6,29 @@
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash as _, Hasher as _};
 
 use strandline_protocol::record_batch::{BatchError, RecordBatch};
+use strandline_security::Tenant;
 
 /// Maximum size of a decompressed batch.
 pub(crate) const BATCH_BYTES_MAX: usize = 256 << 20;
+
+/// The largest batch that is compared.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BatchLimit {
+    /// After decompression.
+    bytes: usize,
+    records: usize,
+}
+
+impl BatchLimit {
+    pub(crate) const OPERATOR: Self = Self { bytes: BATCH_BYTES_MAX, records: usize::MAX };
+
+    /// A small batch from a tenant's source must not expand to much of the broker's memory.
+    const TENANT: Self = Self { bytes: 32 << 20, records: 250_000 };
+
+    pub(crate) fn of(tenant: &Tenant) -> Self {
+        if tenant.is_none() { Self::OPERATOR } else { Self::TENANT }
+    }
+}
 
 /// A record or a transaction marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +51,7 @@ pub(crate) enum Kind {
 }
 
 /// The entries of a batch, in the order of their offsets.
-pub(crate) fn entries(batch: &RecordBatch) -> Result<Vec<Entry>, BatchError> {
+pub(crate) fn entries(batch: &RecordBatch, limit: BatchLimit) -> Result<Vec<Entry>, BatchError> {
     let header = batch.header();
     let kind = match (header.attributes.is_control(), header.attributes.is_transactional()) {
         (true, _) => Kind::Marker(header.producer_id),
@@ -39,7 +59,12 @@ pub(crate) fn entries(batch: &RecordBatch) -> Result<Vec<Entry>, BatchError> {
         (false, false) => Kind::Plain,
     };
     let mut found = Vec::new();
-    for record in &batch.records(BATCH_BYTES_MAX)? {
+    for record in &batch.records(limit.bytes)? {
+        if found.len() == limit.records {
+            return Err(BatchError::InvalidHeader(
+                "more than the 250,000 records that are compared",
+            ));
+        }
         let record = record?;
         let mut hasher = DefaultHasher::new();
         (record.timestamp, record.key, record.value).hash(&mut hasher);

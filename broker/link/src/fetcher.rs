@@ -17,10 +17,12 @@ use strandline_protocol::messages::fetch_response::PartitionData;
 use strandline_protocol::record_batch::{BatchError, BatchHeader, NO_TIMESTAMP, RecordBatch};
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::Partition;
+use strandline_tenancy::{Account, Admitted, Rate};
 use strandline_tiering::TierHost as _;
 use thiserror::Error;
 use tokio::time::Instant;
 
+use crate::entries::BatchLimit;
 use crate::links::Inner;
 use crate::notes::Finding;
 use crate::overlap;
@@ -39,6 +41,15 @@ const EPOCHS_VERSION: i16 = 12;
 const FETCH_WAIT_MS: i32 = 500;
 
 const FETCH_BYTES_MAX: i32 = 32 << 20;
+
+/// The same for a tenant. It bounds how far a link can exceed the plan's rate.
+const TENANT_FETCH_BYTES_MAX: i32 = 2 << 20;
+
+/// The highest offset that a tenant's link copies. The gap below it is filled in memory.
+const TENANT_OFFSET_MAX: i64 = 1 << 44;
+
+/// The shortest time between two fetches of a tenant that bring no records, whatever the source does.
+const TENANT_IDLE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Backoff before a failed partition is fetched again.
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
@@ -133,6 +144,9 @@ enum FetchError {
          with DeleteRecords, or leave the topic out"
     )]
     TooLarge(i64),
+    /// A limit of the tenant.
+    #[error("{0}")]
+    Limit(String),
     #[error("the source has records, but sends none; if it is tiered, its reads may time out")]
     Starved,
     #[error("the source sent an invalid batch: {0}")]
@@ -163,6 +177,8 @@ struct Round {
     had_turn: Vec<bool>,
     findings: Vec<(TopicPartition, Finding)>,
     has_moved: bool,
+    /// The size of the records that the source has sent.
+    bytes: usize,
 }
 
 /// One broker of the source, and the partitions that it leads.
@@ -173,6 +189,8 @@ pub(crate) struct Fetcher {
     /// In the order in which the source is to serve them.
     pub(crate) partitions: Vec<LinkedPartition>,
     pub(crate) inner: Arc<Inner>,
+    /// `None` for the operator's links.
+    pub(crate) account: Option<Arc<Account>>,
 }
 
 impl Fetcher {
@@ -208,6 +226,9 @@ impl Fetcher {
         position::rotate(&mut self.partitions, &round.had_turn);
         if !round.findings.is_empty() && !self.inner.note(&self.link, &round.findings).await {
             self.partitions.iter_mut().for_each(|linked| linked.is_clear = false);
+        }
+        if self.account.is_some() && round.bytes == 0 {
+            tokio::time::sleep_until(now + TENANT_IDLE_INTERVAL).await;
         }
         Ok(!round.has_moved)
     }
@@ -262,7 +283,10 @@ impl Fetcher {
             replica_id: -1,
             max_wait_ms,
             min_bytes: 1,
-            max_bytes: FETCH_BYTES_MAX,
+            max_bytes: match self.inner.tenant.is_none() {
+                true => FETCH_BYTES_MAX,
+                false => TENANT_FETCH_BYTES_MAX,
+            },
             session_epoch: -1,
             topics,
             ..Default::default()
@@ -291,6 +315,10 @@ impl Fetcher {
             };
             let linked = &self.partitions[at];
             let records = whole_batches(&data.records.take().unwrap_or_default());
+            round.bytes += records.len();
+            if let Some(account) = &self.account {
+                account.pass(Rate::BytesIn, records.len()).await;
+            }
             let is_behind = data.error_code == 0 && data.high_watermark > linked.fetch_offset();
             round.had_turn[at] = !records.is_empty() || (is_behind && is_first);
             is_first &= !round.had_turn[at];
@@ -329,9 +357,10 @@ impl Fetcher {
         linked.retry_at =
             Instant::now() + if is_oversize { OVERSIZE_BACKOFF } else { RETRY_BACKOFF };
         linked.is_clear = false;
-        // The source topic may have been recreated by then. These two would come back only after
+        // The source topic may have been recreated by then. These would come back only after
         // the check, which clears the block in between.
-        linked.position.is_checked &= is_oversize || matches!(error, FetchError::Starved);
+        linked.position.is_checked &=
+            is_oversize || matches!(error, FetchError::Starved | FetchError::Limit(_));
     }
 
     /// Appends what the source has sent.
@@ -365,11 +394,12 @@ impl Fetcher {
         }
         let (mut epoch, mut is_checked) =
             (linked.position.epoch, linked.position.is_checked || is_empty);
-        let mut has_warned = false;
+        let (mut has_warned, limit) = (false, BatchLimit::of(&self.inner.tenant));
         for batch in records.batches() {
             let batch = batch?;
             batch.verify_crc()?;
-            if !is_checked && overlap::contradicts(&linked.partition, &batch).await? {
+            self.check_offset(batch.header().base_offset)?;
+            if !is_checked && overlap::contradicts(&linked.partition, &batch, limit).await? {
                 return Err(FetchError::Diverged(log.log_end_offset()));
             }
             (epoch, is_checked) = (Some(batch.header().partition_leader_epoch), true);
@@ -479,13 +509,43 @@ impl Fetcher {
         if end >= offset {
             return Ok(());
         }
+        self.check_offset(offset)?;
         for batch in empty_batches(end..offset, &[], max_timestamp)? {
             self.append(linked, batch).await?;
         }
         Ok(())
     }
 
+    fn check_offset(&self, offset: i64) -> Result<(), FetchError> {
+        if self.inner.tenant.is_none() || offset <= TENANT_OFFSET_MAX {
+            return Ok(());
+        }
+        Err(FetchError::Limit(format!("a tenant's link copies offsets up to {TENANT_OFFSET_MAX}")))
+    }
+
+    /// Checks a tenant's batch against the plan, as that of a producer would be.
+    async fn admit(
+        &self,
+        partition: &Partition,
+        bytes: usize,
+    ) -> Result<Option<Admitted<'_>>, FetchError> {
+        let Some(account) = &self.account else { return Ok(None) };
+        if account.suspension().is_cancelled() {
+            return Err(FetchError::Moved);
+        }
+        let config = partition.topic().config();
+        let max = config.max_message_bytes;
+        if bytes > max {
+            let text = format!("a batch has {bytes} bytes, but max.message.bytes is {max} here");
+            return Err(FetchError::Limit(text));
+        }
+        let is_uploaded = config.tiered && !config.tier_copy_disabled && !config.tier_local_copy;
+        let admitted = account.store(bytes as u64, is_uploaded, Instant::now()).await;
+        admitted.map(Some).map_err(|refused| FetchError::Limit(refused.to_string()))
+    }
+
     async fn append(&self, linked: &LinkedPartition, batch: Bytes) -> Result<(), FetchError> {
+        let _admitted = self.admit(&linked.partition, batch.len()).await?;
         loop {
             match linked.partition.append_linked(&self.link, batch.clone()) {
                 Ok(_) => return Ok(()),

@@ -8,12 +8,15 @@
 //!
 //! The entry point is [`Links`]. A link is a resource with settings in the metadata. Each of its
 //! topics has a state there (`states`), and rejects producers until it is made writable, which this
-//! crate calls opening the topic.
+//! crate calls opening the topic. All names are those of one tenant, or of the operator: see
+//! [`Links::of`].
 //!
 //! | module | job |
 //! |---|---|
 //! | `worker`, `fetcher` | copy the records of the partitions that this broker leads |
 //! | `topics`, `configs`, `groups`, `acls` | copy everything else, on the controller |
+//! | `supervisor` | starts and stops the workers of all tenants |
+//! | `tenants`, `plan` | what the links of a tenant may reach and create |
 //! | `verify` | compares the two clusters |
 //! | `cutover` | opens topics once their copies are complete and verified; imports |
 //! | [`failback`] | reverses the direction of a link |
@@ -31,6 +34,7 @@ mod links;
 mod notes;
 mod opening;
 mod overlap;
+mod plan;
 mod position;
 mod problems;
 mod producers;
@@ -39,6 +43,8 @@ mod requests;
 mod session;
 mod states;
 mod status;
+mod supervisor;
+mod tenants;
 mod topics;
 mod verify;
 mod worker;
@@ -48,3 +54,4 @@ pub use links::{Links, LinksOptions};
 pub use opening::{OpenError, produce_error};
 pub use requests::{ImportRequest, Progress, Selection, Started};
 pub use status::StatusOptions;
+pub use tenants::Forwarders;

@@ -1,33 +1,29 @@
-//! All links of the cluster, on one broker.
+//! The links of the operator or of one tenant, on one broker.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use strandline_admin_api::types::LinkStatus;
-use strandline_client::{Client, ClientError, ClientOptions};
+use strandline_client::{Client, ClientError, ClientOptions, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Metadata, resource_type};
 use strandline_protocol::clock::Clock;
 use strandline_replica::tier::BrokerTier;
 use strandline_replica::{HighWatermarks, Partitions};
+use strandline_security::{Tenant, check_topic_name};
 use strandline_settings::{NamePattern, Settings};
-use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
+use strandline_tenancy::Tenancy;
 
-use crate::definition::{CUTOVER_UNTIL, Definition};
+use crate::definition::{BOOTSTRAP, CUTOVER_UNTIL, Definition};
 use crate::failback::Step;
 use crate::opening::OpenError;
 use crate::problems::Problems;
-use crate::producers::abort_transactions;
 use crate::session::Session;
 use crate::states::States;
 use crate::status::StatusOptions;
-use crate::worker::Worker;
-
-/// Interval between checks of the link definitions, and of topics that were made writable.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+use crate::tenants::{self, Forwarders};
 
 /// The same limit as for topic names.
 const NAME_LEN_MAX: usize = 249;
@@ -43,8 +39,10 @@ pub struct LinksOptions {
     pub partitions: Arc<Partitions>,
     /// Moves log starts.
     pub host: BrokerTier,
-    /// Reads any partition of this cluster.
-    pub forwarder: Arc<dyn strandline_client::Forwarder>,
+    /// Read any partition of this cluster.
+    pub forwarders: Box<dyn Forwarders>,
+    /// The rates and the storage of tenants.
+    pub tenancy: Arc<Tenancy>,
     /// High watermarks of all partitions.
     pub high_watermarks: HighWatermarks,
     /// The settings of this broker.
@@ -55,7 +53,10 @@ pub struct LinksOptions {
 
 #[derive(Debug)]
 pub(crate) struct Inner {
-    pub(crate) options: LinksOptions,
+    pub(crate) options: Arc<LinksOptions>,
+    pub(crate) tenant: Tenant,
+    /// `None` for the operator.
+    pub(crate) confinement: Option<Confinement>,
     pub(crate) problems: Problems,
     pub(crate) states: States,
     /// Held while group offsets are compared and committed, so that an older one never wins.
@@ -66,69 +67,48 @@ pub(crate) struct Inner {
 #[derive(Debug, Clone)]
 pub struct Links {
     pub(crate) inner: Arc<Inner>,
-}
-
-/// A running link. Dropping this stops it.
-struct Running {
-    definition: Definition,
-    task: JoinHandle<()>,
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+    /// The state of each tenant lives only while it has a link or a request.
+    in_use: Arc<Mutex<BTreeMap<Tenant, Weak<Inner>>>>,
 }
 
 impl Links {
-    /// Creates the handle; [`Self::run`] starts the links.
+    /// Creates the handle for the operator's links; [`Self::run`] starts all links.
     #[must_use]
     pub fn new(options: LinksOptions) -> Self {
-        let states = States::new(options.metadata.clone());
-        let (problems, committing) = Default::default();
-        Self { inner: Arc::new(Inner { options, problems, states, committing }) }
+        let inner = Arc::new(Inner::new(Arc::new(options), Tenant::default()));
+        let in_use = BTreeMap::from([(Tenant::default(), Arc::downgrade(&inner))]);
+        Self { inner, in_use: Arc::new(Mutex::new(in_use)) }
     }
 
-    /// Runs all links until `stop`.
-    pub async fn run(self, stop: CancellationToken) {
-        stop.run_until_cancelled(async { tokio::join!(self.run_workers(), self.attend()) }).await;
+    /// The links of a tenant, which know only its topics, groups and ACLs.
+    #[must_use]
+    pub fn of(&self, tenant: &Tenant) -> Self {
+        let mut in_use = self.in_use.lock();
+        let inner = in_use.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let inner = Arc::new(Inner::new(Arc::clone(&self.inner.options), tenant.clone()));
+            in_use.retain(|_, other| other.strong_count() > 0);
+            in_use.insert(tenant.clone(), Arc::downgrade(&inner));
+            inner
+        });
+        Self { inner, in_use: Arc::clone(&self.in_use) }
     }
 
-    async fn attend(&self) {
-        loop {
-            if self.inner.states.is_driver()
-                && let Err(error) = self.inner.attend_cutovers().await
-            {
-                tracing::debug!(%error, "cannot update the cutovers of links");
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+    /// The tenants that have links.
+    #[must_use]
+    pub fn tenants(&self) -> BTreeSet<Tenant> {
+        let topology = self.inner.options.metadata.topology();
+        let owners = topology.resources_with(resource_type::LINK, BOOTSTRAP);
+        owners.filter(|(of, _)| !of.is_empty()).map(|(of, _)| Tenant::new(of)).collect()
     }
 
-    async fn run_workers(&self) {
-        let mut running: BTreeMap<String, Running> = BTreeMap::new();
-        loop {
-            let definitions = self.inner.definitions();
-            running.retain(|name, link| {
-                let is_wanted = definitions.get(name) == Some(&link.definition);
-                if !is_wanted {
-                    self.inner.problems.forget(name);
-                }
-                is_wanted
-            });
-            for (name, definition) in definitions {
-                running.entry(name).or_insert_with(|| {
-                    let inner = Arc::clone(&self.inner);
-                    let worker = Worker { definition: definition.clone(), inner };
-                    Running { definition, task: tokio::spawn(worker.run()) }
-                });
-            }
-            let partitions = &self.inner.options.partitions;
-            for partition in partitions.with_config(|config| config.link.is_some()) {
-                abort_transactions(&partition);
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
+    /// Checks a link without asking its source.
+    ///
+    /// # Errors
+    /// What is invalid, or not allowed for the tenant.
+    pub fn check(&self, definition: &Definition) -> Result<(), OpenError> {
+        check_name(&definition.name)?;
+        check_prefix(&definition.prefix)?;
+        self.inner.check_for_tenant(definition)
     }
 
     /// Creates a link, or changes it.
@@ -136,13 +116,13 @@ impl Links {
     /// # Errors
     /// If the source cannot be reached, or the metadata refuses the link.
     pub async fn set(&self, definition: &Definition) -> Result<(), OpenError> {
-        check_name(&definition.name)?;
+        self.check(definition)?;
         Session::open(&self.inner, definition).await?;
         self.store(definition).await
     }
 
     pub(crate) async fn store(&self, definition: &Definition) -> Result<(), OpenError> {
-        check_name(&definition.name)?;
+        self.check(definition)?;
         // The link must not inherit the import of a deleted link with its name.
         self.inner.attend_cutovers().await?;
         // A topic that the link writes stays selected. Otherwise it would stop being copied.
@@ -155,7 +135,17 @@ impl Links {
                 definition.topics.extend(NamePattern::new(source).ok());
             }
         }
-        self.inner.options.metadata.propose(definition.command()).await?;
+        let mut command = definition.command(self.inner.tenant.name());
+        if !self.inner.tenant.is_none() {
+            tenants::check_size(&definition)?;
+            // Properties must not accumulate, and a password must not go to another source.
+            let former = former.iter().flat_map(|former| former.client.iter());
+            let dropped =
+                former.filter(|(name, _)| definition.client.iter().all(|of| of.0 != *name));
+            let removal = |(name, _): (&str, _)| ConfigChange { name: name.into(), value: None };
+            command.changes.extend(dropped.map(removal));
+        }
+        self.inner.options.metadata.propose(command).await?;
         Ok(())
     }
 
@@ -188,9 +178,17 @@ impl Links {
 }
 
 impl Inner {
+    fn new(options: Arc<LinksOptions>, tenant: Tenant) -> Self {
+        let states = States::new(options.metadata.clone(), tenant.clone());
+        let confinement =
+            (!tenant.is_none()).then(|| tenants::confinement(Arc::clone(&options.settings)));
+        let (problems, committing) = Default::default();
+        Self { options, tenant, confinement, problems, states, committing }
+    }
+
     pub(crate) fn definitions(&self) -> BTreeMap<String, Definition> {
         let topology = self.options.metadata.topology();
-        let stored = topology.configs_of_type(resource_type::LINK, "");
+        let stored = topology.configs_of_type(resource_type::LINK, self.tenant.name());
         let read =
             stored.map(|(name, configs)| (name.to_string(), Definition::read(name, configs)));
         // A cutover may have written its deadline after the link was deleted.
@@ -200,18 +198,19 @@ impl Inner {
     /// Cheaper than [`Self::definitions`], which compiles patterns.
     pub(crate) fn has_link(&self, name: &str) -> bool {
         let topology = self.options.metadata.topology();
-        let configs = topology.configs(resource_type::LINK, "", name);
+        let configs = topology.configs(resource_type::LINK, self.tenant.name(), name);
         configs.is_some_and(|configs| configs.keys().any(|key| key != CUTOVER_UNTIL))
     }
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), OpenError> {
         let topology = self.options.metadata.topology();
-        let configs =
-            topology.configs(resource_type::LINK, "", name).ok_or_else(|| unknown(name))?;
+        let configs = topology
+            .configs(resource_type::LINK, self.tenant.name(), name)
+            .ok_or_else(|| unknown(name))?;
         let change = |name: &String| ConfigChange { name: name.as_str().into(), value: None };
         let forget = SetConfigs {
             resource_type: resource_type::LINK,
-            tenant: Default::default(),
+            tenant: self.tenant.name().into(),
             resource_name: name.into(),
             changes: configs.keys().map(change).collect(),
         };
@@ -221,7 +220,7 @@ impl Inner {
 
     /// A client of this cluster.
     pub(crate) async fn own_client(&self) -> Result<Client, ClientError> {
-        let forwarder = Arc::clone(&self.options.forwarder);
+        let forwarder = self.options.forwarders.of(&self.tenant);
         Box::pin(Client::forwarded(forwarder, ClientOptions::default())).await
     }
 }
@@ -233,6 +232,19 @@ fn check_name(name: &str) -> Result<(), OpenError> {
     }
     let rule = format!("use 1 to {NAME_LEN_MAX} letters, digits, '.', '_' and '-'");
     Err(OpenError::Unknown(format!("invalid link name {name:?}: {rule}")))
+}
+
+fn check_prefix(prefix: &str) -> Result<(), OpenError> {
+    if check_topic_name(&format!("{prefix}t")).is_ok() {
+        return Ok(());
+    }
+    let advice = match prefix.split_once('/') {
+        Some((tenant, _)) if Tenant::is_valid(tenant) => {
+            format!("to copy into a tenant, use --tenant {tenant} instead")
+        }
+        _ => format!("use fewer than {NAME_LEN_MAX} letters, digits, '.', '_' and '-'"),
+    };
+    Err(OpenError::Unknown(format!("no topic name can have the prefix {prefix:?}: {advice}")))
 }
 
 pub(crate) fn unknown(name: &str) -> OpenError {

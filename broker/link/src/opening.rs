@@ -21,6 +21,9 @@ pub enum OpenError {
     /// There is no such link, or it does not write to the topic.
     #[error("{0}")]
     Unknown(String),
+    /// The tenant may not have this link at present.
+    #[error("{0}")]
+    NotAllowed(String),
     /// The source has more records, or is still receiving some.
     #[error("{0}")]
     Behind(String),
@@ -48,13 +51,18 @@ impl From<anyhow::Error> for OpenError {
 /// retriable, so that producers can move one by one and continue once the last one has left the
 /// source.
 #[must_use]
-pub fn produce_error(topology: &Topology, link: &str, now_ms: i64) -> (ErrorCode, String) {
+pub fn produce_error(
+    topology: &Topology,
+    tenant: &str,
+    link: &str,
+    now_ms: i64,
+) -> (ErrorCode, String) {
     if failback::is_closed(link) {
         let text =
             "the topic is closed for a failback; `strandline link promote` makes it writable again";
         return (ErrorCode::PolicyViolation, text.to_owned());
     }
-    if now_ms < cutover_until(topology, link) {
+    if now_ms < cutover_until(topology, tenant, link) {
         let text =
             format!("the topic becomes writable when the link {link} has copied the last records");
         return (ErrorCode::NotEnoughReplicas, text);
@@ -66,8 +74,8 @@ pub fn produce_error(topology: &Topology, link: &str, now_ms: i64) -> (ErrorCode
     (ErrorCode::PolicyViolation, text)
 }
 
-fn cutover_until(topology: &Topology, link: &str) -> i64 {
-    let configs = topology.configs(resource_type::LINK, "", link);
+fn cutover_until(topology: &Topology, tenant: &str, link: &str) -> i64 {
+    let configs = topology.configs(resource_type::LINK, tenant, link);
     configs.and_then(|configs| configs.get(CUTOVER_UNTIL)?.parse().ok()).unwrap_or(0)
 }
 
@@ -101,13 +109,14 @@ impl Inner {
 
     async fn announce_cutover(&self, link: &str) -> Result<(), ProposeError> {
         let now = self.options.clock.unix_millis();
-        if cutover_until(&self.options.metadata.topology(), link) > now + CUTOVER_EXPIRY_MS / 2 {
+        let (topology, tenant) = (self.options.metadata.topology(), self.tenant.name());
+        if cutover_until(&topology, tenant, link) > now + CUTOVER_EXPIRY_MS / 2 {
             return Ok(());
         }
         let until = (now + CUTOVER_EXPIRY_MS).to_string();
         let announce = SetConfigs {
             resource_type: resource_type::LINK,
-            tenant: Default::default(),
+            tenant: tenant.into(),
             resource_name: link.into(),
             changes: vec![ConfigChange { name: CUTOVER_UNTIL.into(), value: Some(until.into()) }],
         };

@@ -7,7 +7,7 @@ use strandline_log::LocalRead;
 use strandline_protocol::record_batch::{BatchError, RecordBatch};
 use strandline_replica::Partition;
 
-use crate::entries::{Entry, entries};
+use crate::entries::{BatchLimit, Entry, entries};
 
 /// Polling interval for a batch that is not durable yet.
 const DURABILITY_POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -15,13 +15,17 @@ const DURABILITY_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Whether a batch of the source and the copy have different records at the same offset. Records
 /// that this cluster has only in the object store, or that compaction has removed on either side,
 /// cannot be compared.
-pub(crate) async fn contradicts(copy: &Partition, batch: &RecordBatch) -> Result<bool, BatchError> {
+pub(crate) async fn contradicts(
+    copy: &Partition,
+    batch: &RecordBatch,
+    limit: BatchLimit,
+) -> Result<bool, BatchError> {
     let offset = batch.header().last_offset().min(copy.log().log_end_offset() - 1);
     if offset < batch.header().base_offset {
         return Ok(false);
     }
     match own_batch(copy, offset).await {
-        Some(own) => Ok(differ(&entries(&own)?, &entries(batch)?)),
+        Some(own) => Ok(differ(&entries(&own, limit)?, &entries(batch, limit)?)),
         None => Ok(false),
     }
 }

@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 use strandline_client::{Client, Fetched};
 use strandline_protocol::record_batch::{RecordBatch, RecordView};
 
-use crate::entries::{BATCH_BYTES_MAX, Entry, entries};
+use crate::entries::{BATCH_BYTES_MAX, BatchLimit, Entry, entries};
 
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 
@@ -29,6 +29,7 @@ pub(crate) struct Reader<'a> {
     entries: VecDeque<Entry>,
     is_committed: bool,
     bytes_max: i32,
+    limit: BatchLimit,
 }
 
 impl<'a> Reader<'a> {
@@ -48,12 +49,17 @@ impl<'a> Reader<'a> {
             entries: VecDeque::new(),
             is_committed: false,
             bytes_max: FETCH_BYTES_MAX,
+            limit: BatchLimit::OPERATOR,
         }
     }
 
     /// Reads only what a `read_committed` consumer would receive.
     pub(crate) fn committed(self) -> Self {
         Self { is_committed: true, ..self }
+    }
+
+    pub(crate) fn within(self, limit: BatchLimit) -> Self {
+        Self { limit, ..self }
     }
 
     pub(crate) fn fetching(self, bytes_max: i32) -> Self {
@@ -64,7 +70,7 @@ impl<'a> Reader<'a> {
     pub(crate) async fn peek(&mut self) -> Result<Option<i64>> {
         while self.entries.is_empty() {
             if let Some(batch) = self.batches.pop_front() {
-                let found = entries(&batch)?.into_iter();
+                let found = entries(&batch, self.limit)?.into_iter();
                 self.entries.extend(found.filter(|entry| self.wanted.contains(&entry.offset)));
             } else if self.unfetched.is_empty() {
                 break;

@@ -202,6 +202,7 @@ impl Links {
     pub async fn import(&self, name: &str, import: &ImportRequest) -> Result<Started, OpenError> {
         let (definition, mut report) =
             (Definition::read(name, &import.settings), Report::default());
+        self.check(&definition)?;
         self.check_free_for_import(&definition)?;
         let session = Session::open(&self.inner, &definition).await?;
         let catalog = session.catalog(|_| true).await?;
@@ -363,8 +364,7 @@ impl Links {
         let ends = ends::of_copies(&inner.options, &[topic]).await.pop().flatten();
         let ends = ends.unwrap_or_default();
         inner.states.update(&[topic.id], |_, state| machine::open(state, &ends)).await?;
-        let (own, ends) = (inner.own_client().await?, BTreeMap::from([(topic.id, ends)]));
-        let rewound = groups::rewind(&own, &inner.options.metadata, &ends).await;
+        let rewound = groups::rewind(inner, &BTreeMap::from([(topic.id, ends)])).await;
         rewound.map_err(|error| {
             OpenError::Unknown(format!(
                 "{} is writable, but offsets of groups may be beyond its end: {error:#}",

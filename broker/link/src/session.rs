@@ -27,7 +27,7 @@ impl Session {
         inner: &Arc<Inner>,
         definition: &Definition,
     ) -> Result<Self, OpenError> {
-        let source = Box::pin(definition.connect()).await;
+        let source = Box::pin(inner.connect(definition)).await;
         let source = source.map_err(|error| OpenError::Source(format!("{error:#}")))?;
         let own = inner.own_client().await?;
         Ok(Self { inner: Arc::clone(inner), definition: definition.clone(), source, own })

@@ -15,6 +15,7 @@ use strandline_metadata::{
     resource_type,
 };
 use strandline_protocol::Uuid;
+use strandline_security::Tenant;
 use strandline_settings::topic_settings::LINK_NAME;
 
 /// Keeps a command small enough for one entry of the metadata log.
@@ -86,13 +87,15 @@ pub(crate) fn add_note(
 #[derive(Debug)]
 pub(crate) struct States {
     metadata: Metadata,
+    /// Whose topics these are.
+    tenant: Tenant,
     /// The states while the metadata is below level 4.
     in_memory: Mutex<BTreeMap<Uuid, Arc<LinkState>>>,
 }
 
 impl States {
-    pub(crate) fn new(metadata: Metadata) -> Self {
-        Self { metadata, in_memory: Mutex::default() }
+    pub(crate) fn new(metadata: Metadata, tenant: Tenant) -> Self {
+        Self { metadata, tenant, in_memory: Mutex::default() }
     }
 
     /// Whether this broker drives the cutovers that it sees.
@@ -102,19 +105,21 @@ impl States {
             || metadata.controller_id() == metadata.broker_id()
     }
 
-    /// Links never write to the topics of tenants, whatever their configs say.
+    /// Links never write to the topics of another tenant, whatever their configs say.
     pub(crate) fn of(&self, topology: &Topology, topic: &Arc<Topic>) -> Option<Linked> {
+        if *topic.tenant != *self.tenant.name() {
+            return None;
+        }
         let state = match topology.stores_link_states() {
             true => topic.link_state(),
             false => topic.link_state_from(self.in_memory.lock().get(&topic.id)),
         };
-        let state = state.filter(|_| topic.tenant.is_empty())?;
-        Some(Linked { topic: Arc::clone(topic), state })
+        Some(Linked { topic: Arc::clone(topic), state: state? })
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<Linked> {
         let topology = self.metadata.topology();
-        self.of(&topology, topology.topic_by_name("", name)?)
+        self.of(&topology, topology.topic_by_name(self.tenant.name(), name)?)
     }
 
     /// The selected topics, sorted by name.

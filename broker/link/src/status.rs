@@ -8,6 +8,7 @@ use strandline_admin_api::types::{LinkStatus, LinkedGroup, LinkedTopic};
 use strandline_metadata::{LinkNoteKind, Topic};
 use tokio::time::Instant;
 
+use crate::configs::Defaults;
 use crate::definition::Definition;
 use crate::ends::{self, Leaders};
 use crate::links::Inner;
@@ -28,6 +29,8 @@ pub struct StatusOptions {
     pub rates: bool,
     /// Compare the offsets of groups.
     pub groups: bool,
+    /// Report only what is known without asking the source.
+    pub is_local: bool,
 }
 
 /// The ends of a topic on both sides at one time.
@@ -70,6 +73,7 @@ impl Inner {
             bootstrap: definition.bootstrap().to_owned(),
             ..LinkStatus::default()
         };
+        let defaults = Defaults::new(&self.options.settings);
         for linked in &topics {
             let (shown, partitions) = (linked.shown(), linked.topic.partitions.len());
             let (topic, state, reasons) = (shown.topic, shown.state, shown.reasons);
@@ -82,15 +86,20 @@ impl Inner {
             });
             status.problems.extend(linked.notes(LinkNoteKind::is_blocking));
             status.warnings.extend(linked.notes(|kind| !kind.is_blocking()));
+            status.warnings.extend(self.replaced_configs(linked, &defaults));
             if definition.local_name(definition.source_name(linked.name())).is_none() {
                 status.problems.push(format!("{}: the link does not select it", linked.name()));
             }
         }
-        let asked = match Session::open(self, definition).await {
-            Ok(session) => Box::pin(session.fill(&topics, options, &mut status)).await,
-            Err(error) => Err(error.into()),
-        };
-        status.problems.extend(asked.err().map(|error| format!("source: {error:#}")));
+        if let Some(reason) = self.suspension() {
+            status.problems.push(reason);
+        } else if !options.is_local {
+            let asked = match Session::open(self, definition).await {
+                Ok(session) => Box::pin(session.fill(&topics, options, &mut status)).await,
+                Err(error) => Err(error.into()),
+            };
+            status.problems.extend(asked.err().map(|error| format!("source: {error:#}")));
+        }
         status.problems.extend(self.problems.of(&definition.name));
         status
     }
@@ -105,6 +114,7 @@ impl Session {
         status: &mut LinkStatus,
     ) -> Result<()> {
         self.measure(topics, &mut status.topics, options.rates).await?;
+        status.problems.extend(self.refused_partitions(topics).await?);
         let (states, link) = (&self.inner.states, &self.definition.name);
         let is_new = |name: &str| {
             states.named(name).is_none_or(|it| !it.is_open() && it.state.link != *link)
@@ -143,6 +153,23 @@ impl Session {
             }
         }
         Ok(())
+    }
+
+    /// The topics whose sources have more partitions than the plan allows. Only the controller's
+    /// own problems would show them otherwise.
+    async fn refused_partitions(&self, topics: &[Linked]) -> Result<Vec<String>> {
+        if self.inner.tenant.is_none() {
+            return Ok(Vec::new());
+        }
+        let names = self.source_names(topics);
+        let leaders = Leaders::find(&self.source, &names).await?;
+        let refusal = |(linked, name): (&Linked, &&str)| {
+            let existing = linked.topic.partitions.len();
+            let total = leaders.partitions(name).filter(|total| *total > existing)?;
+            let reason = self.inner.refusal_of_partitions(existing, total)?;
+            Some(format!("{}: the source has {total} partitions: {reason}", linked.name()))
+        };
+        Ok(topics.iter().zip(&names).filter_map(refusal).collect())
     }
 
     async fn measure(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, bail};
 use strandline_client::{Connection, EARLIEST};
 use strandline_metadata::controller::place_partitions;
 use strandline_metadata::records::{
@@ -18,6 +18,7 @@ use strandline_protocol::messages::{DeleteRecordsRequest, DescribeConfigsRequest
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Isolation;
 use strandline_resources::random_id;
+use strandline_security::check_topic_name;
 use strandline_settings::broker_settings::DEFAULT_REPLICATION_FACTOR;
 use strandline_settings::rules;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME};
@@ -35,7 +36,7 @@ const TOPICS_PER_REQUEST: usize = 200;
 /// A topic of the source that the link selects.
 #[derive(Debug)]
 pub(crate) struct SourceTopic {
-    partitions: usize,
+    pub(crate) partitions: usize,
     replicas: usize,
     /// Its configs, or why it cannot be linked.
     pub(crate) configs: Result<SourceConfigs, String>,
@@ -91,12 +92,15 @@ impl Session {
         if self.inner.states.named(local).is_some_and(is_ours) {
             return None;
         }
-        match self.inner.options.metadata.topology().colliding_topic("", local) {
+        let topology = self.inner.options.metadata.topology();
+        match topology.colliding_topic(self.inner.tenant.name(), local) {
             Some(topic) => Some(format!(
                 "a topic {} exists here already: delete it, or use a prefix",
                 topic.name
             )),
-            None => source.configs.as_ref().err().cloned(),
+            None => (source.configs.as_ref().err().cloned())
+                .or_else(|| check_topic_name(local).err())
+                .or_else(|| self.inner.refusal_of_partitions(0, source.partitions)),
         }
     }
 
@@ -140,7 +144,7 @@ impl Session {
             let created = metadata.propose(self.creation(local, source, defaults)?).await;
             // Another broker may have been faster.
             if created.is_ok() || self.inner.states.named(local).is_none() {
-                created?;
+                created.map_err(|error| self.inner.explain(&error))?;
                 tracing::info!(link, topic = local, "linked a topic");
             }
         }
@@ -154,13 +158,18 @@ impl Session {
         };
         let existing = topic.partitions.len();
         if existing < source.partitions {
+            if let Some(reason) = self.inner.refusal_of_partitions(existing, source.partitions) {
+                bail!("cannot add the new partitions of the source: {reason}");
+            }
             let partitions = self.place(local, source, existing)?;
             let current_total = i32::try_from(existing)?;
             metadata
                 .propose(CreatePartitions { topic_id: topic.id, current_total, partitions })
                 .await?;
         }
-        let changes = defaults.changes(&topic.configs, &state.source_configs, &configs.followed);
+        let mut changes =
+            defaults.changes(&topic.configs, &state.source_configs, &configs.followed);
+        self.inner.conform_changes(&topic.configs, &mut changes);
         if !changes.is_empty() {
             tracing::info!(link, topic = local, ?changes, "followed the configs of the source");
             metadata.propose(set_configs(&topic, changes)).await?;
@@ -175,15 +184,16 @@ impl Session {
         source: &SourceTopic,
         defaults: &Defaults<'_>,
     ) -> Result<CreateTopic> {
-        let configs = source.configs.as_ref().map_err(|reason| anyhow!("{reason}"))?;
-        let (mut configs, skipped) = defaults.initial(configs);
+        let given = source.configs.as_ref().map_err(|reason| anyhow!("{reason}"))?;
+        let (mut configs, skipped) = defaults.initial(given);
         if !skipped.is_empty() {
             tracing::warn!(topic = local, configs = ?skipped, "skipped configs of a linked topic that this cluster does not support");
         }
+        self.inner.conform_new(&mut configs, given, defaults);
         configs.insert(LINK_NAME.name.to_owned(), self.definition.name.clone());
         rules::tier_by_default(&self.inner.options.settings, &mut configs);
         Ok(CreateTopic {
-            tenant: Default::default(),
+            tenant: self.inner.tenant.name().into(),
             name: local.into(),
             topic_id: random_id(),
             partitions: self.place(local, source, 0)?,
@@ -203,7 +213,10 @@ impl Session {
         // A source with few replicas, such as a test cluster, must not lower the replication factor
         // below this cluster's default.
         let default = usize::try_from(options.settings.get(&DEFAULT_REPLICATION_FACTOR));
-        let factor = source.replicas.max(default.unwrap_or(1)).min(topology.brokers.len());
+        let default = default.unwrap_or(1);
+        let planned = self.inner.planned_replication_factor(default);
+        let factor =
+            planned.unwrap_or_else(|| source.replicas.max(default)).min(topology.brokers.len());
         Ok(place_partitions(&topology, first, count, factor, local.as_bytes())?)
     }
 

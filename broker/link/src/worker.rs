@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use strandline_client::Client;
-use strandline_metadata::Topology;
+use strandline_metadata::{ProposeError, Refusal, Topology};
 use strandline_protocol::TopicPartition;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -22,6 +22,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Interval between checks of the topics, groups and leaders of the source.
 const SYNC_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Backoff after an error for a tenant's link, whose attempts cost all tenants.
+const TENANT_BACKOFF: Duration = Duration::from_secs(2);
 
 /// The subject under which problems of the whole link are reported.
 const SOURCE: &str = "source";
@@ -61,15 +64,19 @@ impl Worker {
     async fn copy_records(&self) {
         let mut known = Led::new();
         loop {
-            let error = match self.definition.connect().await {
+            let error = match self.inner.connect(&self.definition).await {
                 Ok(client) => self.work(&Arc::new(client), &mut known).await.err(),
                 Err(error) => Some(error),
             };
             if let Some(error) = error {
                 self.inner.problems.set(&self.definition.name, SOURCE, format!("{error:#}"));
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(self.backoff()).await;
         }
+    }
+
+    fn backoff(&self) -> Duration {
+        if self.inner.tenant.is_none() { POLL_INTERVAL } else { TENANT_BACKOFF }
     }
 
     /// Keeps a fetcher running for each broker of the source, until the source fails.
@@ -116,6 +123,7 @@ impl Worker {
             broker,
             partitions: partitions.iter().filter_map(|tp| linked.get(tp).cloned()).collect(),
             inner: Arc::clone(&self.inner),
+            account: self.inner.options.tenancy.account(&self.inner.tenant),
         };
         Fetching { partitions, task: tokio::spawn(fetcher.run()) }
     }
@@ -133,14 +141,14 @@ impl Worker {
                 session = Session::open(inner, &self.definition).await.ok();
             }
             let Some(session) = &session else {
-                tokio::time::sleep(POLL_INTERVAL).await;
+                tokio::time::sleep(self.backoff()).await;
                 continue;
             };
             // The ACLs first, so that they are in place when the topics appear.
             let mut acls = Ok(());
             if self.definition.copies_acls {
                 let prefix = &self.definition.prefix;
-                acls = acls::copy(&session.source, prefix, &inner.options.metadata).await;
+                acls = acls::copy(&session.source, prefix, inner).await;
             }
             let topics = copy_topics(session, &mut logged).await;
             let outcomes = [acls, topics, copy_groups(session).await];
@@ -162,8 +170,10 @@ impl Worker {
             {
                 return Some((tp, known.clone()));
             }
-            // An older version let clients set `link.name` on any topic.
-            let topic = topology.topic(&tp.topic_id).filter(|topic| topic.tenant.is_empty())?;
+            // Other tenants may have links with this name, and an older version let clients set
+            // `link.name` on any topic.
+            let topic = topology.topic(&tp.topic_id);
+            let topic = topic.filter(|topic| *topic.tenant == *self.inner.tenant.name())?;
             let source = definition.source_name(&topic.name);
             definition.local_name(source).filter(|local| *local == *topic.name)?;
             Some((tp, LinkedPartition::new(partition, source.into())))
@@ -214,7 +224,20 @@ async fn copy_groups(session: &Session) -> Result<()> {
     if !topics().is_empty() {
         // Topics may have been opened while the source was read.
         let groups = session.source_groups().await?;
-        session.copy_groups(&groups, &topics()).await?;
+        let refused = session.copy_groups(&groups, &topics()).await?;
+        if let Some((group, limit)) = refused.iter().find_map(|it| Some((&it.group, it.limit()?))) {
+            let error = ProposeError::Refused(Refusal::TenantLimit(limit));
+            if session
+                .inner
+                .options
+                .metadata
+                .topology()
+                .limit(session.inner.tenant.name(), limit)
+                .is_some()
+            {
+                return Err(session.inner.explain(&error).context(format!("group {group}")));
+            }
+        }
     }
     Ok(())
 }

@@ -2,11 +2,19 @@
 
 use std::sync::Arc;
 
-use strandline_link::{Links, LinksOptions};
+use strandline_client::Forwarder;
+use strandline_link::{Forwarders, Links, LinksOptions};
 use strandline_replica::tier::BrokerTier;
+use strandline_security::Tenant;
 
 use super::Node;
-use crate::api::Identity;
+use crate::api::{Forwarding, Identity};
+
+impl Forwarders for Forwarding {
+    fn of(&self, tenant: &Tenant) -> Arc<dyn Forwarder> {
+        self.forwarder(Identity::Broker { tenant: tenant.clone() })
+    }
+}
 
 impl Node {
     /// Runs the links of the cluster.
@@ -17,7 +25,8 @@ impl Node {
             metadata: broker.metadata.clone(),
             partitions: Arc::clone(&broker.partitions),
             host,
-            forwarder: self.forwarding.forwarder(Identity::Broker { tenant: Default::default() }),
+            forwarders: Box::new(self.forwarding.clone()),
+            tenancy: Arc::clone(&broker.tenancy),
             high_watermarks: broker.high_watermarks.clone(),
             settings: Arc::clone(&broker.settings),
             clock: Arc::clone(&broker.clock),

@@ -15,6 +15,12 @@ pub(crate) struct Link {
     /// Profile of this cluster, as saved by `strandline profile set`
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) profile: Option<String>,
+    /// Kafka client properties file with the login for this cluster's admin port
+    #[arg(long, value_name = "FILE", global = true)]
+    pub(crate) admin_config: Option<PathBuf>,
+    /// The tenant whose links are meant. Only the operator needs it
+    #[arg(long, value_name = "NAME", global = true)]
+    pub(crate) tenant: Option<String>,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]
@@ -54,6 +60,12 @@ pub(crate) struct Import {
     /// Profile of this cluster, as saved by `strandline profile set`
     #[arg(long, value_name = "NAME")]
     pub(crate) profile: Option<String>,
+    /// Kafka client properties file with the login for this cluster's admin port
+    #[arg(long, value_name = "FILE")]
+    pub(crate) admin_config: Option<PathBuf>,
+    /// The tenant whose links are meant. Only the operator needs it
+    #[arg(long, value_name = "NAME")]
+    pub(crate) tenant: Option<String>,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(flatten)]

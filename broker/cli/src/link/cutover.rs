@@ -4,7 +4,7 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
 use strandline_admin_api::types::{
-    CancelCutover, Comparison, CutOver, ImportTopics, Operation, OperationState, VerifyLinks,
+    CancelCutover, Comparison, CutOver, Operation, OperationState, VerifyLinks,
 };
 
 use crate::admin::AdminPort;
@@ -63,10 +63,10 @@ pub(super) async fn run(admin: &AdminPort, request: CutOver, format: DataFormat)
 
 pub(super) async fn cancel(
     admin: &AdminPort,
-    topics: Vec<String>,
+    request: CancelCutover,
     format: DataFormat,
 ) -> Result<()> {
-    stay_linked(&admin.call(CancelCutover { topics }).await?.topics, format)
+    stay_linked(&admin.call(request).await?.topics, format)
 }
 
 fn stay_linked(topics: &[String], format: DataFormat) -> Result<()> {
@@ -78,10 +78,9 @@ fn stay_linked(topics: &[String], format: DataFormat) -> Result<()> {
 
 pub(super) async fn import(
     admin: &AdminPort,
-    request: ImportTopics,
+    started: Operation,
     format: DataFormat,
 ) -> Result<()> {
-    let started = admin.call(request).await?;
     let mut ended = follow(admin, started, Interrupt::Leaves).await.context(CONTINUES)?;
     let mut imported = ended.cutover.take().unwrap_or_default().writable;
     if !imported.is_empty() {

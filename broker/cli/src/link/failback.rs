@@ -42,7 +42,7 @@ pub(super) async fn run(
         }
     }
     if save.is_some() {
-        admin.call(link).await?;
+        super::define(link, |link| admin.call(link)).await?;
     }
     let mut rows = Vec::new();
     for (topic, failback) in failbacks {

@@ -13,9 +13,19 @@ const TOPIC_COLUMNS: [&str; 8] =
 
 const GROUP_COLUMNS: [&str; 4] = ["LINK", "GROUP", "PARTITIONS", "BEHIND"];
 
-pub(super) async fn show(admin: &AdminPort, only_groups: bool, format: DataFormat) -> Result<()> {
-    let request = ListLinks { groups: true, rates: !only_groups, ..Default::default() };
-    let links = admin.all(request).await?;
+pub(super) async fn show(
+    admin: &AdminPort,
+    tenant: Option<String>,
+    only_groups: bool,
+    format: DataFormat,
+) -> Result<()> {
+    let request = ListLinks { groups: true, rates: !only_groups, tenant, ..Default::default() };
+    let mut links = admin.all(request).await?;
+    for link in &mut links {
+        if let Some(tenant) = &link.tenant {
+            link.name = format!("{tenant}/{}", link.name);
+        }
+    }
     let groups: Vec<_> = links.iter().flat_map(group_rows).collect();
     if only_groups {
         table(format, &GROUP_COLUMNS, &groups)?;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use maud::html;
-use strandline_admin_api::types::{DeleteLink, ListLinks, OpenTopic, SetLink};
+use strandline_admin_api::types::{DeleteLink, LinkStatus, ListLinks, OpenTopic, SetLink};
 use strandline_admin_api::{Code, Secret};
-use strandline_security::Operation;
+use strandline_security::{Operation, Resource};
 use strandline_settings::translate::parse_properties;
 
 use crate::command::Command;
@@ -27,19 +27,19 @@ const PROBLEMS_MAX: usize = 3;
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     let (links, may_change) =
-        (cx.api().all(ListLinks::default()).await?, cx.may_operate(Operation::Alter));
+        (cx.api().all(ListLinks::default()).await?, cx.may(Operation::Alter, Resource::CLUSTER));
     let sources = links.iter().map(|link| html! {
-        th scope="row" { (link.name) } td { (name(&link.bootstrap)) } td.n { (count(link.topics.len())) }
+        th scope="row" { (title(link)) } td { (name(&link.bootstrap)) } td.n { (count(link.topics.len())) }
         td.text { @if link.problems.is_empty() { (badge("good", "copying")) } @for text in link.problems.iter().take(PROBLEMS_MAX) { (notice("bad", clip(text, 400))) } }
-        td.links { @if may_change { a href=(url("/console/links/delete", &[("name", &link.name)])) { "Delete" } } }
+        td.links { @if may_change { a href=(action(link, "/console/links/delete", ("name", &link.name))) { "Delete" } } }
     });
     let topics: Vec<_> =
         links.iter().flat_map(|link| link.topics.iter().map(move |topic| (link, topic))).collect();
     let (shown, pager) =
         paging::page(cx, &topics, |(link, topic)| link.name.len() + topic.topic.len())?;
     let rows = shown.iter().map(|(link, topic)| html! {
-        th scope="row" { (topic_link(&topic.topic)) } td { (link.name) } td.n { (count(topic.partitions)) } td.n { (or_unknown(topic.lag, count)) }
-        td.links { @if may_change { a href=(url("/console/links/open", &[("topic", &topic.topic)])) { "Make writable" } } }
+        th scope="row" { @if link.tenant.is_some() { (name(&topic.topic)) } @else { (topic_link(&topic.topic)) } } td { (title(link)) } td.n { (count(topic.partitions)) } td.n { (or_unknown(topic.lag, count)) }
+        td.links { @if may_change { a href=(action(link, "/console/links/open", ("topic", &topic.topic))) { "Make writable" } } }
     });
     let body = live(html! {
         @if links.is_empty() { (empty("No links", "Create one to copy topics of another cluster with the same offsets, for a migration or a standby.")) }
@@ -49,6 +49,22 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Links", body)
         .action(may_change, "Create link", "/console/links/new")
         .command(cx.admin_command("link status")))
+}
+
+/// The name of a link, with its tenant if the operator looks at a tenant's.
+fn title(link: &LinkStatus) -> String {
+    link.tenant.iter().map(|tenant| format!("{tenant}/")).chain([link.name.clone()]).collect()
+}
+
+fn action(link: &LinkStatus, path: &str, subject: (&str, &str)) -> String {
+    match &link.tenant {
+        Some(tenant) => url(path, &[subject, ("tenant", tenant)]),
+        None => url(path, &[subject]),
+    }
+}
+
+fn tenant(cx: &Context<'_>) -> Option<String> {
+    Some(cx.text("tenant").to_owned()).filter(|tenant| !tenant.is_empty())
 }
 
 /// A list without the spaces that people put after commas.
@@ -64,7 +80,8 @@ fn creation(cx: &Context<'_>) -> Command {
     let command = command
         .optional("--topics", &names(cx, "topics"))
         .optional("--groups", &names(cx, "groups"))
-        .optional("--prefix", cx.text("prefix"));
+        .optional("--prefix", cx.text("prefix"))
+        .optional("--tenant", cx.text("tenant"));
     command.optional(
         "--command-config",
         if cx.text("properties").is_empty() { "" } else { "source.properties" },
@@ -78,6 +95,7 @@ pub(super) fn new(cx: &Context<'_>) -> Result<Page> {
         (input(cx, "topics", "Topics", "Comma-separated names, or patterns such as orders.*"))
         (input(cx, "groups", "Groups", "Groups whose committed offsets are copied."))
         (input(cx, "prefix", "Prefix", "Prefix for the names of the copied topics in this cluster."))
+        @if cx.may_operate(Operation::Alter) { (input(cx, "tenant", "Tenant", "The tenant that gets the link and its topics, if any.")) }
         (secret_lines("properties", "Client properties", "TLS and SASL settings for the source, as in a Kafka properties file: one NAME=VALUE \
              per line."))
     };
@@ -110,6 +128,7 @@ pub(super) async fn create(cx: &Context<'_>) -> Result<Done> {
         groups: list("groups"),
         prefix: names(cx, "prefix"),
         properties: properties.map(|(key, value)| (key, Secret(value))).collect(),
+        tenant: tenant(cx),
         acls: false,
     };
     cx.api().call(link).await?;
@@ -117,24 +136,27 @@ pub(super) async fn create(cx: &Context<'_>) -> Result<Done> {
 }
 
 fn deletion(cx: &Context<'_>) -> Command {
-    cx.admin_command("link delete").argument(cx.text("name"))
+    cx.admin_command("link delete")
+        .argument(cx.text("name"))
+        .optional("--tenant", cx.text("tenant"))
 }
 
 pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let text = html! { strong { (name(cx.required("name")?)) } " will stop copying. Its topics stay read-only until you run strandline link promote." };
-    Ok(Page::new("Delete link", confirmation(cx, &["name"], text, "Delete link"))
+    Ok(Page::new("Delete link", confirmation(cx, &["name", "tenant"], text, "Delete link"))
         .below("Links", LIST)
         .command(deletion(cx)))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    cx.api().call(DeleteLink { name: cx.required("name")?.to_owned() }).await?;
+    cx.api().call(DeleteLink { name: cx.required("name")?.to_owned(), tenant: tenant(cx) }).await?;
     Ok(Done::new(LIST, format!("Deleted the link {}.", cx.text("name")), deletion(cx)))
 }
 
 fn opening(cx: &Context<'_>) -> Command {
     cx.admin_command(if cx.text("force").is_empty() { "link cutover" } else { "link promote" })
         .argument(cx.text("topic"))
+        .optional("--tenant", cx.text("tenant"))
 }
 
 pub(super) fn open_form(cx: &Context<'_>) -> Result<Page> {
@@ -143,14 +165,18 @@ pub(super) fn open_form(cx: &Context<'_>) -> Result<Page> {
              producers at the source first." }
         (checkbox(cx, "force", "The source is lost: make the topic writable even if records are missing"))
     };
-    Ok(Page::new("Make writable", form(cx, &["topic"], fields, "Make topic writable"))
+    Ok(Page::new("Make writable", form(cx, &["topic", "tenant"], fields, "Make topic writable"))
         .below("Links", LIST)
         .command(opening(cx)))
 }
 
 pub(super) async fn open(cx: &Context<'_>) -> Result<Done> {
     let (topic, is_forced) = (cx.required("topic")?, !cx.text("force").is_empty());
-    match cx.api().call(OpenTopic { topic: topic.to_owned(), force: is_forced }).await {
+    match cx
+        .api()
+        .call(OpenTopic { topic: topic.to_owned(), force: is_forced, tenant: tenant(cx) })
+        .await
+    {
         Err(reason) if reason.code == Code::Behind => Err(Error::new(
             StatusCode::CONFLICT,
             format!("The topic cannot be made writable yet: {reason}"),

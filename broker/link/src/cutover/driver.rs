@@ -102,7 +102,7 @@ impl Driver<'_> {
         }
         let ends =
             topics.iter().map(|linked| (linked.topic.id, linked.state.ends.clone())).collect();
-        groups::rewind(&inner.own_client().await?, &inner.options.metadata, &ends).await?;
+        groups::rewind(inner, &ends).await?;
         inner.delete(link).await?;
         Ok(true)
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::Deserialize;
 use strandline_admin_api::types::FailBack;
 use strandline_metadata::Topic;
@@ -59,7 +59,9 @@ impl Step {
 
     pub(crate) async fn take(&self, inner: &Arc<Inner>, definition: &Definition) -> Result<()> {
         let (name, topology) = (&self.topic, inner.options.metadata.topology());
-        let topic = topology.topic_by_name("", name).filter(|topic| topic.id.0 == self.topic_id);
+        let topic = topology
+            .topic_by_name(inner.tenant.name(), name)
+            .filter(|topic| topic.id.0 == self.topic_id);
         let topic = topic.with_context(|| {
             format!(
                 "the cluster of this admin port does not have the topic {name} that was compared; \
@@ -103,13 +105,15 @@ async fn recreate(inner: &Arc<Inner>, definition: &Definition, topic: &Topic) ->
     let catalog = session.catalog(|local| local == name).await?;
     let source = catalog.get(name);
     let source = source.with_context(|| format!("the source cluster has no topic {name}"))?;
+    let refusal = inner.refusal_of_partitions(topic.partitions.len(), source.partitions);
+    refusal.map_or(Ok(()), |reason| Err(anyhow!(reason)))?;
     let create = session.creation(name, source, &Defaults::new(&inner.options.settings))?;
     metadata.propose(DeleteTopic { topic_id: topic.id }).await?;
     tracing::info!(link = definition.name, topic = name, "deleted a topic to copy it again");
     let created = metadata.propose(create).await;
     // The link may already have recreated the topic.
     let topology = metadata.topology();
-    let link = topology.topic_by_name("", name).and_then(|new| new.active_link());
+    let link = topology.topic_by_name(inner.tenant.name(), name).and_then(|new| new.active_link());
     if link != Some(&definition.name) {
         created.with_context(|| format!("{name} was deleted, but is not linked yet"))?;
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail};
 use strandline_client::{Client, Connection};
-use strandline_metadata::{Metadata, Topic};
+use strandline_metadata::{Limit, Topic};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
@@ -17,9 +17,11 @@ use strandline_protocol::messages::offset_commit_request::{
 };
 use strandline_protocol::messages::{AlterShareGroupOffsetsRequest, OffsetCommitRequest};
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
+use strandline_security::Namespace;
 
 use super::source::{Offset, SourceGroup};
 use crate::ends;
+use crate::links::Inner;
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::states::Linked;
 
@@ -37,6 +39,17 @@ pub(crate) struct Behind {
     pub(crate) compared: usize,
     /// Why this cluster has refused the offsets.
     pub(crate) refusal: Option<ErrorCode>,
+}
+
+impl Behind {
+    /// The limit of a plan that may be the reason for the refusal.
+    pub(crate) fn limit(&self) -> Option<Limit> {
+        match self.refusal? {
+            ErrorCode::GroupMaxSizeReached => Some(Limit::Groups),
+            ErrorCode::InvalidCommitOffsetSize => Some(Limit::Offsets),
+            _ => None,
+        }
+    }
 }
 
 impl Session {
@@ -68,17 +81,17 @@ impl Session {
 
     fn has_offset(&self, group: &SourceGroup, topic: &Topic, offset: &Offset) -> bool {
         let tables = self.inner.options.metadata.tables();
+        let key = Namespace.group_key(&self.inner.tenant, &group.id);
         if group.is_share {
             let tp = TopicPartition { topic_id: topic.id, partition: offset.partition };
-            let own = tables.share_partition(&group.id, &tp);
+            let own = tables.share_partition(&key, &tp);
             return own.is_some_and(|own| own.start_offset >= offset.offset);
         }
-        let Some(own) = tables.committed_offset(&group.id, &topic.id, offset.partition) else {
+        let Some(own) = tables.committed_offset(&key, &topic.id, offset.partition) else {
             return false;
         };
         // Members of the group write metadata of their own.
-        let has_run_here =
-            || tables.group(&group.id).is_some() || tables.modern_group(&group.id).is_some();
+        let has_run_here = || tables.group(&key).is_some() || tables.modern_group(&key).is_some();
         own.offset > offset.offset
             || (own.offset == offset.offset
                 && (*own.metadata == *offset.metadata || has_run_here()))
@@ -121,7 +134,7 @@ impl Session {
     async fn commit_all(&self, mut groups: Vec<Behind>) -> Result<Vec<Behind>> {
         let mut commits = Vec::new();
         for group in &groups {
-            commits.push(commit(&self.own, &self.inner.options.metadata, group));
+            commits.push(commit(&self.own, &self.inner, group));
         }
         let outcomes = concurrently(REQUESTS_MAX, commits).await;
         for (group, outcome) in groups.iter_mut().zip(outcomes) {
@@ -134,13 +147,13 @@ impl Session {
 
 /// Moves offsets that are ahead of the `ends` at which topics were opened back to them. Their groups
 /// would otherwise skip the first new records.
-pub(crate) async fn rewind(
-    own: &Client,
-    metadata: &Metadata,
-    ends: &BTreeMap<Uuid, Vec<i64>>,
-) -> Result<()> {
+pub(crate) async fn rewind(inner: &Inner, ends: &BTreeMap<Uuid, Vec<i64>>) -> Result<()> {
+    let (own, metadata) = (inner.own_client().await?, &inner.options.metadata);
     let topology = metadata.topology();
     for id in metadata.tables().groups() {
+        let Some(name) = Namespace.name_of_key(&inner.tenant, &id) else {
+            continue;
+        };
         let mut offsets = BTreeMap::<_, Vec<_>>::new();
         for (tp, committed) in metadata.tables().offsets(&id) {
             let at = usize::try_from(tp.partition)?;
@@ -156,8 +169,8 @@ pub(crate) async fn rewind(
             continue;
         }
         let group =
-            Behind { group: id.to_string(), is_share: false, offsets, compared: 0, refusal: None };
-        if let Some(code) = commit(own, metadata, &group).await? {
+            Behind { group: name.to_owned(), is_share: false, offsets, compared: 0, refusal: None };
+        if let Some(code) = commit(&own, inner, &group).await? {
             tracing::warn!(
                 group = group.group,
                 error = code.name(),
@@ -169,8 +182,9 @@ pub(crate) async fn rewind(
 }
 
 /// Returns the code with which the coordinator refuses the offsets for good.
-async fn commit(own: &Client, metadata: &Metadata, group: &Behind) -> Result<Option<ErrorCode>> {
-    let owner = metadata.topology().coordinator(&group.group).1.broker_id;
+async fn commit(own: &Client, inner: &Inner, group: &Behind) -> Result<Option<ErrorCode>> {
+    let key = Namespace.group_key(&inner.tenant, &group.group);
+    let owner = inner.options.metadata.topology().coordinator(&key).1.broker_id;
     let coordinator = own.broker(owner).await?;
     let codes = match group.is_share {
         true => set_share_offsets(&coordinator, group).await?,

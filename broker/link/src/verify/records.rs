@@ -8,6 +8,7 @@ use strandline_replica::Isolation;
 
 use super::comparison::{Comparison, KeyShare, Mismatch, Rule, samples};
 use crate::ends;
+use crate::entries::BatchLimit;
 use crate::reader::Reader;
 
 /// The size of a fetch for a sample.
@@ -25,6 +26,7 @@ pub(super) struct SharedLog<'a> {
     pub(super) is_compacted: bool,
     /// Whether all records are compared, instead of samples.
     pub(super) is_full: bool,
+    pub(super) limit: BatchLimit,
 }
 
 impl<'a> SharedLog<'a> {
@@ -113,7 +115,9 @@ impl<'a> SharedLog<'a> {
 
     fn reader(&self, side: usize, offsets: &Range<i64>) -> Reader<'a> {
         let (client, topic) = self.sides[side];
-        let reader = Reader::new(client, topic, self.partition, offsets.clone()).committed();
+        let reader = Reader::new(client, topic, self.partition, offsets.clone())
+            .committed()
+            .within(self.limit);
         if self.is_full { reader } else { reader.fetching(SAMPLE_BYTES) }
     }
 }

@@ -14,6 +14,7 @@ use super::records::{Compared, SharedLog};
 use super::{Difference, DifferenceKind as Kind, Report};
 use crate::configs::Defaults;
 use crate::ends::{self, Bounds, Leaders};
+use crate::entries::BatchLimit;
 use crate::groups::{Behind, SourceGroup};
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::states::Linked;
@@ -175,7 +176,12 @@ impl Session {
         report.topics += pairs.len();
         report.differences.extend(concurrently(REQUESTS_MAX, starts).await.into_iter().flatten());
         let (full, sampled): (Vec<_>, Vec<_>) = logs.into_iter().partition(|log| log.is_full);
-        for (logs, limit) in [(sampled, REQUESTS_MAX), (full, FULL_READS_MAX)] {
+        // A tenant's reads must fit the memory for the responses of its sources.
+        let limits = match self.inner.tenant.is_none() {
+            true => [REQUESTS_MAX, FULL_READS_MAX],
+            false => [FULL_READS_MAX, 1],
+        };
+        for (logs, limit) in [sampled, full].into_iter().zip(limits) {
             let comparisons: Vec<_> = logs.iter().map(SharedLog::compare).collect();
             let outcomes = concurrently(limit, comparisons).await;
             logs.iter().zip(outcomes).for_each(|(log, outcome)| add_records(report, log, outcome));
@@ -191,12 +197,12 @@ impl Session {
         let (name, Pair { source, copy, .. }) = (pair.linked.name(), pair);
         let sides = [(&self.source, self.definition.source_name(name)), (&self.own, name)];
         let count = source.end.len().min(copy.end.len()).min(pair.copied_ends().len());
-        let mut logs = Vec::new();
+        let (mut logs, limit) = (Vec::new(), BatchLimit::of(&self.inner.tenant));
         for (partition, at) in (0..).zip(0..count) {
             let end = source.stable[at].min(copy.stable[at]).min(pair.copied_ends()[at]);
             let offsets = source.start[at].max(copy.start[at])..end;
             if !offsets.is_empty() {
-                logs.push(SharedLog { sides, partition, offsets, is_compacted, is_full });
+                logs.push(SharedLog { sides, partition, offsets, is_compacted, is_full, limit });
             }
         }
         logs

@@ -11,7 +11,7 @@ use strandline_admin_api::types::{
 use strandline_admin_api::{Code, Reporter, Result};
 use strandline_link::{ImportRequest, Links, Selection, Started, StatusOptions};
 
-use super::links::{failed, links};
+use super::links::{accepting, failed, links};
 use crate::admin::operations::Entry;
 use crate::admin::session::Session;
 
@@ -24,7 +24,7 @@ const ACCEPT: &str = "fix the differences, or accept their kinds with --accept";
 
 pub(super) async fn verify(cx: &Session, request: VerifyLinks) -> Result<Operation> {
     let entry = Entry::new(cx, &request, OperationKind::VerifyLinks, request.topics.join(","));
-    let (links, reporter) = (links(cx)?.clone(), entry.reporter.clone());
+    let (links, reporter) = (links(cx, request.tenant.as_deref())?, entry.reporter.clone());
     let work = async move {
         let selection =
             Selection { topics: request.topics, full: request.full, accept: Vec::new() };
@@ -37,8 +37,9 @@ pub(super) async fn verify(cx: &Session, request: VerifyLinks) -> Result<Operati
 
 pub(super) async fn cut_over(cx: &Session, request: CutOver) -> Result<Operation> {
     let entry = Entry::new(cx, &request, OperationKind::Cutover, request.topics.join(","));
-    let CutOver { topics, full, accept } = request;
-    let parts = (links(cx)?.clone(), entry.reporter.clone(), Selection { topics, full, accept });
+    let CutOver { topics, full, accept, tenant } = request;
+    let parts =
+        (links(cx, tenant.as_deref())?, entry.reporter.clone(), Selection { topics, full, accept });
     let (links, reporter, selection) = parts.clone();
     let work = async move {
         let started = Box::pin(links.cut_over(&selection)).await.map_err(failed)?;
@@ -63,16 +64,18 @@ pub(super) async fn cut_over(cx: &Session, request: CutOver) -> Result<Operation
 
 pub(super) async fn cancel(cx: &Session, request: CancelCutover) -> Result<CancelledCutover> {
     let selection = Selection { topics: request.topics, ..Selection::default() };
-    Ok(CancelledCutover { topics: links(cx)?.cancel(&selection).await.map_err(failed)? })
+    let links = links(cx, request.tenant.as_deref())?;
+    Ok(CancelledCutover { topics: links.cancel(&selection).await.map_err(failed)? })
 }
 
 pub(super) async fn import(cx: &Session, request: ImportTopics) -> Result<Operation> {
     let entry = Entry::new(cx, &request, OperationKind::Import, request.bootstrap.clone());
-    let ImportTopics { name, bootstrap, topics, groups, prefix, properties, full, accept } =
+    let ImportTopics { name, bootstrap, topics, groups, prefix, properties, tenant, full, accept } =
         request;
-    let link = SetLink { name, bootstrap, topics, groups, prefix, properties, acls: false };
+    let link = SetLink { name, bootstrap, topics, groups, prefix, properties, tenant, acls: false };
+    let (links, _) = accepting(cx, &link)?;
     let request = ImportRequest { settings: link.settings(), full, accept };
-    let (parts, reporter) = ((links(cx)?.clone(), link.name), entry.reporter.clone());
+    let (parts, reporter) = ((links, link.name), entry.reporter.clone());
     let (links, name) = parts.clone();
     let work = async move {
         let started = Box::pin(links.import(&name, &request)).await.map_err(failed)?;

@@ -8,19 +8,64 @@ use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_link::failback::{Action, Step};
 use strandline_link::{Definition, Links, OpenError, StatusOptions};
 use strandline_protocol::Uuid;
-use strandline_security::{Operation, Resource};
+use strandline_security::{Operation, Resource, Tenant};
 
 use super::not_committed;
 use crate::admin::session::Session;
 use crate::admin::state::serving;
 
-pub(super) fn links(cx: &Session) -> Result<&Links> {
-    serving(&cx.state.links)
+/// The tenant whose links a request means: the visitor's, or the one that the operator has named.
+fn owner(cx: &Session, named: Option<&str>) -> Result<Tenant> {
+    let own = cx.visitor.tenant();
+    match named.filter(|name| *name != own.name()) {
+        None => Ok(own.clone()),
+        Some(_) if !own.is_none() => {
+            Err(Code::Forbidden.because("only the operator can name another tenant"))
+        }
+        Some(name) if Tenant::is_valid(name) => Ok(Tenant::new(name)),
+        Some(name) => Err(no_tenant(name)),
+    }
+}
+
+fn no_tenant(name: &str) -> Problem {
+    Code::Invalid.because(format!("there is no tenant {name:?}; see: strandline tenant list"))
+}
+
+pub(super) fn links(cx: &Session, tenant: Option<&str>) -> Result<Links> {
+    Ok(serving(&cx.state.links)?.of(&owner(cx, tenant)?))
+}
+
+/// The links among which `link` may be created.
+pub(super) fn accepting(cx: &Session, link: &SetLink) -> Result<(Links, Definition)> {
+    let (tenant, topology) = (owner(cx, link.tenant.as_deref())?, cx.metadata()?.topology());
+    // The next customer with a misspelt name would otherwise get the topics.
+    let exists = tenant == *cx.visitor.tenant()
+        || topology.tenant(tenant.name()).is_some()
+        || topology.counted_tenants().iter().any(|name| ***name == *tenant.name());
+    if !exists {
+        return Err(no_tenant(tenant.name()));
+    }
+    let links = serving(&cx.state.links)?.of(&tenant);
+    let definition = Definition::read(&link.name, &link.settings());
+    links.check(&definition).map_err(invalid)?;
+    Ok((links, definition))
+}
+
+fn invalid(error: OpenError) -> Problem {
+    match error {
+        OpenError::Unknown(reason) => Code::Invalid.because(reason),
+        other => failed(other),
+    }
+}
+
+/// The name by which the visitor's ACLs know a topic of `tenant`.
+fn qualified(cx: &Session, tenant: &Tenant, name: &str) -> String {
+    if tenant == cx.visitor.tenant() { name.to_owned() } else { format!("{tenant}/{name}") }
 }
 
 pub(super) fn failed(error: OpenError) -> Problem {
     match &error {
-        OpenError::Unknown(_) => Code::Conflict.because(error),
+        OpenError::Unknown(_) | OpenError::NotAllowed(_) => Code::Conflict.because(error),
         OpenError::Behind(_) => Code::Behind.because(error),
         OpenError::Source(_) => Code::SourceUnavailable.because(error),
         OpenError::Refused(error) => not_committed(error),
@@ -32,34 +77,45 @@ fn unknown(name: &str) -> Problem {
 }
 
 /// The links, if one of them has this name.
-fn having<'a>(cx: &'a Session, name: &str) -> Result<&'a Links> {
-    let links = links(cx)?;
-    links
-        .progress()
-        .links
-        .iter()
-        .any(|link| link == name)
-        .then_some(links)
-        .ok_or_else(|| unknown(name))
+fn having(cx: &Session, tenant: Option<&str>, name: &str) -> Result<Links> {
+    let links = links(cx, tenant)?;
+    let exists = links.progress().links.iter().any(|link| link == name);
+    exists.then_some(links).ok_or_else(|| unknown(name))
 }
 
 pub(super) async fn list(cx: &Session, request: ListLinks) -> Result<Page<LinkStatus>> {
-    let options = StatusOptions { rates: request.rates, groups: request.groups };
-    let links = links(cx)?.status(options).await.into_iter().map(|link| visible(cx, link));
-    Ok(request.page(links, |link| link.name.clone()))
+    let (tenant, all) = (owner(cx, request.tenant.as_deref())?, serving(&cx.state.links)?);
+    let options = StatusOptions { rates: request.rates, groups: request.groups, is_local: false };
+    let mut wanted = vec![(tenant.clone(), options)];
+    if tenant.is_none() {
+        // The source of a tenant must not be able to hold up the operator.
+        let options = StatusOptions { is_local: true, ..options };
+        wanted.extend(all.tenants().into_iter().map(|tenant| (tenant, options)));
+    }
+    let (sees_all, mut found) = (cx.sees_all_topics(), Vec::new());
+    for (tenant, options) in wanted {
+        let links = all.of(&tenant).status(options).await;
+        found.extend(links.into_iter().map(|link| visible(cx, &tenant, sees_all, link)));
+    }
+    Ok(request.page(found, |link: &LinkStatus| {
+        format!("{} {}", link.tenant.as_deref().unwrap_or_default(), link.name)
+    }))
 }
 
-pub(super) async fn get(cx: &Session, GetLink { name }: GetLink) -> Result<LinkStatus> {
-    let links = having(cx, &name)?.status(StatusOptions::default()).await;
-    let link = links.into_iter().find(|link| link.name == name);
-    link.map(|link| visible(cx, link)).ok_or_else(|| unknown(&name))
+pub(super) async fn get(cx: &Session, GetLink { name, tenant }: GetLink) -> Result<LinkStatus> {
+    let links = having(cx, tenant.as_deref(), &name)?.status(StatusOptions::default()).await;
+    let link = links.into_iter().find(|link| link.name == name).ok_or_else(|| unknown(&name))?;
+    Ok(visible(cx, &owner(cx, tenant.as_deref())?, cx.sees_all_topics(), link))
 }
 
 /// The part of a status that the visitor may see.
-fn visible(cx: &Session, mut link: LinkStatus) -> LinkStatus {
-    link.topics.retain(|topic| cx.visitor.sees(&topic.topic));
-    link.groups.retain(|of| cx.visitor.may(Operation::Describe, Resource::group(&of.group)));
-    if !cx.sees_all_topics() {
+fn visible(cx: &Session, tenant: &Tenant, sees_all: bool, mut link: LinkStatus) -> LinkStatus {
+    link.tenant = (tenant != cx.visitor.tenant()).then(|| tenant.to_string());
+    link.topics.retain(|topic| cx.visitor.sees(&qualified(cx, tenant, &topic.topic)));
+    link.groups.retain(|of| {
+        cx.visitor.may(Operation::Describe, Resource::group(&qualified(cx, tenant, &of.group)))
+    });
+    if !sees_all {
         for texts in [&mut link.problems, &mut link.warnings] {
             texts.truncate(1);
             texts.fill(
@@ -71,20 +127,19 @@ fn visible(cx: &Session, mut link: LinkStatus) -> LinkStatus {
 }
 
 pub(super) async fn topics(cx: &Session, request: ListLinkedTopics) -> Result<Page<TopicState>> {
-    let topics = links(cx)?.progress().topics.into_iter().filter(|of| cx.visitor.sees(&of.topic));
-    Ok(request.page(topics, |of| of.topic.clone()))
+    let tenant = owner(cx, request.tenant.as_deref())?;
+    let mut topics = serving(&cx.state.links)?.of(&tenant).progress().topics;
+    topics.retain(|of| cx.visitor.sees(&qualified(cx, &tenant, &of.topic)));
+    Ok(request.page(topics, |of: &TopicState| of.topic.clone()))
 }
 
 pub(super) async fn set(cx: &Session, request: SetLink) -> Result<()> {
-    let definition = Definition::read(&request.name, &request.settings());
-    links(cx)?.set(&definition).await.map_err(|error| match error {
-        OpenError::Unknown(reason) => Code::Invalid.because(reason),
-        other => failed(other),
-    })
+    let (links, definition) = accepting(cx, &request)?;
+    links.set(&definition).await.map_err(invalid)
 }
 
-pub(super) async fn delete(cx: &Session, DeleteLink { name }: DeleteLink) -> Result<()> {
-    having(cx, &name)?.delete(&name).await.map_err(failed)
+pub(super) async fn delete(cx: &Session, DeleteLink { name, tenant }: DeleteLink) -> Result<()> {
+    having(cx, tenant.as_deref(), &name)?.delete(&name).await.map_err(failed)
 }
 
 pub(super) async fn fail_back(cx: &Session, request: FailBack) -> Result<()> {
@@ -92,12 +147,15 @@ pub(super) async fn fail_back(cx: &Session, request: FailBack) -> Result<()> {
     let invalid = |_| Code::Invalid.because("topic_id is not the id of a topic");
     let Uuid(topic_id) = topic_id.parse().map_err(invalid)?;
     let action = offsets.map_or(Action::Close, |offsets| Action::Link { offsets, can_keep });
-    having(cx, &name)?.fail_back(&name, &Step { topic, topic_id, action }).await.map_err(failed)
+    let step = Step { topic, topic_id, action };
+    having(cx, None, &name)?.fail_back(&name, &step).await.map_err(failed)
 }
 
-pub(super) async fn open(cx: &Session, OpenTopic { topic, force }: OpenTopic) -> Result<()> {
-    let links = links(cx)?;
-    if links.progress().topics.iter().all(|of| of.topic != topic) {
+pub(super) async fn open(cx: &Session, request: OpenTopic) -> Result<()> {
+    let OpenTopic { topic, force, tenant } = request;
+    let (links, tenant) = (links(cx, tenant.as_deref())?, owner(cx, tenant.as_deref())?);
+    let is_visible = cx.visitor.sees(&qualified(cx, &tenant, &topic));
+    if !is_visible || links.progress().topics.iter().all(|of| of.topic != topic) {
         return Err(Code::NotFound.because(format!("no link writes to topic {topic}")));
     }
     Box::pin(links.open(&topic, force)).await.map_err(failed)

@@ -28,7 +28,10 @@ struct Options {
 }
 
 async fn status(api: Api, Query(options): Query<Options>) -> Page<Json<Vec<LinkStatus>>> {
-    Ok(Json(api.all(ListLinks { rates: options.rates, ..Default::default() }).await?))
+    let mut links = api.all(ListLinks { rates: options.rates, ..Default::default() }).await?;
+    // Older clients would take the names of a tenant for the operator's.
+    links.retain(|link| link.tenant.is_none());
+    Ok(Json(links))
 }
 
 async fn set(
@@ -40,7 +43,7 @@ async fn set(
 }
 
 async fn remove(api: Api, Path(name): Path<String>) -> Page<&'static str> {
-    api.call(DeleteLink { name }).await.map(|()| "deleted\n").map_err(conflict)
+    api.call(DeleteLink { name, tenant: None }).await.map(|()| "deleted\n").map_err(conflict)
 }
 
 async fn fail_back(
@@ -53,7 +56,7 @@ async fn fail_back(
 
 /// While the source has more, the answer begins with `behind`, and says why.
 async fn open(api: Api, Path(topic): Path<String>, Query(options): Query<Options>) -> Page<String> {
-    match api.call(OpenTopic { topic, force: options.force }).await {
+    match api.call(OpenTopic { topic, force: options.force, tenant: None }).await {
         Ok(()) => Ok("open\n".to_owned()),
         Err(problem) if problem.code == Code::Behind => Ok(format!("behind: {problem}\n")),
         Err(problem) => Err(conflict(problem)),

@@ -35,6 +35,8 @@ objects! {
         topics: Vec<String>,
         /// Compare all records, instead of samples.
         full: bool = default,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// Makes linked topics writable once they have caught up with the source and are verified.
@@ -45,12 +47,16 @@ objects! {
         full: bool = default,
         /// The kinds of differences that do not stop it.
         accept: Vec<DifferenceKind> = default,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// Cancels the cutover of topics, which stay linked, even if its operation is gone.
     struct CancelCutover {
         /// Names here, or patterns.
         topics: Vec<String>,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// Tries once to make a linked topic writable.
@@ -59,6 +65,8 @@ objects! {
         topic: String,
         /// Promote it without asking the source, even if records are missing.
         force: bool = default,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// The result of cancelling a cutover.

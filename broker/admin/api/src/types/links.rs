@@ -7,16 +7,22 @@ use crate::page::lists;
 use crate::shape::{Secret, choices, objects};
 
 lists! {
-    /// Lists the links, with the lag of their topics. This asks their sources.
+    /// Lists the links, with the lag of their topics. This asks their sources. Without `tenant`,
+    /// the operator gets the links of all tenants too, but their sources are not asked.
     struct ListLinks {
         /// Measure rates, which takes a second.
         rates: bool = default,
         /// Compare the offsets of groups.
         groups: bool = default,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// Lists the topics that are or were linked, without asking a source.
-    struct ListLinkedTopics {}
+    struct ListLinkedTopics {
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
+    }
 }
 
 choices! {
@@ -51,6 +57,8 @@ macro_rules! definitions {
                 prefix: String = default,
                 /// Kafka client properties with TLS and SASL settings for the source.
                 properties: BTreeMap<String, Secret> = default,
+                /// The tenant whose links are meant. Only the operator needs it.
+                tenant: Option<String>,
                 $($fields)*
             }
         }
@@ -79,12 +87,16 @@ objects! {
     struct GetLink {
         /// The link.
         name: String,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// Deletes a link. Its topics stay read-only until they are promoted.
     struct DeleteLink {
         /// The link.
         name: String,
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
     }
 
     /// Takes one step of `strandline link failback` for a topic: closes it to producers, or lets the
@@ -107,6 +119,8 @@ objects! {
     struct LinkStatus {
         /// Its name.
         name: String,
+        /// The tenant that it belongs to, for the operator. The other names are that tenant's.
+        tenant: Option<String>,
         /// Bootstrap servers of the source.
         bootstrap: String,
         /// The topics that it writes.
@@ -175,7 +189,7 @@ impl SetLink {
         let list = |text: String| text.split_terminator(',').map(str::to_owned).collect();
         let properties = settings.into_iter().map(|(key, value)| (key, Secret(value))).collect();
         let (topics, groups, acls) = (list(topics), list(groups), acls == "true");
-        Self { name, bootstrap, topics, groups, prefix, properties, acls }
+        Self { name, bootstrap, topics, groups, prefix, properties, tenant: None, acls }
     }
 
     /// Its client properties and its own settings by name, as the metadata stores them.
