@@ -9,6 +9,7 @@ use strandline_protocol::messages::alter_user_scram_credentials_request::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 
+use crate::acls;
 use crate::answer::check;
 
 /// A user who has a password.
@@ -78,6 +79,33 @@ pub async fn delete(client: &Client, name: &str) -> Result<()> {
     let deletions = user.hashes.into_iter().map(deletion).collect();
     alter(client, name, AlterUserScramCredentialsRequest { deletions, upsertions: Vec::new() })
         .await
+}
+
+/// Deletes a user and the ACLs that name it, and returns their number. The user goes first, so that
+/// it never has more rights than before.
+pub async fn delete_with_acls(client: &Client, name: &str) -> Result<usize> {
+    let rules = acls::list(client, Some(&principal(name))).await?;
+    delete(client, name).await?;
+    if !rules.is_empty() {
+        let left = || format!("`{name}` was deleted, but its ACLs were not");
+        acls::delete(client, &rules).await.with_context(left)?;
+    }
+    Ok(rules.len())
+}
+
+/// A sentence about the ACLs that the next user of this name gets. `None` if a user has the name,
+/// if no ACL names it, or if the client cannot list them.
+pub async fn orphaned_acls(client: &Client, name: &str) -> Option<String> {
+    let count = acls::list(client, Some(&principal(name))).await.ok()?.len();
+    if count == 0 || list(client).await.ok()?.iter().any(|user| user.name == name) {
+        return None;
+    }
+    let acls = if count == 1 { "1 ACL names".to_owned() } else { format!("{count} ACLs name") };
+    Some(format!("{acls} {name}; any user with this name has these rights."))
+}
+
+fn principal(name: &str) -> String {
+    format!("User:{name}")
 }
 
 async fn alter(

@@ -10,7 +10,7 @@
 //! everything that was written is cleaned up like the objects of a deleted topic.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,10 +19,9 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_log::{JournalOptions, LogError};
 use strandline_metadata::controller::place_on_live;
 use strandline_metadata::records::{
-    ConfigValue, CreateStoredTopic, CreateTopic, ReserveTopic, SetConfigs, StoredHistory,
-    config_values,
+    CreateStoredTopic, CreateTopic, ReserveTopic, SetConfigs, StoredHistory, config_values,
 };
-use strandline_metadata::{DeletedTopic, Metadata, ProposeError, Tables};
+use strandline_metadata::{DeletedTopic, Metadata, ProposeError, Tables, Topic, Topology};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -52,6 +51,9 @@ pub enum StoredTopicError {
     /// The newest records of a partition could not be stored, for this reason.
     #[error("cannot clone {0}")]
     Incomplete(String),
+    /// The [`Admission`] refuses the topic, for this reason.
+    #[error("{0}")]
+    NotAdmitted(String),
     /// The store or the disk fails.
     #[error(transparent)]
     Restore(#[from] RestoreError),
@@ -62,6 +64,11 @@ pub enum StoredTopicError {
     #[error("{0}")]
     Refused(#[from] ProposeError),
 }
+
+/// Decides whether a topic with this number of partitions and this replication factor may be
+/// created, before any work is done for it. It can change the configs.
+pub type Admission<'a> =
+    &'a (dyn Fn(&mut BTreeMap<String, String>, usize, usize) -> Result<(), String> + Sync);
 
 /// The name of a topic, and its tenant.
 #[derive(Debug, Clone, Copy)]
@@ -100,12 +107,14 @@ pub struct StoredTopicsOptions {
 #[derive(Debug)]
 pub struct StoredTopics {
     options: StoredTopicsOptions,
-    metadata: Metadata,
-    tier: Arc<Tier>,
-    points: Arc<RestorePoints>,
+    pub(crate) metadata: Metadata,
+    pub(crate) tier: Arc<Tier>,
+    pub(crate) points: Arc<RestorePoints>,
     clock: Arc<dyn Clock>,
-    /// Allows one operation at a time.
+    /// Allows one clone or undelete at a time.
     working: tokio::sync::Mutex<()>,
+    /// Allows one restore of a tenant at a time, which does not hold up the others' clones.
+    pub(crate) restoring: tokio::sync::Mutex<()>,
 }
 
 /// A partition and what is known of it.
@@ -118,12 +127,61 @@ struct Source {
 }
 
 /// The topic to create.
-struct Target<'a> {
-    topic: TopicName<'a>,
-    id: Uuid,
-    configs: Vec<ConfigValue>,
+#[derive(Debug)]
+pub(crate) struct Target {
+    tenant: String,
+    pub(crate) name: String,
+    pub(crate) id: Uuid,
+    configs: BTreeMap<String, String>,
     replication_factor: usize,
     origins: Vec<Uuid>,
+}
+
+impl Target {
+    /// A clone of a topic of `point`.
+    pub(crate) fn of_clone(point: &Point, topic: &Topic, name: &str) -> Self {
+        Self {
+            tenant: topic.tenant.to_string(),
+            name: name.to_owned(),
+            id: random_id(),
+            configs: clone_configs(&topic.configs),
+            replication_factor: point.metadata.topology().wanted_replication_factor(topic),
+            origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
+        }
+    }
+
+    fn admitted(
+        mut self,
+        partitions: usize,
+        admission: Admission<'_>,
+    ) -> Result<Self, StoredTopicError> {
+        let admitted = admission(&mut self.configs, partitions, self.replication_factor);
+        admitted.map(|()| self).map_err(StoredTopicError::NotAdmitted)
+    }
+}
+
+/// A topic whose history is in the store, and that the metadata does not have yet.
+#[derive(Debug)]
+pub(crate) struct WrittenTopic {
+    pub(crate) target: Target,
+    histories: Vec<StoredHistory>,
+    /// By partition.
+    pub(crate) logs: Vec<RestoredLog>,
+}
+
+impl WrittenTopic {
+    pub(crate) fn readable(&self) -> i64 {
+        self.logs.iter().map(|log| log.readable).sum()
+    }
+
+    pub(crate) fn missing(&self) -> i64 {
+        self.logs.iter().map(|log| log.missing).sum()
+    }
+
+    fn summary(&self, as_of_ms: i64) -> StoredTopic {
+        let (offsets, missing) = (self.readable(), self.missing());
+        StoredTopic { partitions: self.logs.len(), offsets, missing, as_of_ms }
+    }
 }
 
 impl StoredTopics {
@@ -136,7 +194,25 @@ impl StoredTopics {
         points: Arc<RestorePoints>,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self { options, metadata, tier, points, clock, working: tokio::sync::Mutex::default() }
+        let (working, restoring) = Default::default();
+        Self { options, metadata, tier, points, clock, working, restoring }
+    }
+
+    /// The scratch directory for the restore of a tenant.
+    pub(crate) fn restore_dir(&self) -> PathBuf {
+        self.options.dir.with_file_name("tenant-restore")
+    }
+
+    /// Waits for a running operation, and removes what an interrupted one has left on the disk.
+    ///
+    /// # Errors
+    /// If the scratch directory cannot be emptied.
+    pub async fn clear_scratch(&self) -> std::io::Result<()> {
+        let restoring = self.restoring.lock().await;
+        strandline_tiering::cache::remove_directory(self.restore_dir()).await?;
+        drop(restoring);
+        let _one = self.working.lock().await;
+        strandline_tiering::cache::remove_directory(self.options.dir.clone()).await
     }
 
     /// Creates the topic `name` as a clone of `source`, as it was at `at_ms` or as it is now.
@@ -148,44 +224,59 @@ impl StoredTopics {
         source: TopicName<'_>,
         name: &str,
         at_ms: Option<i64>,
+        admission: Admission<'_>,
     ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
         let _running = self.points.service.operations.begin();
         let (point, catalog) = self.point(source, at_ms).await?;
         let (topology, tables) = (point.metadata.topology(), point.metadata.tables());
-        let topic = topology.topic_by_name(source.tenant, source.name).ok_or_else(|| {
-            let time = point_date(point.object.created_ms);
-            StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
-        })?;
-        let (scratch, mut logs) = self
-            .logs(tables.clone(), point.metadata.index(), RestoredTransactions::of_clone)
-            .await?;
+        let topic = topology.topic_by_name(source.tenant, source.name);
+        let topic =
+            topic.filter(|of| !is_erased(&self.metadata.topology(), of)).ok_or_else(|| {
+                let time = point_date(point.object.created_ms);
+                StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
+            })?;
+        let target = Target::of_clone(&point, topic, name);
+        let target = target.admitted(topic.partitions.len(), admission)?;
+        let (dir, index) = (&self.options.dir, point.metadata.index());
+        let (scratch, mut logs) =
+            self.logs(dir, tables.clone(), index, RestoredTransactions::of_clone).await?;
         let cloned = async {
             logs.index(&point, &catalog, false).await.map_err(RestoreError::from)?;
-            let sources = topic.partitions.iter().zip(0..).map(|(registration, partition)| {
-                let tp = TopicPartition { topic_id: topic.id, partition };
-                let (wanted, leader_epoch) =
-                    (point.wanted(tp, &logs.tails), registration.leader_epoch);
-                Source { wanted, leader_epoch, version: 0, checks_manifest: at_ms.is_some() }
-            });
-            let sources: Vec<Source> = sources.collect();
-            if !sources.iter().any(|source| source.wanted.is_tiered) {
-                return Err(not_stored(source.name));
-            }
-            let (id, tenant) = (random_id(), StrBytes::from(source.tenant));
-            self.metadata.propose(ReserveTopic { topic_id: id, tenant, name: name.into() }).await?;
-            let target = Target {
-                topic: TopicName { name, ..source },
-                id,
-                configs: config_values(&clone_configs(&topic.configs)),
-                replication_factor: topology.wanted_replication_factor(topic),
-                origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
-            };
-            self.create(&logs, sources, target, point.object.created_ms).await
+            let written = self.write_clone(&point, &logs, topic, target, at_ms.is_some()).await?;
+            self.create(&written).await?;
+            Ok(written.summary(point.object.created_ms))
         };
         let cloned = cloned.boxed().await;
         scratch.close().await?;
         cloned
+    }
+
+    /// Writes the history that `topic` has in `point` under the id of `target`.
+    pub(crate) async fn write_clone(
+        &self,
+        point: &Point,
+        logs: &LogRestore,
+        topic: &Topic,
+        target: Target,
+        checks_manifest: bool,
+    ) -> Result<WrittenTopic, StoredTopicError> {
+        let sources = topic.partitions.iter().zip(0..).map(|(registration, partition)| {
+            let tp = TopicPartition { topic_id: topic.id, partition };
+            let (wanted, leader_epoch) = (point.wanted(tp, &logs.tails), registration.leader_epoch);
+            Source { wanted, leader_epoch, version: 0, checks_manifest }
+        });
+        let sources: Vec<Source> = sources.collect();
+        if !sources.iter().any(|source| source.wanted.is_tiered) {
+            return Err(not_stored(&topic.name));
+        }
+        let (tenant, name) = (target.tenant.as_str().into(), target.name.as_str().into());
+        self.metadata.propose(ReserveTopic { topic_id: target.id, tenant, name }).await?;
+        // A later erasure covers the reserved id, and so the objects that are written now.
+        if is_erased(&self.metadata.topology(), topic) {
+            return Err(StoredTopicError::Unknown(format!("{} was erased", &*topic.name)));
+        }
+        Ok(self.write(logs, &sources, target).await?)
     }
 
     /// The point at `at_ms`, or a new one that has all of `source`.
@@ -223,6 +314,7 @@ impl StoredTopics {
         &self,
         topic: TopicName<'_>,
         at_ms: Option<i64>,
+        admission: Admission<'_>,
     ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
         let _running = self.points.service.operations.begin();
@@ -237,13 +329,24 @@ impl StoredTopics {
         let unknown = || {
             let retention = humantime::format_duration(self.options.retention);
             StoredTopicError::Unknown(format!(
-                "no topic {} was deleted in the last {retention} (tier.trash.retention)",
+                "no topic {} was deleted in the last {retention} (tier.trash.retention), or it \
+                 was erased",
                 topic.name
             ))
         };
         let note = self.deleted(topic, at_ms).ok_or_else(unknown)?;
         let former = note.former.as_ref().ok_or_else(unknown)?;
         self.check_age(note.deleted_timestamp)?;
+        let pending = self.metadata.topology().pending_replication_factor(&note.topic_id);
+        let target = Target {
+            tenant: topic.tenant.to_owned(),
+            name: topic.name.to_owned(),
+            id: note.topic_id,
+            configs: BTreeMap::clone(&former.configs),
+            replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
+            origins: note.origins.to_vec(),
+        };
+        let target = target.admitted(former.leader_epochs.len(), admission)?;
         let tables = Tables::of_deleted(&note);
         let sources = former.leader_epochs.iter().zip(0..).map(|(leader_epoch, partition)| {
             let tp = TopicPartition { topic_id: note.topic_id, partition };
@@ -262,9 +365,9 @@ impl StoredTopics {
             Source { wanted, leader_epoch: *leader_epoch, version, checks_manifest: true }
         });
         let sources: Vec<Source> = sources.collect();
-        let (scratch, mut logs) = self
-            .logs(tables, self.metadata.applied_index(), RestoredTransactions::of_undeleted)
-            .await?;
+        let (dir, index) = (&self.options.dir, self.metadata.applied_index());
+        let (scratch, mut logs) =
+            self.logs(dir, tables, index, RestoredTransactions::of_undeleted).await?;
         let undeleted = async {
             self.index_newest(&mut logs).await.map_err(RestoreError::from)?;
             let is_tiered =
@@ -275,15 +378,9 @@ impl StoredTopics {
             if !has_any && !is_tiered {
                 return Err(not_stored(topic.name));
             }
-            let pending = self.metadata.topology().pending_replication_factor(&note.topic_id);
-            let target = Target {
-                topic,
-                id: note.topic_id,
-                configs: config_values(&former.configs),
-                replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
-                origins: note.origins.to_vec(),
-            };
-            self.create(&logs, sources, target, note.deleted_timestamp).await
+            let written = self.write(&logs, &sources, target).await?;
+            self.create(&written).await?;
+            Ok(written.summary(note.deleted_timestamp))
         };
         let undeleted = undeleted.boxed().await;
         scratch.close().await?;
@@ -296,6 +393,8 @@ impl StoredTopics {
         let named = notes.values().filter(|note| {
             *note.name == *topic.name && *note.tenant == *topic.tenant && note.former.is_some()
         });
+        let topology = self.metadata.topology();
+        let named = named.filter(|note| !topology.is_erased(&note.topic_id));
         let note = match at_ms {
             Some(at) => named
                 .filter(|note| note.deleted_timestamp >= at)
@@ -331,28 +430,23 @@ impl StoredTopics {
     }
 
     /// Prepares to read the logs whose manifests are in `tables`.
-    async fn logs(
+    pub(crate) async fn logs(
         &self,
+        dir: &Path,
         tables: Tables,
         metadata_index: u64,
         transactions: fn(&Tables, i64) -> RestoredTransactions,
     ) -> Result<(Scratch, LogRestore), RestoreError> {
-        let scratch = Scratch::open(&self.options.dir, &self.options.journal, &self.clock).await?;
+        let scratch = Scratch::open(dir, &self.options.journal, &self.clock).await?;
         let index = i64::try_from(metadata_index).unwrap_or(i64::MAX);
         let transactions = transactions(&tables, index);
         let (backup, journal) = (self.tier.backup(), scratch.journal());
         Ok((scratch, LogRestore::new(backup, tables, transactions, journal, &self.clock)))
     }
 
-    async fn create(
-        &self,
-        logs: &LogRestore,
-        sources: Vec<Source>,
-        target: Target<'_>,
-        as_of_ms: i64,
-    ) -> Result<StoredTopic, StoredTopicError> {
-        let written = self.write(logs, &sources, target.id).await?;
-        let (histories, restored): (Vec<_>, Vec<_>) = written.into_iter().unzip();
+    /// Adds a topic to the metadata.
+    pub(crate) async fn create(&self, written: &WrittenTopic) -> Result<(), StoredTopicError> {
+        let (target, histories) = (&written.target, written.histories.clone());
         let topology = self.metadata.topology();
         let factor = target.replication_factor;
         let placed = place_on_live(&topology, 0, histories.len(), factor, &target.id.0);
@@ -363,32 +457,30 @@ impl StoredTopics {
             self.metadata.propose(pending).await?;
         }
         let topic = CreateTopic {
-            tenant: StrBytes::from(target.topic.tenant),
-            name: StrBytes::from(target.topic.name),
+            tenant: StrBytes::from(target.tenant.as_str()),
+            name: StrBytes::from(target.name.as_str()),
             topic_id: target.id,
             partitions: placed,
-            configs: target.configs,
+            configs: config_values(&target.configs),
         };
-        let create = CreateStoredTopic { topic, origins: target.origins, histories };
+        let create = CreateStoredTopic { topic, origins: target.origins.clone(), histories };
         self.metadata.propose(create).await?;
-        Ok(StoredTopic {
-            partitions: restored.len(),
-            offsets: restored.iter().map(|log| log.readable).sum(),
-            missing: restored.iter().map(|log| log.missing).sum(),
-            as_of_ms,
-        })
+        Ok(())
     }
 
     async fn write(
         &self,
         logs: &LogRestore,
         sources: &[Source],
-        id: Uuid,
-    ) -> Result<Vec<(StoredHistory, RestoredLog)>, RestoreError> {
+        target: Target,
+    ) -> Result<WrittenTopic, RestoreError> {
         // Boxed because the compiler cannot otherwise prove that the futures are `Send`.
-        let partitions: Vec<_> =
-            sources.iter().map(|source| self.write_partition(logs, source, id).boxed()).collect();
-        stream::iter(partitions).buffered(CONCURRENT_PARTITIONS).try_collect().await
+        let write = |source| self.write_partition(logs, source, target.id).boxed();
+        let partitions: Vec<_> = sources.iter().map(write).collect();
+        let written: Vec<_> =
+            stream::iter(partitions).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        let (histories, logs) = written.into_iter().unzip();
+        Ok(WrittenTopic { target, histories, logs })
     }
 
     async fn write_partition(
@@ -434,6 +526,12 @@ impl StoredTopics {
         };
         Ok((history, restored))
     }
+}
+
+/// Whether an erasure covers a topic of a point, even if the store does not list that erasure yet.
+pub(crate) fn is_erased(present: &Topology, topic: &Topic) -> bool {
+    let is_its = |id: &Uuid| *id == topic.id || topic.origins.contains(id);
+    present.erasures().any(|erasure| erasure.topic_ids.iter().any(is_its))
 }
 
 fn not_stored(name: &str) -> StoredTopicError {

@@ -6,26 +6,56 @@ use anyhow::{Result, ensure};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::json;
 use strandline_admin::users;
+use strandline_admin_api::Secret;
+use strandline_admin_api::types::RotatePassword;
 
-use super::arguments::{User, UserCommand};
-use super::output::{changed, note, table};
+use super::admin::AdminPort;
+use super::arguments::{DataFormat, User, UserCommand};
+use super::output::{self, changed, note, table};
 
 /// Longer input is not a password.
 const PASSWORD_BYTES_MAX: u64 = 4 << 10;
 
 pub(super) async fn run(arguments: User) -> Result<()> {
-    let client = arguments.bootstrap.connect().await?;
-    let format = arguments.output.output;
+    let (bootstrap, format) = (&arguments.bootstrap, arguments.output.output);
     match arguments.command {
         UserCommand::Create { name } => {
-            users::create(&client, &name, users::credentials(&name, &password()?)).await?;
+            let (client, password) = (bootstrap.connect().await?, password()?);
+            let inherited = users::orphaned_acls(&client, &name).await;
+            users::create(&client, &name, users::credentials(&name, &password)).await?;
+            if let Some(inherited) = inherited {
+                note(format!("{inherited} See them with `strandline acl list {name}`."));
+            }
             Ok(changed(format, format!("{name} can log in"))?)
         }
-        UserCommand::Delete { name } => {
+        UserCommand::Rotate { name, overlap, admin } => {
+            let admin = AdminPort::new(admin, &bootstrap.config)?;
+            let overlap_ms = u64::try_from(overlap.as_millis()).unwrap_or(u64::MAX);
+            let password = Secret(password()?);
+            let rotated =
+                admin.call(RotatePassword { name: name.clone(), password, overlap_ms }).await?;
+            if format == DataFormat::Json {
+                output::json(&json!(rotated))?;
+            }
+            let end = rotated.overlap_end;
+            Ok(changed(format, format!("{name} has a new password; the former one ends at {end}"))?)
+        }
+        UserCommand::Delete { name, acls: true } => {
+            let count = users::delete_with_acls(&bootstrap.connect().await?, &name).await?;
+            let text =
+                format!("deleted {name} and {count} ACLs; the brokers close its connections");
+            Ok(changed(format, text)?)
+        }
+        UserCommand::Delete { name, acls: false } => {
+            let client = bootstrap.connect().await?;
             users::delete(&client, &name).await?;
+            if let Some(left) = users::orphaned_acls(&client, &name).await {
+                note(format!("{left} Delete them with `strandline acl delete {name}`."));
+            }
             Ok(changed(format, format!("deleted {name}; the brokers close its connections"))?)
         }
         UserCommand::List => {
+            let client = bootstrap.connect().await?;
             let row = |user: &users::User| vec![json!(user.name), json!(user.mechanisms())];
             let rows: Vec<_> = users::list(&client).await?.iter().map(row).collect();
             Ok(table(format, &["USER", "MECHANISMS"], &rows)?)

@@ -107,7 +107,15 @@ impl Authenticator {
 
     /// Whether a user has this password. A refusal takes as long for a user that does not exist.
     pub async fn is_valid(&self, users: &Users, login: PlainMessage) -> bool {
-        self.is_configured(&login) || users.verify_password(&login.user, login.password).await
+        self.verify(users, login).await.is_some()
+    }
+
+    /// As [`is_valid`](Self::is_valid), with the value for [`Users::has_password_keys`].
+    pub async fn verify(&self, users: &Users, login: PlainMessage) -> Option<Vec<u8>> {
+        if self.is_configured(&login) {
+            return Some(users.password_keys(&login.user));
+        }
+        users.verify_password(&login.user, login.password).await
     }
 
     /// Whether `plain.sasl.jaas.config` has this user with this password.

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_auth::{
-    BearerMessage, ClientFirst, Mechanism, PlainMessage, REFUSED_TOKEN, ScramServer,
+    BearerMessage, ClientFirst, Mechanism, PlainMessage, REFUSED_TOKEN, SaslError, ScramServer,
 };
 use strandline_protocol::ApiKey;
 use strandline_protocol::clock::Clock;
@@ -31,8 +31,8 @@ enum Exchange {
     Idle,
     /// The client has chosen a mechanism.
     Chosen(Mechanism),
-    /// The client has to prove that it knows the password.
-    Scram { user: String, keys: PasswordKeys, server: ScramServer },
+    /// The client has to prove that it knows the password, or the former one during an overlap.
+    Scram { user: String, candidates: Vec<(ScramServer, PasswordKeys)> },
     /// The client has to confirm that its token is refused.
     RefusedToken { reason: String },
 }
@@ -187,7 +187,7 @@ impl SaslSession {
         clock: &dyn Clock,
         token: &[u8],
     ) -> Result<Advanced, String> {
-        let text = |error: strandline_auth::SaslError| error.to_string();
+        let text = |error: SaslError| error.to_string();
         if matches!(exchange, Exchange::Chosen(Mechanism::Plain | Mechanism::Scram(_))) {
             users.catch_up().await;
         }
@@ -204,24 +204,31 @@ impl SaslSession {
                         proof: Proof::Settings,
                     });
                 }
-                let keys = PasswordKeys(users.password_keys(&user));
-                if !users.verify_password(&user, login.password).await {
-                    return Err(text(strandline_auth::SaslError::InvalidCredentials));
-                }
-                Advanced::with_password(users, user, &keys, Vec::new())
+                let keys = users.verify_password(&user, login.password).await;
+                let keys = keys.ok_or_else(|| text(SaslError::InvalidCredentials))?;
+                Advanced::with_password(users, user, &PasswordKeys(keys), Vec::new())
             }
             Exchange::Chosen(Mechanism::Scram(hash)) => {
                 let first = ClientFirst::decode(token).map_err(text)?;
                 let user = first.user().to_owned();
                 self.claim(&user);
-                let keys = PasswordKeys(users.password_keys(&user));
-                let credential = users.credential(&user, hash);
-                let (server, challenge) = first.challenge(hash, credential);
-                Ok(Advanced::Challenge(Exchange::Scram { user, keys, server }, challenge))
+                let (current, former) = users.passwords(&user, hash);
+                let (server, challenge) = first.challenge(hash, current.credential);
+                let former =
+                    former.map(|of| (server.with_credential(of.credential), PasswordKeys(of.keys)));
+                let candidates = std::iter::once((server, PasswordKeys(current.keys)));
+                let candidates = candidates.chain(former).collect();
+                Ok(Advanced::Challenge(Exchange::Scram { user, candidates }, challenge))
             }
-            Exchange::Scram { user, keys, server } => {
-                let message = server.finish(token).map_err(text)?;
-                Advanced::with_password(users, user, &keys, message)
+            Exchange::Scram { user, candidates } => {
+                for (server, keys) in candidates {
+                    match server.finish(token) {
+                        Ok(message) => return Advanced::with_password(users, user, &keys, message),
+                        Err(SaslError::InvalidCredentials) => {}
+                        Err(error) => return Err(text(error)),
+                    }
+                }
+                Err(text(SaslError::InvalidCredentials))
             }
             Exchange::Chosen(Mechanism::OauthBearer) => {
                 let message = BearerMessage::decode(token).map_err(text)?;
@@ -247,7 +254,7 @@ impl SaslSession {
         let token = token.map_err(|error| error.to_string())?;
         self.claim(&token.subject);
         if message.authorization_id.as_ref().is_some_and(|id| *id != token.subject) {
-            return Err(strandline_auth::SaslError::AuthorizationId.to_string());
+            return Err(SaslError::AuthorizationId.to_string());
         }
         let now = Duration::from_millis(u64::try_from(clock.unix_millis()).unwrap_or(0));
         // Clocks may differ.
@@ -315,7 +322,7 @@ impl Advanced {
     ) -> Result<Self, String> {
         match users.watch_password(&user, &keys.0) {
             Some(password) => Ok(Self::Done { user, message, proof: Proof::Password(password) }),
-            None => Err(strandline_auth::SaslError::InvalidCredentials.to_string()),
+            None => Err(SaslError::InvalidCredentials.to_string()),
         }
     }
 }

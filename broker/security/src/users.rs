@@ -1,30 +1,80 @@
 //! The users in the metadata, and their passwords.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use strandline_auth::{ITERATIONS_DEFAULT, ScramCredential, ScramHash, Secret};
 use strandline_metadata::Metadata;
 use strandline_metadata::records::{AlterScramCredentials, ScramCredentialRecord};
+use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_resources::{Blocking, random_bytes};
 
-use super::password_watch::{PasswordWatch, PasswordWatches};
+use super::password_watch::{PasswordWatch, PasswordWatches, Validity};
+use super::principal::Tenant;
+use super::tenant_turns::{TenantTurns, TooManyRequests};
 
 /// Passwords that are verified at the same time. It takes milliseconds of computing, and everybody can ask for it.
 const THREADS: usize = 2;
 
+/// New passwords of one tenant that are hashed or wait for it.
+const NEW_PASSWORDS_MAX: usize = 32;
+
+/// The longest sleep before an overlap ends, so that a corrected clock is noticed.
+const OVERLAP_CHECK_MAX: Duration = Duration::from_secs(10);
+
 /// The users of the cluster.
 #[derive(Debug, Clone)]
 pub struct Users {
-    metadata: Metadata,
+    pub(super) metadata: Metadata,
+    pub(super) clock: Arc<dyn Clock>,
     hashing: Blocking,
+    /// New passwords have a thread of their own, so that they do not delay logins.
+    new_passwords: Blocking,
+    turns: Arc<TenantTurns>,
     watches: Arc<PasswordWatches>,
 }
 
+/// One password of a user, for one hash function.
+pub(super) struct Password {
+    pub(super) credential: ScramCredential,
+    /// Identifies the password for all hash functions; see [`Users::password_keys`].
+    pub(super) keys: Vec<u8>,
+}
+
+/// Why a new password was not hashed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum HashingError {
+    #[error(transparent)]
+    Busy(#[from] TooManyRequests),
+    #[error("the broker is stopping")]
+    Stopping,
+}
+
 impl Users {
-    pub fn new(metadata: Metadata) -> Self {
-        Self { metadata, hashing: Blocking::new(THREADS), watches: Arc::default() }
+    pub fn new(metadata: Metadata, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            metadata,
+            clock,
+            hashing: Blocking::new(THREADS),
+            new_passwords: Blocking::new(1),
+            turns: Arc::new(TenantTurns::new(NEW_PASSWORDS_MAX)),
+            watches: Arc::default(),
+        }
+    }
+
+    /// Runs `work`, which hashes a new password for a client of `tenant`.
+    ///
+    /// # Errors
+    /// See [`HashingError`].
+    pub async fn hash_new_password<T: Send + 'static>(
+        &self,
+        tenant: &Tenant,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, HashingError> {
+        let _turn = self.turns.take(tenant).await?;
+        self.new_passwords.run(work).await.ok_or(HashingError::Stopping)
     }
 
     /// Waits until users that were created before this moment are known. Every login waits, so that
@@ -33,49 +83,85 @@ impl Users {
         self.metadata.catch_up().await;
     }
 
-    /// What proves the password of `user`. For a user that does not exist, or has none for this hash function: something
-    /// that looks like it and no password has.
-    pub fn credential(&self, user: &str, hash: ScramHash) -> ScramCredential {
+    /// The password of `user`, and its former one during an overlap. For a user that does not
+    /// exist, or has none for this hash function: something that looks like it and no password has.
+    pub(super) fn passwords(&self, user: &str, hash: ScramHash) -> (Password, Option<Password>) {
         let topology = self.metadata.topology();
         let of_user = topology.credentials.of_user(user);
-        if let Some(found) = of_user.and_then(|of_user| of_user.get(&hash.code())) {
-            return to_scram(found);
+        if let Some(of_user) = of_user
+            && let Some(found) = of_user.get(&hash.code())
+        {
+            let former = found.former.as_ref().filter(|of| of.until_ms > self.clock.unix_millis());
+            let former = former.map(|former| Password {
+                credential: ScramCredential {
+                    stored_key: former.stored_key.to_vec(),
+                    server_key: former.server_key.to_vec(),
+                    ..to_scram(found)
+                },
+                keys: former_keys(of_user),
+            });
+            return (Password { credential: to_scram(found), keys: keys(of_user) }, former);
         }
         // As much work as for others.
         let any = topology.credentials.iter().flat_map(|(_, of_user)| of_user.values()).next();
         let iterations = any.map_or(ITERATIONS_DEFAULT, |any| any.iterations.unsigned_abs());
-        ScramCredential::decoy(hash, topology.credentials.decoy_key(), user, iterations)
+        let decoy_key = topology.credentials.decoy_key();
+        let credential = ScramCredential::decoy(hash, decoy_key, user, iterations);
+        (Password { credential, keys: Vec::new() }, None)
     }
 
-    /// Whether `user` exists and has this password. Takes as long if there is no such user.
-    pub async fn verify_password(&self, user: &str, password: Secret) -> bool {
+    /// The [keys](Self::password_keys) of this password, if `user` exists and has it. Takes as long
+    /// if there is no such user.
+    pub(super) async fn verify_password(&self, user: &str, password: Secret) -> Option<Vec<u8>> {
         let hash = self.hash_of(user);
-        let credential = self.credential(user, hash);
-        let verified = self.hashing.run(move || credential.has_password(hash, password.reveal()));
-        verified.await.unwrap_or(false)
+        let (current, former) = self.passwords(user, hash);
+        let verified = self.hashing.run(move || {
+            let claimed = current.credential.for_password(hash, password.reveal());
+            std::iter::once(current).chain(former).find(|of| of.credential.is_same(&claimed))
+        });
+        verified.await.flatten().map(|password| password.keys)
     }
 
-    /// A value that changes when `user` gets another password or is deleted. Read it before the
-    /// password is verified, so that a concurrent change invalidates the login.
+    /// A value that identifies the current password of `user`; empty if there is none.
     pub fn password_keys(&self, user: &str) -> Vec<u8> {
+        self.metadata.topology().credentials.of_user(user).map(|of| keys(of)).unwrap_or_default()
+    }
+
+    /// Whether a login at which the password had these keys is still valid.
+    pub fn has_password_keys(&self, user: &str, keys: &[u8]) -> bool {
+        self.validity(user, keys) != Validity::Revoked
+    }
+
+    fn validity(&self, user: &str, proved: &[u8]) -> Validity {
         let topology = self.metadata.topology();
-        let credentials = topology.credentials.of_user(user).into_iter().flat_map(|of| of.values());
-        credentials.flat_map(|credential| credential.stored_key.iter().copied()).collect()
+        let of_user = topology.credentials.of_user(user);
+        if of_user.map(|of| keys(of)).unwrap_or_default() == proved {
+            return Validity::Current;
+        }
+        let of_user = of_user.filter(|of| former_keys(of) == proved);
+        let former = of_user.and_then(|of| of.values().find_map(|of| of.former.as_ref()));
+        let left = former.map_or(0, |of| of.until_ms.saturating_sub(self.clock.unix_millis()));
+        match u64::try_from(left) {
+            Ok(left @ 1..) => Validity::For(Duration::from_millis(left)),
+            _ => Validity::Revoked,
+        }
     }
 
-    /// Watches the password that had these keys; `None` if it has changed already.
+    /// Watches the password that has these keys; `None` if it is no longer valid.
     pub(super) fn watch_password(&self, user: &str, keys: &[u8]) -> Option<Arc<PasswordWatch>> {
-        self.watches.watch(user, keys, |user| self.password_keys(user))
+        self.watches.watch(user, keys, |user, keys| self.validity(user, keys))
     }
 
-    /// Revokes the logins of users that are deleted or get another password, until the metadata
-    /// stops.
+    /// Revokes the logins whose passwords are no longer valid, until the metadata stops.
     pub async fn revoke_logins(self) {
         let mut changes = self.metadata.watch();
         loop {
-            self.watches.revoke_changed(|user| self.password_keys(user));
-            if changes.changed().await.is_err() {
-                return;
+            let next = self.watches.revoke_invalid(|user, keys| self.validity(user, keys));
+            let pause = next.unwrap_or_default().min(OVERLAP_CHECK_MAX);
+            tokio::select! {
+                changed = changes.changed() => if changed.is_err() { return },
+                () = self.watches.added_temporary() => {}
+                () = tokio::time::sleep(pause), if next.is_some() => {}
             }
         }
     }
@@ -90,7 +176,19 @@ impl Users {
     }
 }
 
-fn to_scram(stored: &strandline_metadata::ScramCredential) -> ScramCredential {
+type OfUser = BTreeMap<i8, strandline_metadata::ScramCredential>;
+
+fn keys(of_user: &OfUser) -> Vec<u8> {
+    of_user.values().flat_map(|of| of.stored_key.iter().copied()).collect()
+}
+
+/// What [`keys`] was before the last rotation.
+fn former_keys(of_user: &OfUser) -> Vec<u8> {
+    let former = of_user.values().filter_map(|of| of.former.as_ref());
+    former.flat_map(|of| of.stored_key.iter().copied()).collect()
+}
+
+pub(super) fn to_scram(stored: &strandline_metadata::ScramCredential) -> ScramCredential {
     ScramCredential {
         iterations: stored.iterations.unsigned_abs(),
         salt: stored.salt.to_vec(),
@@ -112,6 +210,7 @@ pub fn credential_record(
         salt: credential.salt.into(),
         stored_key: credential.stored_key.into(),
         server_key: credential.server_key.into(),
+        ..ScramCredentialRecord::default()
     }
 }
 

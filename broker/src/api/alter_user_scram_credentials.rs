@@ -2,6 +2,7 @@
 //! hashed, never in clear text.
 //!
 //! Unlike in Kafka a user has one password for all mechanisms: a change of one credential removes the others.
+//! A tenant changes its own users, by their names there.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -11,21 +12,33 @@ use strandline_metadata::records::ScramCredentialRecord;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::alter_user_scram_credentials_request::{
-    AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
+    AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
 };
 use strandline_protocol::messages::alter_user_scram_credentials_response::{
     AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
 };
 use strandline_resources::TimeSlice;
-use strandline_security::{Operation, Principal, Resource, alteration, credential_record, removal};
-use strandline_settings::own_settings::TENANT_USERS;
+use strandline_security::{
+    Operation, Resource, alteration, credential_record, login_name, removal,
+};
 
-use super::api_error::{ApiError, proposed};
+use super::api_error::{ApiError, proposed_for};
 use super::{Broker, RequestContext, authorization};
 
 /// Kafka's bounds.
 const ITERATIONS_MIN: i32 = 4_096;
 const ITERATIONS_MAX: i32 = 16_384;
+
+async fn store(broker: &Broker, credentials: Vec<ScramCredentialRecord>) -> Result<(), ApiError> {
+    if credentials.is_empty() {
+        return Ok(());
+    }
+    let mut tenants = credentials.iter().filter_map(|of| Some(of.user.split_once('/')?.0));
+    // If the operator names users of several tenants, the refusal does not tell whose limit it is.
+    let first = tenants.next().unwrap_or_default();
+    let tenant = if tenants.all(|tenant| tenant == first) { first } else { "" }.to_owned();
+    proposed_for(broker, &tenant, broker.metadata.propose(alteration(credentials)).await).map(drop)
+}
 
 /// The changes of one user, all of which are made or none.
 struct OfUser {
@@ -39,19 +52,23 @@ pub async fn handle(
     request: AlterUserScramCredentialsRequest,
 ) -> AlterUserScramCredentialsResponse {
     let allowed = authorization::require(broker, context, Operation::Alter, Resource::CLUSTER);
-    let with_tenants = broker.settings.get(&TENANT_USERS);
+    let login = |name: &str| {
+        login_name(&broker.settings, context.caller(), name)
+            .map_err(|error| ApiError::new(ErrorCode::UnacceptableCredential, error.to_string()))
+    };
     let (mut changes, mut slice) = (Changes::default(), TimeSlice::begin());
     for deletion in &request.deletions {
-        changes.add(&deletion.name, deletion.mechanism, |hash| remove(broker, deletion, hash));
+        changes.add(&deletion.name, deletion.mechanism, |hash| {
+            // The operator can delete a user whose name became invalid when tenants were enabled.
+            let is_operator = context.tenant.is_none();
+            let user = if is_operator { deletion.name.to_string() } else { login(&deletion.name)? };
+            remove(broker, &user, hash)
+        });
         slice.step().await;
     }
     for upsertion in &request.upsertions {
         changes.add(&upsertion.name, upsertion.mechanism, |hash| {
-            let placed = Principal::user(&upsertion.name).resolve_tenant(with_tenants);
-            placed.map_err(|error| {
-                ApiError::new(ErrorCode::UnacceptableCredential, error.to_string())
-            })?;
-            set(upsertion, hash)
+            set(&login(&upsertion.name)?, upsertion, hash)
         });
         slice.step().await;
     }
@@ -65,10 +82,7 @@ pub async fn handle(
         .flatten()
         .cloned()
         .collect();
-    let stored = match credentials.is_empty() {
-        true => Ok(()),
-        false => proposed(broker.metadata.propose(alteration(credentials)).await).map(drop),
-    };
+    let stored = store(broker, credentials).await;
     let result = |of_user: OfUser| {
         let refused = of_user.outcome.and_then(|_| stored.clone()).err();
         if refused.is_none() {
@@ -124,21 +138,18 @@ impl Changes {
     }
 }
 
-fn remove(
-    broker: &Broker,
-    deletion: &ScramCredentialDeletion,
-    hash: ScramHash,
-) -> Result<ScramCredentialRecord, ApiError> {
+fn remove(broker: &Broker, user: &str, hash: ScramHash) -> Result<ScramCredentialRecord, ApiError> {
     let topology = broker.metadata.topology();
-    let of_user = topology.credentials.of_user(&deletion.name);
+    let of_user = topology.credentials.of_user(user);
     if of_user.is_none_or(|of_user| !of_user.contains_key(&hash.code())) {
         let text = "Attempt to delete a user credential that does not exist";
         return Err(ApiError::new(ErrorCode::ResourceNotFound, text));
     }
-    Ok(removal(deletion.name.clone(), hash.code()))
+    Ok(removal(user.into(), hash.code()))
 }
 
 fn set(
+    user: &str,
     upsertion: &ScramCredentialUpsertion,
     hash: ScramHash,
 ) -> Result<ScramCredentialRecord, ApiError> {
@@ -156,5 +167,5 @@ fn set(
     let rounds = iterations.unsigned_abs();
     let (salted, salt) = (&upsertion.salted_password, upsertion.salt.to_vec());
     let credential = ScramCredential::from_salted_password(hash, salted, salt, rounds);
-    Ok(credential_record(&upsertion.name, hash, credential))
+    Ok(credential_record(user, hash, credential))
 }

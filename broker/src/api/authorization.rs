@@ -176,7 +176,7 @@ pub static TABLE: &[Access] = {
         own(row(A::DescribeClientQuotas, O::DescribeConfigs, R::Cluster, Whole)),
         own(row(A::AlterClientQuotas, O::AlterConfigs, R::Cluster, Entry)),
         own(row(A::DescribeUserScramCredentials, O::Describe, R::Cluster, Whole)),
-        row(A::AlterUserScramCredentials, O::Alter, R::Cluster, Entry),
+        own(row(A::AlterUserScramCredentials, O::Alter, R::Cluster, Entry)),
         row(A::AlterPartitionReassignments, O::Alter, R::Cluster, Entry),
         row(A::ListPartitionReassignments, O::Describe, R::Cluster, Whole),
         row(A::ConsumerGroupHeartbeat, O::Read, R::Group, Whole),

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use strandline_protocol::codec::StrBytes;
 
 use super::sharded::ShardedMap;
+use super::tenant_counts::{TenantCounts, tenant_of_user};
 use crate::records::ScramCredentialRecord;
 
 /// Proves the password of a user for one mechanism.
@@ -21,6 +22,43 @@ pub struct ScramCredential {
     pub stored_key: Bytes,
     /// Proves to a client that the broker knows the password.
     pub server_key: Bytes,
+    /// The password before the last rotation, which has the same salt and iterations.
+    pub former: Option<Box<FormerPassword>>,
+}
+
+/// A password that was rotated.
+#[derive(Clone, PartialEq, Eq)]
+pub struct FormerPassword {
+    /// Verifies a client.
+    pub stored_key: Bytes,
+    /// Proves to a client that the broker knows the password.
+    pub server_key: Bytes,
+    /// When it stops being valid, in milliseconds since 1970.
+    pub until_ms: i64,
+}
+
+impl fmt::Debug for FormerPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FormerPassword").field("until_ms", &self.until_ms).finish_non_exhaustive()
+    }
+}
+
+impl ScramCredential {
+    /// The change that sets it.
+    pub(crate) fn record(&self, user: &StrBytes, mechanism: i8) -> ScramCredentialRecord {
+        let former = self.former.as_deref();
+        ScramCredentialRecord {
+            user: user.clone(),
+            mechanism,
+            iterations: self.iterations,
+            salt: self.salt.clone(),
+            stored_key: self.stored_key.clone(),
+            server_key: self.server_key.clone(),
+            former_stored_key: former.map(|of| of.stored_key.clone()).unwrap_or_default(),
+            former_server_key: former.map(|of| of.server_key.clone()).unwrap_or_default(),
+            former_until_ms: former.map_or(0, |of| of.until_ms),
+        }
+    }
 }
 
 impl fmt::Debug for ScramCredential {
@@ -39,6 +77,7 @@ type OfUser = BTreeMap<i8, ScramCredential>;
 pub struct Credentials {
     users: ShardedMap<StrBytes, Arc<OfUser>>,
     decoy_key: DecoyKey,
+    pub(super) by_tenant: TenantCounts,
 }
 
 /// The key for answers about unknown users.
@@ -98,27 +137,29 @@ impl Credentials {
                 salt: own(&record.salt),
                 stored_key: own(&record.stored_key),
                 server_key: own(&record.server_key),
+                former: (!record.former_stored_key.is_empty()).then(|| {
+                    Box::new(FormerPassword {
+                        stored_key: own(&record.former_stored_key),
+                        server_key: own(&record.former_server_key),
+                        until_ms: record.former_until_ms,
+                    })
+                }),
             };
             changed.insert(record.mechanism, credential);
         }
         if of_user.is_empty() {
-            self.users.remove(&record.user);
-        } else {
-            self.users.insert(record.user.detached(), of_user);
+            if self.users.remove(&record.user).is_some() {
+                self.by_tenant.subtract(tenant_of_user(&record.user), 1);
+            }
+        } else if self.users.insert(record.user.detached(), of_user).is_none() {
+            self.by_tenant.add(tenant_of_user(&record.user), 1);
         }
     }
 
     /// Everything, as the changes that set it.
     pub(crate) fn records(&self) -> impl Iterator<Item = ScramCredentialRecord> {
         self.users.iter().flat_map(|(user, of_user)| {
-            of_user.iter().map(|(mechanism, credential)| ScramCredentialRecord {
-                user: user.clone(),
-                mechanism: *mechanism,
-                iterations: credential.iterations,
-                salt: credential.salt.clone(),
-                stored_key: credential.stored_key.clone(),
-                server_key: credential.server_key.clone(),
-            })
+            of_user.iter().map(|(mechanism, credential)| credential.record(user, *mechanism))
         })
     }
 }

@@ -101,7 +101,18 @@ impl ScramCredential {
     /// Whether this is the credential of `password`. Takes milliseconds of computing, whatever the answer.
     #[must_use]
     pub fn has_password(&self, hash: ScramHash, password: &str) -> bool {
-        let other = Self::new(hash, password, self.salt.clone(), self.iterations);
+        self.is_same(&self.for_password(hash, password))
+    }
+
+    /// The credential of another password with this salt. Takes milliseconds of computing.
+    #[must_use]
+    pub fn for_password(&self, hash: ScramHash, password: &str) -> Self {
+        Self::new(hash, password, self.salt.clone(), self.iterations)
+    }
+
+    /// Whether both prove the same password with the same salt. Takes constant time.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
         is_equal(&other.stored_key, &self.stored_key)
     }
 }

@@ -86,6 +86,14 @@ pub struct ScramServer {
 }
 
 impl ScramServer {
+    /// The same exchange for another password with the same salt and iterations.
+    #[must_use]
+    pub fn with_credential(&self, credential: ScramCredential) -> Self {
+        let (header, nonce, before) =
+            (self.header.clone(), self.nonce.clone(), self.before.clone());
+        Self { hash: self.hash, credential, header, nonce, before }
+    }
+
     /// Verifies the last message of the client, and gives the last one of the server.
     ///
     /// # Errors

@@ -1,5 +1,7 @@
 //! Arguments for users, ACLs and quotas. The doc comments are the `--help` texts.
 
+use std::time::Duration;
+
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::{Bootstrap, Output};
@@ -21,12 +23,29 @@ pub(crate) enum UserCommand {
         /// Username
         name: String,
     },
+    /// Give a user a new password, while the former one stays valid for some time
+    ///
+    /// The new password is read from standard input. Running the command again with the same
+    /// password can only shorten the overlap.
+    Rotate {
+        /// Username
+        name: String,
+        /// How long the former password and its connections stay valid, at most 30 days
+        #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+        overlap: Duration,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
     /// List users
     List,
     /// Delete a user
     Delete {
         /// Username
         name: String,
+        /// Also delete the ACLs that name the user, which otherwise apply to a new user of that name
+        #[arg(long)]
+        acls: bool,
     },
 }
 

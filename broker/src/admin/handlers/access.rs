@@ -1,17 +1,22 @@
 //! Users, ACLs and quotas, through Kafka's requests.
 
+use std::time::Duration;
+
 use strandline_admin::acls::{self, ALLOW, DENY, LITERAL, OPERATIONS, PREFIXED, RESOURCE_TYPES};
 use strandline_admin::{quotas, users};
 use strandline_admin_api::types::{
     Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CreateAcl, DeleteAcl, DeleteUser,
-    ListAcls, ListQuotas, ListUsers, Quota, QuotaKind, SetUser, User,
+    ListAcls, ListQuotas, ListUsers, Quota, QuotaKind, RotatePassword, RotatedPassword, SetUser,
+    User,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
+use strandline_auth::Secret;
 use strandline_protocol::messages::alter_client_quotas_request::OpData;
-use strandline_security::ANY_HOST;
+use strandline_security::{ANY_HOST, RotationError, login_name};
 
-use super::failed;
+use super::{failed, not_committed};
 use crate::admin::session::Session;
+use crate::admin::state::serving;
 
 pub(super) async fn users(cx: &Session, request: ListUsers) -> Result<Page<User>> {
     let users = users::list(&cx.kafka().await?).await.map_err(failed)?.into_iter();
@@ -24,13 +29,43 @@ pub(super) async fn set_user(cx: &Session, SetUser { name, password }: SetUser) 
         return Err(Code::Invalid.because("the password is empty"));
     }
     let (client, user) = (cx.kafka().await?, name.clone());
-    let hashed = cx.state.blocking.run(move || users::credentials(&user, &password.0)).await;
-    let hashed = hashed.ok_or_else(|| Code::Unavailable.because("the broker is stopping"))?;
+    let hash = move || users::credentials(&user, &password.0);
+    let hashed =
+        serving(&cx.state.access)?.users.hash_new_password(cx.visitor.tenant(), hash).await;
+    let hashed = hashed.map_err(|error| Code::Unavailable.because(error))?;
     users::create(&client, &name, hashed).await.map_err(failed)
 }
 
-pub(super) async fn delete_user(cx: &Session, request: DeleteUser) -> Result<()> {
-    users::delete(&cx.kafka().await?, &request.name).await.map_err(failed)
+pub(super) async fn rotate_password(
+    cx: &Session,
+    RotatePassword { name, password, overlap_ms }: RotatePassword,
+) -> Result<RotatedPassword> {
+    // Like Kafka's requests, this one needs a login despite `admin.anonymous`.
+    cx.visitor.identity()?;
+    if password.0.is_empty() {
+        return Err(Code::Invalid.because("the password is empty"));
+    }
+    let user = login_name(&cx.state.settings, cx.visitor.caller(), &name);
+    let user = user.map_err(|error| Code::Invalid.because(error))?;
+    let (users, overlap) = (&serving(&cx.state.access)?.users, Duration::from_millis(overlap_ms));
+    let rotated = users.rotate(cx.visitor.tenant(), &user, Secret::new(password.0), overlap).await;
+    let overlap_end_ms = rotated.map_err(|error| match &error {
+        RotationError::TooLong | RotationError::SamePassword => Code::Invalid.because(error),
+        RotationError::UnknownUser => Code::NotFound.because(format!("there is no user `{name}`")),
+        RotationError::InOverlap | RotationError::Changed => Code::Conflict.because(error),
+        RotationError::Hashing(_) => Code::Unavailable.because(error),
+        RotationError::Metadata(error) => not_committed(error),
+    })?;
+    let overlap_end = strandline_backup::date(overlap_end_ms).to_string();
+    Ok(RotatedPassword { overlap_end, overlap_end_ms })
+}
+
+pub(super) async fn delete_user(cx: &Session, DeleteUser { name, acls }: DeleteUser) -> Result<()> {
+    let client = cx.kafka().await?;
+    match acls {
+        true => users::delete_with_acls(&client, &name).await.map(drop).map_err(failed),
+        false => users::delete(&client, &name).await.map_err(failed),
+    }
 }
 
 pub(super) async fn acls(cx: &Session, request: ListAcls) -> Result<Page<Acl>> {

@@ -1,38 +1,97 @@
 //! Topics that are created from the object store: clones and undeleted topics.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use strandline_admin_api::types::{CloneTopic, StoredTopic, UndeleteTopic};
-use strandline_admin_api::{Code, Result};
+use strandline_admin_api::{Code, Problem, Result};
 use strandline_backup::{RestoreError, StoredTopicError, TopicName};
-use strandline_security::{Tenant, check_topic_name};
+use strandline_metadata::{Limit, ProposeError, Refusal};
+use strandline_security::{Tenant, TopicPolicy, check_topic_name, explain_refusal};
 
 use super::not_committed;
 use crate::admin::session::Session;
 use crate::admin::state::stored;
 
+/// The shortest time between two clones or undeletes of a tenant on one broker. Each of them reads
+/// a restore point of the whole cluster, and most clones write one.
+const TENANT_PAUSE: Duration = Duration::from_secs(5);
+
+type Made = Result<strandline_backup::StoredTopic, StoredTopicError>;
+
 pub(super) async fn clone(cx: &Session, request: CloneTopic) -> Result<StoredTopic> {
     let topics = stored(&cx.state.stored_topics)?;
-    let (source, copy) = (topic_name(&request.source)?, topic_name(&request.name)?);
+    let (source, copy) = (topic_name(cx, &request.source)?, topic_name(cx, &request.name)?);
     if source.tenant != copy.tenant {
         return Err(Code::Invalid.because("a clone must belong to the tenant of its source"));
     }
     check_free(cx, copy, "choose another name")?;
-    made(&request.name, topics.clone_topic(source, copy.name, request.at_ms).await)
+    let admission = |configs: &mut _, partitions, factor| admit(cx, configs, partitions, factor);
+    let cloning = topics.clone_topic(source, copy.name, request.at_ms, &admission);
+    made(cx, &request.name, in_turn(cx, Box::pin(cloning)).await?)
 }
 
 pub(super) async fn undelete(cx: &Session, request: UndeleteTopic) -> Result<StoredTopic> {
-    let (topics, topic) = (stored(&cx.state.stored_topics)?, topic_name(&request.name)?);
-    let undeleted = made(&request.name, topics.undelete(topic, request.at_ms).await);
+    let (topics, topic) = (stored(&cx.state.stored_topics)?, topic_name(cx, &request.name)?);
+    let admission = |configs: &mut _, partitions, factor| admit(cx, configs, partitions, factor);
+    let undeleting = topics.undelete(topic, request.at_ms, &admission);
+    let undeleted = made(cx, &request.name, in_turn(cx, Box::pin(undeleting)).await?);
     undeleted.map_err(|problem| match check_free(cx, topic, "") {
         Ok(()) => problem,
         Err(taken) => taken.code.because(problem),
     })
 }
 
-/// `NAME` or `TENANT/NAME`. A topic has no other spelling, which its ACLs would not match.
-fn topic_name(text: &str) -> Result<TopicName<'_>> {
+/// After its work a tenant pauses for at least as long, so that it never keeps the broker busy.
+async fn in_turn(cx: &Session, work: impl Future<Output = Made>) -> Result<Made> {
+    let turn = cx.state.stored_topic_turns.take(cx.visitor.tenant()).await;
+    let turn = turn.map_err(|error| Code::Unavailable.because(error))?;
+    let began = cx.state.clock.monotonic();
+    let made = work.await;
+    if let Some(turn) = turn {
+        let pause = cx.state.clock.monotonic().saturating_sub(began).max(TENANT_PAUSE);
+        tokio::spawn(async move {
+            tokio::time::sleep(pause).await;
+            drop(turn);
+        });
+    }
+    Ok(made)
+}
+
+/// Applies the plan to what a tenant creates. The operator gets topics as they were.
+fn admit(
+    cx: &Session,
+    configs: &mut BTreeMap<String, String>,
+    partitions: usize,
+    replication_factor: usize,
+) -> Result<(), String> {
+    let tenant = cx.visitor.tenant().name();
+    if tenant.is_empty() {
+        return Ok(());
+    }
+    let topology = cx.metadata().map_err(|problem| problem.to_string())?.topology();
+    // `apply` checks these too, but only after the history is written.
+    for (limit, added) in [(Limit::Topics, 1), (Limit::Partitions, partitions as u64)] {
+        let needed = topology.count(tenant, limit).unwrap_or(0) + added;
+        if topology.limit(tenant, limit).is_some_and(|most| needed > most) {
+            let refusal = ProposeError::Refused(Refusal::TenantLimit(limit));
+            return Err(explain_refusal(&topology, tenant, &refusal));
+        }
+    }
+    let policy = TopicPolicy::of(&topology, &cx.state.settings, tenant);
+    policy.check_partitions(partitions).map_err(|error| error.to_string())?;
+    policy.check_replication_factor(replication_factor).map_err(|error| error.to_string())?;
+    policy.conform(configs);
+    Ok(())
+}
+
+/// `NAME`, or for the operator `TENANT/NAME`. A topic has no other spelling, which its ACLs would
+/// not match.
+fn topic_name<'a>(cx: &'a Session, text: &'a str) -> Result<TopicName<'a>> {
+    let own = cx.visitor.tenant();
     let (tenant, name) = match text.split_once('/') {
-        Some((tenant, name)) if Tenant::is_valid(tenant) => (tenant, name),
-        _ => ("", text),
+        Some((tenant, name)) if own.is_none() && Tenant::is_valid(tenant) => (tenant, name),
+        _ => (own.name(), text),
     };
     check_topic_name(name).map_err(|reason| Code::Invalid.because(reason))?;
     Ok(TopicName { tenant, name })
@@ -45,17 +104,33 @@ fn check_free(cx: &Session, TopicName { tenant, name }: TopicName<'_>, hint: &st
     }
 }
 
-fn made(
-    name: &str,
-    made: Result<strandline_backup::StoredTopic, StoredTopicError>,
-) -> Result<StoredTopic> {
-    let made = made.map_err(|error| match &error {
+pub(super) fn problem(error: &StoredTopicError) -> Problem {
+    match error {
         StoredTopicError::Unknown(_) => Code::NotFound.because(error),
         StoredTopicError::Refused(error) => not_committed(error),
         StoredTopicError::Restore(RestoreError::Store(_) | RestoreError::List(_))
         | StoredTopicError::Incomplete(_)
         | StoredTopicError::Point(_) => Code::Unavailable.because(error),
-        StoredTopicError::Restore(_) => Code::Conflict.because(error),
+        StoredTopicError::Restore(_) | StoredTopicError::NotAdmitted(_) => {
+            Code::Conflict.because(error)
+        }
+    }
+}
+
+fn made(cx: &Session, name: &str, made: Made) -> Result<StoredTopic> {
+    let tenant = cx.visitor.tenant();
+    let made = made.map_err(|error| match &error {
+        StoredTopicError::Restore(RestoreError::NoPoint(_)) => problem(&error),
+        // These can name the operator's bucket and files, and the topics of others.
+        StoredTopicError::Restore(_) | StoredTopicError::Point(_) if !tenant.is_none() => {
+            tracing::warn!(
+                "cannot create the topic {tenant}/{name} from the object store: {error}"
+            );
+            let text = "the topic cannot be created from the object store now; try again later, or \
+                        ask the operator";
+            problem(&error).code.because(text)
+        }
+        _ => problem(&error),
     })?;
     Ok(StoredTopic {
         name: name.to_owned(),

@@ -99,16 +99,37 @@ acls! {
 objects! {
     /// Creates a user, or changes its password.
     struct SetUser {
-        /// The user; `TENANT/NAME` for that of a tenant.
+        /// The user. The operator calls the user of a tenant `TENANT/NAME`.
         name: String,
         /// Its password.
         password: Secret,
     }
 
-    /// Deletes a user.
+    /// Gives a user a new password, while the former one stays valid for some time. Repeating the
+    /// request with the same password can only shorten the overlap.
+    struct RotatePassword {
+        /// The user.
+        name: String,
+        /// Its new password.
+        password: Secret,
+        /// How long the former password stays valid, in milliseconds. At most 30 days.
+        overlap_ms: u64,
+    }
+
+    /// The result of a rotation.
+    struct RotatedPassword {
+        /// When the former password and its connections end, in RFC 3339 format.
+        overlap_end: String,
+        /// The same time in milliseconds since 1970.
+        overlap_end_ms: i64,
+    }
+
+    /// Deletes a user. Its ACLs stay unless `acls` is set, and apply to a new user of that name.
     struct DeleteUser {
         /// The user.
         name: String,
+        /// Also delete the ACLs that name the user.
+        acls: bool = default,
     }
 
     /// A user that has a password.

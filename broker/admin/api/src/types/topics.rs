@@ -71,7 +71,7 @@ objects! {
 
     /// Creates a topic that shares the history of another one in the object store.
     struct CloneTopic {
-        /// The topic to clone; `TENANT/NAME` for that of a tenant.
+        /// The topic to clone. The operator calls the topic of a tenant `TENANT/NAME`.
         source: String,
         /// The new topic, with the same tenant.
         name: String,
@@ -81,7 +81,7 @@ objects! {
 
     /// Recovers a deleted topic from the object store.
     struct UndeleteTopic {
-        /// The topic; `TENANT/NAME` for that of a tenant.
+        /// The topic. The operator calls the topic of a tenant `TENANT/NAME`.
         name: String,
         /// Recover the topic that had the name at this time, in milliseconds since 1970. By default
         /// the one that was deleted last.

@@ -1,0 +1,52 @@
+//! `strandline tenant restore`: returns a tenant to a restore point.
+
+use anyhow::Result;
+use serde_json::json;
+use strandline_admin_api::types::{Operation, RestoreTenant, TenantRestore, TopicRestore};
+
+use super::admin::AdminPort;
+use super::arguments::{self, DataFormat};
+use super::operation::{Interrupt, follow};
+use super::output::{self, changed, line, note, table};
+
+pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) -> Result<()> {
+    let arguments::TenantRestore { name: tenant, at: at_ms, keep, dry_run, output } = arguments;
+    if !dry_run {
+        note(format!("If the restore is interrupted, repeat it with --at {at_ms}."));
+    }
+    let started = admin.call(RestoreTenant { tenant, at_ms, keep, dry_run }).await?;
+    restored(&follow(admin, started, Interrupt::Cancels).await?, output.output)
+}
+
+/// Prints the plan of a restore that has ended, and fails unless it has succeeded.
+pub(super) fn restored(ended: &Operation, format: DataFormat) -> Result<()> {
+    let Some(report) = &ended.tenant_restore else {
+        return Ok(ended.check()?);
+    };
+    match format {
+        DataFormat::Json => output::json(&json!(report))?,
+        DataFormat::Text => show(report)?,
+    }
+    ended.check()?;
+    let (tenant, time) = (&ended.subject, &report.time);
+    let text = match report.dry_run {
+        true => "Nothing was changed (--dry-run).".to_owned(),
+        false => format!(
+            "{tenant} is restored to {time} and still suspended. Continue with: strandline tenant \
+             resume {tenant}"
+        ),
+    };
+    Ok(changed(format, text)?)
+}
+
+fn show(report: &TenantRestore) -> Result<()> {
+    line(format!("Restore point: {}", report.time))?;
+    let row = |of: &TopicRestore| vec![json!(of.name), json!(of.action), json!(of.offsets)];
+    let rows: Vec<_> = report.topics.iter().map(row).collect();
+    table(DataFormat::Text, &["TOPIC", "ACTION", "OFFSETS"], &rows)?;
+    let users = if report.users.is_empty() { "none".to_owned() } else { report.users.join(", ") };
+    line(format!("Groups with restored offsets: {}", report.groups))?;
+    line(format!("Users that change: {users}"))?;
+    line(format!("ACLs that change: {}; quotas that change: {}", report.acls, report.quotas))?;
+    Ok(report.obstacles.iter().try_for_each(|obstacle| line(format!("Obstacle: {obstacle}")))?)
+}
