@@ -23,8 +23,14 @@ resource "aws_iam_role_policy" "broker" {
     Version = "2012-10-17"
     Statement = [
       {
-        Effect   = "Allow"
-        Action   = ["s3:ListBucket"]
+        Effect = "Allow"
+        Action = [
+          "s3:ListBucket",
+          # For erasures.
+          "s3:ListBucketVersions",
+          "s3:ListBucketMultipartUploads",
+          "s3:GetBucketObjectLockConfiguration",
+        ]
         Resource = [aws_s3_bucket.history.arn]
       },
       {
@@ -35,6 +41,13 @@ resource "aws_iam_role_policy" "broker" {
       {
         Effect   = "Allow"
         Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
+        Resource = ["${aws_s3_bucket.history.arn}/tier/*"]
+      },
+      # An erasure deletes old versions too. Without this, it reports that it is blocked, and stolen
+      # credentials of a broker cannot destroy the old versions.
+      {
+        Effect   = "Allow"
+        Action   = ["s3:GetObjectVersion", "s3:DeleteObjectVersion"]
         Resource = ["${aws_s3_bucket.history.arn}/tier/*"]
       },
     ]

@@ -6,6 +6,7 @@
 //! CLUSTER/backup/STORE/tails/INDEX-TIME-UUID.tail    batches of many partitions, then a directory of them
 //! CLUSTER/backup/STORE/TIME-UUID.tail                the same before level 4
 //! CLUSTER/backup/STORE/TIME-NUMBER-INDEX-PARENT.life where this life branched from its parent
+//! CLUSTER/backup/ID-UUID.erasure                     what no restore may bring back
 //! ```
 //!
 //! STORE is the store id in the owner object, and names one life of the cluster. A restored cluster
@@ -13,17 +14,21 @@
 //! digits.
 
 mod catalog;
+mod erasures;
 mod name;
+mod rewrite;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::TryStreamExt as _;
 use object_store::path::Path;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload};
+use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload};
 use strandline_protocol::{TopicPartition, Uuid};
 
 pub use self::catalog::Catalog;
+pub use self::erasures::Erasures;
 pub use self::name::{BackupKind, BackupObject};
 use crate::checksum::Crc32c;
 use crate::error::TierError;
@@ -111,7 +116,7 @@ impl BackupStore {
         &self.store
     }
 
-    fn prefix(&self) -> Path {
+    pub(crate) fn prefix(&self) -> Path {
         Path::from(format!("{}/backup", self.keys.cluster()))
     }
 
@@ -129,14 +134,19 @@ impl BackupStore {
             listed.map_err(|error| classify("list", prefix, error))
         };
         let (mut store_ids, mut objects) = (Vec::new(), Vec::new());
-        for folder in list(&self.prefix()).await?.common_prefixes {
+        let top = list(&self.prefix()).await?;
+        for folder in top.common_prefixes {
             if let Some(store_id) = folder.filename().and_then(|name| name.parse().ok()) {
                 store_ids.push(store_id);
                 let listed = list(&folder).await?.objects;
                 objects.extend(listed.into_iter().filter_map(|meta| self.parse(meta)));
             }
         }
-        Ok(Catalog::new(store_ids, objects))
+        let mut catalog = Catalog::new(store_ids, objects);
+        let keys = top.objects.into_iter().map(|meta| meta.location);
+        catalog.erasures.extend(keys.filter(|key| key.extension() == Some(erasures::EXTENSION)));
+        catalog.erasures.sort();
+        Ok(catalog)
     }
 
     /// Lists the tail objects of a life that were written at entry `since` of the metadata or
@@ -212,8 +222,7 @@ impl BackupStore {
         let corrupt = |detail: &str| TierError::corrupt("tail object", key, detail);
         let mut wanted = size.min(TAIL_BYTES);
         loop {
-            let end = get_exact(self.store.as_ref(), key, size - wanted..size, usize::MAX).await?;
-            let end = end.into_iter().next().unwrap_or_default();
+            let end = self.read(tail, size - wanted..size).await?;
             let head_at =
                 end.len().checked_sub(HEAD_BYTES).ok_or_else(|| corrupt("it is too short"))?;
             let head = envelope::read_head(Kind::Tail, key, &end[head_at..])?;
@@ -228,6 +237,19 @@ impl BackupStore {
             }
             wanted = needed;
         }
+    }
+
+    /// Reads a part of an object, or of the old version that it stands for.
+    async fn read(&self, object: &BackupObject, range: Range<u64>) -> Result<Bytes, TierError> {
+        let key = &object.key;
+        if object.version.is_none() || range.is_empty() {
+            let read = get_exact(self.store.as_ref(), key, range, usize::MAX).await?;
+            return Ok(read.into_iter().next().unwrap_or_default());
+        }
+        let options = GetOptions::new().with_version(object.version.clone());
+        let options = options.with_range(Some(range));
+        let read = async { self.store.get_opts(key, options).await?.bytes().await };
+        read.await.map_err(|error| classify("get", key, error))
     }
 
     /// The batches of one range of a tail object.
@@ -270,8 +292,12 @@ impl BackupStore {
     ///
     /// # Errors
     /// `Corrupt` if it is not what was written, `Store` if the store fails.
-    pub async fn read_point(&self, key: &Path) -> Result<RestorePoint, TierError> {
-        let stored = get_all(self.store.as_ref(), key, POINT_BYTES_MAX as u64).await?;
+    pub async fn read_point(&self, point: &BackupObject) -> Result<RestorePoint, TierError> {
+        let (key, bytes_max) = (&point.key, POINT_BYTES_MAX as u64);
+        let stored = match point.version {
+            None => get_all(self.store.as_ref(), key, bytes_max).await?,
+            Some(_) => self.read(point, 0..point.bytes.min(bytes_max)).await?,
+        };
         format::decode(key, envelope::open(Kind::RestorePoint, key, &stored, POINT_BYTES_MAX)?)
     }
 
@@ -386,6 +412,6 @@ mod tests {
         assert_eq!(ranges.len(), 3_000);
         let read = restored.read_tail(&found[0].key, &ranges[300]).await.unwrap();
         assert_eq!(read, [vec![300_u32 as u8; 10], b"x".to_vec()].concat());
-        assert_eq!(restored.read_point(&found[1].key).await.unwrap(), point);
+        assert_eq!(restored.read_point(&found[1]).await.unwrap(), point);
     }
 }

@@ -19,7 +19,8 @@
 //!   then commit (I19).
 //! - Local data goes only after the covering manifest is committed, read again, and complete (I21).
 //! - Only the [`Collector`] deletes committed objects: those that no manifest, clone or restore
-//!   point reaches, and only while the prefix is ours (I20).
+//!   point reaches, and only while the prefix is ours (I20). The one exception is the [`Purge`]
+//!   of topics that a user has erased.
 //! - No byte is served before it matched a checksum on a path of checksums that begins in the
 //!   metadata.
 //! - Memory is bounded by options, not by history, segments or readers (I25).
@@ -42,6 +43,7 @@ mod manifest_log;
 mod object;
 mod options;
 mod outage;
+mod purge;
 mod read;
 mod repair;
 mod retention;
@@ -57,15 +59,20 @@ pub mod transfer;
 mod trash;
 mod upload_plan;
 mod uploader;
+mod usage;
 mod waker;
 
-pub use backup::{BackupKind, BackupObject, BackupStore, Catalog, TailObject, cluster_of};
+pub use backup::{
+    BackupKind, BackupObject, BackupStore, Catalog, Erasures, TailObject, cluster_of,
+};
 pub use budget::{Budget, Reservation};
 pub use collector::{Collector, Garbage, Roots, Span};
 pub use compaction::{CompactionHost, TierCompactionOptions};
 pub use driver::{LocalBackfill, TierDriver, TierHost};
 pub use error::{ErrorKind, StoreFault, StoreFaultClass, TierError};
-pub use format::{NamedSegment, PageRef, RestoreEnd, RestorePoint, SegmentEntry, TailRange};
+pub use format::{
+    ErasureEntry, NamedSegment, PageRef, RestoreEnd, RestorePoint, SegmentEntry, TailRange,
+};
 pub use inventory::{ObjectUse, ReferencedObject};
 pub use manifest_log::{
     CommitOutcome, ManifestChange, ManifestChangeKind, ManifestLog, ManifestState, Member,
@@ -76,6 +83,7 @@ pub use object::{EPOCHS_PER_LIFE, Keys, ParsedKey};
 pub use options::Sabotage;
 pub use options::{BLOCK_BYTES, CHUNK_BYTES, ChunkCacheOptions, TierOptions, Verify};
 pub use outage::Problem;
+pub use purge::{Purge, PurgeError};
 pub use retention::{RetainedSegment, RetentionScan, RetentionSettings, start_after_retention};
 pub use scrub::Scrubber;
 pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
@@ -87,4 +95,5 @@ pub use upload_plan::{
     Candidate, LedPartition, OtherReplicas, TierMode, UploadPlan, backlog_bytes, next_segment,
 };
 pub use uploader::Uploaded;
+pub use usage::UsageStore;
 pub use waker::TierWaker;

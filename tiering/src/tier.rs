@@ -4,19 +4,19 @@ mod checkpoint;
 mod leaving;
 mod lineage;
 mod new_history;
+mod replacing;
 mod segment_pages;
 mod verify;
+mod writes;
 
 use std::collections::HashMap;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use object_store::ObjectStore;
 use parking_lot::Mutex;
-use strandline_log::compaction::Compacted;
-use strandline_log::{AbortedTransaction, Dirtiness};
+use strandline_log::AbortedTransaction;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::RecordBatch;
@@ -30,7 +30,6 @@ use crate::backup::BackupStore;
 use crate::budget::Budget;
 use crate::cache::ChunkCache;
 use crate::collector::Collector;
-use crate::compaction::{CompactionHost, Pass, TierCompactionOptions, Unreadable};
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
 use crate::format::SegmentEntry;
 use crate::ids::Ids;
@@ -41,7 +40,6 @@ use crate::object::Keys;
 use crate::options::TierOptions;
 use crate::outage::{Outage, Problem};
 use crate::read::{RemoteReader, Wanted};
-use crate::repair::Repair;
 use crate::retention::{RetainedSegment, RetentionScan, RetentionSettings};
 use crate::segment_source::{EpochStart, SegmentSource};
 use crate::stats::TierStats;
@@ -51,9 +49,6 @@ use crate::store::owner::Ownership;
 use crate::sweep::{Sweeper, Swept, UncommittedObjects};
 use crate::trash::Trash;
 use crate::uploader::{Uploaded, Uploader};
-
-/// Attempts to commit a repair while uploads change the manifest as well.
-const REPAIRS_MAX: usize = 9;
 
 /// What is tiered of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -89,6 +84,7 @@ pub struct Tier {
     /// Held while lost objects are uploaded again: until they are committed they look like orphans.
     restoring: tokio::sync::Mutex<()>,
     lineage: watch::Sender<Lineage>,
+    writes: writes::Writes,
 }
 
 #[derive(Debug, Default)]
@@ -193,6 +189,7 @@ impl Tier {
             outage: Outage::default(),
             restoring: tokio::sync::Mutex::default(),
             lineage: watch::Sender::new(Lineage::Current),
+            writes: writes::Writes::default(),
         })
     }
 
@@ -222,6 +219,11 @@ impl Tier {
     /// As [`Self::claim`].
     pub async fn confirm(&self) -> Result<(), TierError> {
         self.ownership.confirm().await
+    }
+
+    /// The store requests for the objects of each topic since the last call.
+    pub fn take_topic_requests(&self) -> HashMap<Uuid, u64> {
+        self.store_stats.take_topic_requests()
     }
 
     /// Access to the tail objects and restore points.
@@ -315,6 +317,7 @@ impl Tier {
         leader_epoch: i32,
         segment: Arc<dyn SegmentSource>,
     ) -> Result<Uploaded, TierError> {
+        let _writing = self.writes.begin(tp.topic_id);
         let result = async {
             self.claim().await?;
             self.uploader.upload(tp, leader_epoch, segment).await
@@ -349,7 +352,28 @@ impl Tier {
         max_bytes: usize,
         limit_offset: i64,
     ) -> Result<Records, TierError> {
-        let mut result = self.reader.read(tp, Wanted { offset, max_bytes, limit_offset }).await;
+        self.read_within(None, tp, offset, max_bytes, limit_offset).await
+    }
+
+    /// A share of the memory for reading ahead, for [`Self::read_within`].
+    pub fn read_ahead_share(&self, percent: u64) -> Budget {
+        Budget::new(self.reader.chunks().ahead_capacity() / 100 * percent as usize)
+    }
+
+    /// As [`Self::read`], but what is read ahead also has to fit into `share`.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn read_within(
+        &self,
+        share: Option<Budget>,
+        tp: TopicPartition,
+        offset: i64,
+        max_bytes: usize,
+        limit_offset: i64,
+    ) -> Result<Records, TierError> {
+        let wanted = Wanted { offset, max_bytes, limit_offset };
+        let mut result = self.reader.within(share).read(tp, wanted).await;
         if let Err(TierError::Store(fault)) = &result
             && fault.class == StoreFaultClass::NotFound
         {
@@ -454,97 +478,6 @@ impl Tier {
             trash: &self.trash,
         };
         inventory.list(tp, to).await
-    }
-
-    /// Uploads those of the local `segments` again whose objects the store has lost. False if there
-    /// were none.
-    ///
-    /// # Errors
-    /// As [`Self::upload`].
-    pub async fn reupload_lost(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: i32,
-        segments: &[Arc<dyn SegmentSource>],
-    ) -> Result<bool, TierError> {
-        self.claim().await?;
-        let _restoring = self.restoring.lock().await;
-        self.uploader.reupload_lost(tp, leader_epoch, segments).await
-    }
-
-    /// Replaces what cannot be read within `lost` by batches without records. False if everything
-    /// there can be read. Only the leader calls it.
-    ///
-    /// # Errors
-    /// As [`Self::upload`]; `Corrupt` if more is lost than that.
-    pub async fn repair(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: i32,
-        lost: &Range<i64>,
-    ) -> Result<bool, TierError> {
-        self.claim().await?;
-        let _restoring = self.restoring.lock().await;
-        let (reader, uploader) = (&self.reader, &self.uploader);
-        let repair = Repair { reader, uploader, tp, leader_epoch };
-        for _ in 0..REPAIRS_MAX {
-            match repair.run(lost).await {
-                Err(TierError::Conflict { .. }) => {}
-                repaired => return repaired,
-            }
-        }
-        repair.run(lost).await
-    }
-
-    /// How much of the history in the store is compacted; the end offset is that of the history.
-    ///
-    /// # Errors
-    /// As [`Self::range`].
-    pub fn dirtiness(&self, tp: TopicPartition) -> Result<Dirtiness, TierError> {
-        let manifest = self.reader.manifests().manifest(tp)?;
-        let checkpoint = manifest.cleaner_checkpoint();
-        let dirty_bytes = u64::try_from(checkpoint.dirty_bytes).unwrap_or(0);
-        Ok(Dirtiness {
-            end_offset: manifest.tiered_end_offset,
-            clean_end_offset: manifest.clean_end_offset(),
-            clean_bytes: manifest.totals().1.saturating_sub(dirty_bytes),
-            dirty_bytes,
-            dirty_since_ms: (dirty_bytes > 0).then_some(checkpoint.dirty_since_ms),
-        })
-    }
-
-    /// Compacts the history of a partition in the store. Returns `None` if there was nothing to do,
-    /// or the host stopped the pass. Only the leader calls it, one call at a time per partition;
-    /// uploads and retention continue meanwhile.
-    ///
-    /// # Errors
-    /// As [`Self::upload`]. What was compacted until then stays so.
-    pub async fn compact(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: i32,
-        options: TierCompactionOptions,
-        host: &dyn CompactionHost,
-    ) -> Result<Option<Compacted>, TierError> {
-        self.claim().await?;
-        let (reader, uploader) = (&self.reader, &self.uploader);
-        let unreadable = Unreadable::default();
-        let pass = Pass { reader, uploader, host, tp, leader_epoch, options, unreadable };
-        let Some(dirty) = pass.dirty(i64::MAX).await? else {
-            return Ok(None);
-        };
-        // An orphan is recognised when the manifest's objects have the same bytes, which no object has
-        // after compaction. So sweep first, and do not compact later uploads or a range that an
-        // orphan extends beyond.
-        let swept = {
-            let _restoring = self.restoring.lock().await;
-            self.sweeper.sweep(tp, leader_epoch, Duration::ZERO, None).await?
-        };
-        let limit = swept.ahead_from.map_or(dirty.end, |ahead_from| ahead_from.min(dirty.end));
-        match pass.dirty(limit).await? {
-            Some(dirty) => pass.run(dirty).await,
-            None => Ok(None),
-        }
     }
 
     /// Leader epochs with their start offsets in the segment that holds `offset`.
@@ -731,6 +664,14 @@ impl Tier {
             deleted_bytes: read(&self.counters.deleted_bytes),
             store: self.store_stats.snapshot(),
         }
+    }
+
+    /// Drops all cached chunks, in memory and on disk, once the reads that are running have ended.
+    ///
+    /// # Errors
+    /// If the directory of the cache cannot be emptied.
+    pub async fn clear_cache(&self) -> std::io::Result<()> {
+        self.reader.clear_cache().await
     }
 
     /// Writes what the chunk cache has pending.

@@ -147,6 +147,16 @@ impl Transfer {
         Ok(())
     }
 
+    /// Whether the new store has any object of the cluster.
+    ///
+    /// # Errors
+    /// `Store` if it fails.
+    pub async fn has_copies(&self) -> Result<bool, TierError> {
+        let prefix = Keys::new(self.cluster_id).cluster();
+        let first = self.to.list(Some(&prefix)).try_next().await;
+        Ok(first.map_err(|error| classify("list", &prefix, error))?.is_some())
+    }
+
     /// Marks the new store as incomplete.
     ///
     /// # Errors

@@ -42,6 +42,11 @@ impl Restore {
             transfer.copy_one(&object.key, object.bytes, copied).await?;
         }
         transfer.copy(|key| !backup.has(key), copied).await?;
+        // Last, so that the copy knows every erasure that has removed something meanwhile.
+        for key in backup.catalog().await?.erasures() {
+            // No entry is empty, so it is copied in any case.
+            transfer.copy_one(key, 0, copied).await?;
+        }
         Ok(transfer.complete().await?)
     }
 }

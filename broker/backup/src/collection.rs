@@ -1,4 +1,5 @@
-//! Runs the collector on the controller. Nothing else deletes a committed object (I20).
+//! Runs the collector on the controller. Nothing else deletes a committed object (I20),
+//! apart from an erasure.
 //!
 //! ```text
 //! delete expired points ──> find garbage ──> wait for running operations ──> read the roots again ──> delete
@@ -16,7 +17,7 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_tiering::{BackupObject, Catalog, Garbage, TailRange, TierError};
+use strandline_tiering::{BackupObject, Catalog, Erasures, Garbage, TailRange, TierError};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{RestorePointError, is_damage};
@@ -48,6 +49,7 @@ pub struct Collection {
 #[derive(Debug, Default)]
 struct Known {
     catalog: Catalog,
+    erasures: Erasures,
     /// The readable points, in the order of the catalog.
     points: Vec<PointRoots>,
     damaged: HashSet<Path>,
@@ -136,6 +138,9 @@ impl Collection {
     async fn read_points(&mut self) -> Result<(), TierError> {
         let backup = self.service.tier.backup();
         let catalog = backup.catalog().await?;
+        if self.known.erasures.update(&backup, &catalog).await? {
+            self.known.points.clear();
+        }
         let known = std::mem::take(&mut self.known.points).into_iter();
         let mut known: HashMap<_, _> = known.map(|p| (p.object.key.clone(), p)).collect();
         let (mut points, mut damaged) = (Vec::<PointRoots>::new(), HashSet::new());
@@ -145,7 +150,8 @@ impl Collection {
                 continue;
             }
             match Point::read(&backup, object).await {
-                Ok(point) => {
+                Ok(mut point) => {
+                    point.apply(&self.known.erasures);
                     let like = points.last().map(|last| &last.manifests);
                     points.push(PointRoots::new(point, self.retention, like));
                 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_tiering::{Catalog, TierError};
+use strandline_tiering::{Catalog, Erasures, TierError};
 
 use crate::log_restore::LogRestore;
 use crate::point_reader::{Point, partitions, topic_name};
@@ -16,6 +16,7 @@ pub(crate) async fn find(
     logs: &LogRestore,
     catalog: &Catalog,
     point: &Point,
+    erasures: &Erasures,
 ) -> Result<BTreeMap<String, usize>, TierError> {
     let backup = &logs.backup;
     let last = Point::last_of(backup, catalog, point.object.store_id).await?;
@@ -38,6 +39,7 @@ pub(crate) async fn find(
         }
     }
     found.extend(partitions(topology));
+    found.retain(|tp| !erasures.has_topic(&tp.topic_id));
     let restored = point.metadata.topology();
     let mut counts: BTreeMap<Uuid, usize> = BTreeMap::new();
     for tp in found.iter().filter(|tp| restored.partition(&tp.topic_id, tp.partition).is_none()) {

@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use strandline_metadata::records::{RaiseLeaderEpoch, SetConfigs, SetTierStore};
+use strandline_metadata::records::{Erase, RaiseLeaderEpoch, SetConfigs, SetTierStore};
 use strandline_metadata::{EPOCHS_PER_LIFE, Metadata, Topology};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
 use strandline_resources::random_id;
-use strandline_tiering::{Lineage, StoreFaultClass, Tier, TierError};
+use strandline_tiering::{ErasureEntry, Erasures, Lineage, StoreFaultClass, Tier, TierError};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -240,7 +240,12 @@ impl LineageCheck {
         if !topology.is_store_ahead() {
             return Ok(());
         }
-        let number = former.catalog().await?.next_life(life_of(&topology));
+        let catalog = former.catalog().await?;
+        for entry in Erasures::read(&former, &catalog).await?.entries() {
+            self.repeat_erasure(entry).await?;
+        }
+        let topology = self.metadata.topology();
+        let number = catalog.next_life(life_of(&topology));
         // Objects of the two histories are told apart by their epochs (I10).
         let leader_epoch = number.saturating_mul(EPOCHS_PER_LIFE);
         let topics = topology.topics().filter(|_| topology.supports_backup());
@@ -255,6 +260,34 @@ impl LineageCheck {
         let expected_store_id = former.store_id();
         self.metadata.propose(SetTierStore { expected_store_id, store_id }).await?;
         self.metadata.propose(SetConfigs::store_ahead(false)).await?;
+        Ok(())
+    }
+
+    /// Erases what the newer history has erased and the older disks have brought back, unless its
+    /// name has been given to something new.
+    async fn repeat_erasure(&self, entry: &ErasureEntry) -> Result<(), RestoreError> {
+        let (topology, notes) = (self.metadata.topology(), self.metadata.tables().deleted_topics());
+        let is_known = |id: &Uuid| topology.topic(id).is_some() || notes.contains_key(id);
+        let has_topics = entry.topic_ids.iter().any(is_known);
+        let is_back = match &entry.topic {
+            None => topology.tenant(&entry.tenant).map_or(has_topics, |tenant| {
+                has_topics || tenant.created_ms <= entry.requested_at_ms
+            }),
+            Some(name) => {
+                let named = topology.topic_by_name(&entry.tenant, name);
+                has_topics && named.is_none_or(|topic| entry.topic_ids.contains(&topic.id))
+            }
+        };
+        if is_back && topology.erasure(&entry.id).is_none() {
+            let erase = Erase {
+                id: entry.id,
+                tenant: entry.tenant.clone(),
+                topic: entry.topic.clone(),
+                deadline_ms: entry.deadline_at_ms.saturating_sub(entry.requested_at_ms),
+                requested_by: entry.requested_by.clone(),
+            };
+            self.metadata.propose(erase).await?;
+        }
         Ok(())
     }
 }

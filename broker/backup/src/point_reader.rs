@@ -1,17 +1,17 @@
 //! Finds a restore point in the store, and reads its metadata, log ends and manifests.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use object_store::ObjectStore;
-use strandline_metadata::{RestoredMetadata, Tables, Topology};
+use strandline_metadata::{Erasure, RestoredMetadata, StoreErasure, Tables, Topology};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
-    BackupObject, BackupStore, Catalog, CommitOutcome, ManifestChange, ManifestLog, ManifestState,
-    RestoreEnd, RestorePoint, StoreFaultClass, TierError, cluster_of,
+    BackupObject, BackupStore, Catalog, CommitOutcome, ErasureEntry, Erasures, ManifestChange,
+    ManifestLog, ManifestState, RestoreEnd, RestorePoint, StoreFaultClass, TierError, cluster_of,
 };
 
 use crate::error::{RestoreError, is_damage};
@@ -27,6 +27,8 @@ pub(crate) struct Point {
     pub(crate) ends: HashMap<TopicPartition, RestoreEnd>,
     /// The tail objects that it needs; `None` before level 4, when points did not name them.
     pub(crate) tails: Option<Vec<BackupObject>>,
+    /// The tenants and topics that were taken out of `metadata`, because they are erased.
+    pub(crate) erased: BTreeSet<String>,
 }
 
 /// The tail objects of a point.
@@ -50,12 +52,13 @@ pub(crate) async fn cluster_in(store: &dyn ObjectStore) -> Result<Uuid, RestoreE
 }
 
 impl Point {
+    /// Reads a point as it was written, with whatever has been erased since.
     pub(crate) async fn read(
         backup: &BackupStore,
         object: &BackupObject,
     ) -> Result<Self, TierError> {
         let RestorePoint { snapshot, ends, names_objects, tails } =
-            backup.read_point(&object.key).await?;
+            backup.read_point(object).await?;
         let name = object.key.to_string();
         let decoding = move || RestoredMetadata::decode(&snapshot, &name);
         let metadata =
@@ -71,7 +74,18 @@ impl Point {
             metadata,
             ends: ends.into_iter().map(keyed).collect(),
             tails: names_objects.then(|| tails.collect()),
+            erased: BTreeSet::new(),
         })
+    }
+
+    /// Takes out what is erased.
+    pub(crate) fn apply(&mut self, erasures: &Erasures) {
+        // One that is made up of segments knows no erasure, and has no names.
+        let is_made_up = self.object.store_id == Uuid::ZERO;
+        for entry in erasures.entries() {
+            let is_earlier = is_made_up || entry.follows(&self.object);
+            self.erased.extend(self.metadata.erase(unfinished(entry), is_earlier));
+        }
     }
 
     /// Reads the first of `objects` that is not damaged. The reasons for skipping the others are
@@ -101,15 +115,28 @@ impl Point {
     }
 
     /// Reads the newest undamaged point at or before `at_ms`, and returns it with the reasons why
-    /// newer ones were skipped.
+    /// newer ones were skipped. It has nothing that is erased.
     pub(crate) async fn find(
         backup: &BackupStore,
         catalog: &Catalog,
         at_ms: Option<i64>,
         now_ms: i64,
     ) -> Result<(Self, Vec<String>), RestoreError> {
+        let erasures = Erasures::read(backup, catalog).await?;
+        Self::find_without(backup, catalog, &erasures, at_ms, now_ms).await
+    }
+
+    /// As [`Self::find`], for a caller that has read the `erasures` of `catalog`.
+    pub(crate) async fn find_without(
+        backup: &BackupStore,
+        catalog: &Catalog,
+        erasures: &Erasures,
+        at_ms: Option<i64>,
+        now_ms: i64,
+    ) -> Result<(Self, Vec<String>), RestoreError> {
         let (candidates, mut damaged) = (catalog.candidates(at_ms, now_ms), Vec::new());
-        if let Some(point) = Self::first_readable(backup, candidates, &mut damaged).await? {
+        if let Some(mut point) = Self::first_readable(backup, candidates, &mut damaged).await? {
+            point.apply(erasures);
             return Ok((point, damaged));
         }
         let times: Vec<i64> = catalog.timeline(now_ms).map(|(time, _)| time).collect();
@@ -181,6 +208,24 @@ impl Point {
             leader_epochs: crate::life_epochs(partition.map_or(0, |p| p.leader_epoch)),
             segments: end.map(|end| end.segments.clone()).unwrap_or_default(),
         }
+    }
+}
+
+/// A listed erasure as one that has just begun: the list does not say how far it has come.
+fn unfinished(entry: &ErasureEntry) -> Erasure {
+    Erasure {
+        id: entry.id,
+        tenant: entry.tenant.to_string(),
+        topic: entry.topic.as_ref().map(ToString::to_string),
+        topic_ids: entry.topic_ids.clone(),
+        index: 0,
+        requested_ms: entry.requested_at_ms,
+        deadline_ms: entry.deadline_at_ms,
+        requested_by: entry.requested_by.to_string(),
+        brokers_left: BTreeSet::new(),
+        blocked_brokers: BTreeMap::new(),
+        store: StoreErasure::Pending,
+        completed_ms: None,
     }
 }
 

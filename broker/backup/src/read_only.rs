@@ -28,8 +28,8 @@ use strandline_replica::tier::manifest;
 use strandline_replica::{Partition, Partitions};
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
-    BackupObject, Catalog, CommitOutcome, ManifestChange, ManifestLog, ManifestState, Tier,
-    TierError,
+    BackupObject, Catalog, CommitOutcome, Erasures, ManifestChange, ManifestLog, ManifestState,
+    Tier, TierError,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -138,6 +138,7 @@ pub struct ReadOnlyReplica {
     point: Option<Followed>,
     /// The newest point that was listed; it may be damaged.
     listed: Option<BackupObject>,
+    erasures: Erasures,
     /// The history that each local log belongs to.
     histories: HashMap<TopicPartition, History>,
     /// The last failure that was logged.
@@ -188,8 +189,8 @@ impl ReadOnlyReplica {
         let (tables, transactions) = (Tables::default(), RestoredTransactions::unchanged());
         let logs = LogRestore::new(backup, tables, transactions, journal, &options.clock);
         let logs = LogRestore { tier: Arc::clone(&options.tier), ..logs };
-        let (histories, failure) = Default::default();
-        let mut replica = Self { options, logs, point: None, listed: None, histories, failure };
+        let (point, listed, erasures, histories, failure) = Default::default();
+        let mut replica = Self { options, logs, point, listed, erasures, histories, failure };
         // One partition that cannot be read does not keep the others from being served.
         while !replica.poll().await && replica.histories.is_empty() {
             tokio::time::sleep(replica.options.tail_interval / POLLS_PER_INTERVAL).await;
@@ -236,6 +237,9 @@ impl ReadOnlyReplica {
     async fn catch_up(&mut self) -> Result<(), RestoreError> {
         check_complete(self.logs.backup.store().as_ref()).await?;
         let catalog = self.logs.backup.catalog().await?;
+        if self.erasures.update(&self.logs.backup, &catalog).await? {
+            self.listed = None;
+        }
         let newest = catalog.points().last();
         if newest.is_none() || newest != self.listed.as_ref() {
             self.advance_point(&catalog).await?;
@@ -267,7 +271,8 @@ impl ReadOnlyReplica {
     /// Advances to the newest readable restore point.
     async fn advance_point(&mut self, catalog: &Catalog) -> Result<(), RestoreError> {
         let now = self.options.clock.unix_millis();
-        let (point, damaged) = Point::find(&self.logs.backup, catalog, None, now).await?;
+        let (point, damaged) =
+            Point::find_without(&self.logs.backup, catalog, &self.erasures, None, now).await?;
         for damaged in damaged {
             tracing::warn!("skipped an unreadable restore point: {damaged}");
         }

@@ -5,7 +5,7 @@
 //! interrupted restore starts from the beginning, and a broker refuses to start while the
 //! subdirectory exists.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use strandline_metadata::{RestoredBy, Topology, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
-use strandline_tiering::{BackupObject, BackupStore, Catalog};
+use strandline_tiering::{BackupObject, BackupStore, Catalog, Erasures};
 
 use crate::deleted_tails::carry_over;
 use crate::error::RestoreError;
@@ -82,6 +82,8 @@ pub struct Restored {
     pub topics: BTreeMap<(String, String), RestoredTopic>,
     /// The topics that have partitions which are newer than the point, with their number.
     pub left_out: BTreeMap<String, usize>,
+    /// The tenants and topics that the point has, and that were erased since.
+    pub erased: BTreeSet<String>,
     /// Transactions that were committed after the point, and are aborted in the restored logs.
     pub revoked_commits: usize,
 }
@@ -120,7 +122,8 @@ impl Restore {
         let backup = BackupStore::new(Arc::clone(&self.store), cluster_id, Uuid::ZERO);
         let catalog = backup.catalog().await?;
         self.check_empty()?;
-        let (point, damaged) = self.find(&backup, &catalog).await?;
+        let erasures = Erasures::read(&backup, &catalog).await?;
+        let (point, damaged) = self.find(&backup, &catalog, &erasures).await?;
         let has_point = !catalog.points().is_empty();
         let is_recovery = self.data_dir.join(UNFINISHED).exists();
         // The subdirectory is created only once there is something to restore, because it prevents
@@ -138,7 +141,7 @@ impl Restore {
         let mut left_out = BTreeMap::new();
         if has_point {
             logs.index(&point, &catalog, self.at_ms.is_none()).await?;
-            left_out = left_out::find(&logs, &catalog, &point).await?;
+            left_out = left_out::find(&logs, &catalog, &point, &erasures).await?;
         }
         let restored = self.restore_logs(&logs, &point, &progress).await?;
         let is_later = |tail: &BackupObject| tail.modified_ms >= point.object.modified_ms;
@@ -146,6 +149,7 @@ impl Restore {
             self.at_ms.is_none() && logs.tails.unreadable().any(|(tail, _)| is_later(tail));
         let topics = topics(point.metadata.topology(), &restored);
         let created_ms = has_point.then_some(point.object.created_ms);
+        let erased = point.erased.clone();
         self.begin_life(&logs, &catalog, point, &restored).await?;
         let revoked_commits = logs.transactions.revoked_commits();
         let mut damaged = logs.damaged.into_inner();
@@ -159,6 +163,7 @@ impl Restore {
             has_unreadable_tails,
             topics,
             left_out,
+            erased,
             revoked_commits,
         })
     }
@@ -199,19 +204,23 @@ impl Restore {
         &self,
         backup: &BackupStore,
         catalog: &Catalog,
+        erasures: &Erasures,
     ) -> Result<(Point, Vec<String>), RestoreError> {
         let (store, cluster_id, clock) = (&self.store, backup.cluster_id(), &self.clock);
         if catalog.points().is_empty() && self.at_ms.is_none() {
-            let segments = segments_alone::list(store.as_ref(), cluster_id).await?;
+            let mut segments = segments_alone::list(store.as_ref(), cluster_id).await?;
+            segments.retain(|topic_id, _| !erasures.has_topic(topic_id));
             if !segments.is_empty() {
-                let (object, ends, mut damaged) = Default::default();
+                let (object, ends, erased, mut damaged) = Default::default();
                 let metadata =
                     segments_alone::metadata(store, cluster_id, segments, clock, &mut damaged);
-                let point = Point { object, metadata: metadata.await?, ends, tails: None };
+                let metadata = metadata.await?;
+                let mut point = Point { object, metadata, ends, tails: None, erased };
+                point.apply(erasures);
                 return Ok((point, damaged));
             }
         }
-        Point::find(backup, catalog, self.at_ms, clock.unix_millis()).await
+        Point::find_without(backup, catalog, erasures, self.at_ms, clock.unix_millis()).await
     }
 
     /// Writes the metadata of the new life, and hands the store to it.
@@ -240,6 +249,11 @@ impl Restore {
         // Its collector deletes a point before the objects that only this point needs.
         if !catalog.points().is_empty() && !logs.tier.is_stored(object.key.as_ref()).await? {
             let text = "the restore point expired during the restore: run the command again";
+            return Err(RestoreError::NoPoint(text.to_owned()));
+        }
+        // And an erasure is listed before anything is removed for it.
+        if backup.catalog().await?.erasures() != catalog.erasures() {
+            let text = "an erasure began during the restore: run the command again";
             return Err(RestoreError::NoPoint(text.to_owned()));
         }
         Ok(())

@@ -11,6 +11,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
 use strandline_tiering::{BackupObject, ManifestState, Roots, Span, TailRange};
 
+use crate::erased_topics::erased_in;
 use crate::point_reader::{Point, partitions};
 
 /// When something that was deleted at `deleted_ms` can no longer be brought back.
@@ -64,7 +65,9 @@ impl Manifests {
         }
         // Read last: a topic that is deleted meanwhile takes its manifests into its note.
         let notes = tables.deleted_topics();
-        for note in notes.values() {
+        // An erased topic cannot come back, so it keeps nothing of its origins.
+        let erased = if notes.is_empty() { HashSet::new() } else { erased_in(topology) };
+        for note in notes.values().filter(|note| !erased.contains(&note.topic_id)) {
             let count = note.former.as_ref().map_or(0, |former| former.leader_epochs.len());
             let tp = |partition| TopicPartition { topic_id: note.topic_id, partition };
             (0..).take(count).for_each(|number| add(tp(number), &PartitionState::default(), 0));
@@ -122,7 +125,7 @@ pub(crate) struct PointRoots {
 
 impl PointRoots {
     pub(crate) fn new(point: Point, retention: Duration, like: Option<&Manifests>) -> Self {
-        let Point { object, metadata, ends, tails } = point;
+        let Point { object, metadata, ends, tails, .. } = point;
         let mut manifests = Manifests::new(metadata.topology(), metadata.tables(), retention, like);
         for (tp, end) in ends {
             if let Some(root) = manifests.partitions.get_mut(&tp) {

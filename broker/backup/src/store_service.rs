@@ -98,6 +98,13 @@ impl StoreService {
         self.ask_all(&StoreRequest { awaits_operations: true, ..self.request() }).await.map(drop)
     }
 
+    /// Waits until no live broker uploads records of a topic that this broker knows to be deleted.
+    pub(crate) async fn wait_for_uploads(&self) -> Result<(), RestorePointError> {
+        // A broker answers this after an upload of its own, which follows all earlier ones.
+        self.ask_all(&self.request()).await?;
+        self.wait_for_operations().await
+    }
+
     fn request(&self) -> StoreRequest {
         let metadata_index = i64::try_from(self.metadata.applied_index()).unwrap_or(i64::MAX);
         StoreRequest { metadata_index, ..StoreRequest::default() }
@@ -140,6 +147,7 @@ impl StoreService {
         self.metadata.reached(u64::try_from(request.metadata_index).unwrap_or(0)).await;
         if request.awaits_operations {
             self.operations.wait().await;
+            self.tier.wait_for_writes(|id| self.metadata.topology().topic(id).is_none()).await;
             return Ok(Vec::new());
         }
         // Otherwise a partition that is new on this broker would be missing from the point.

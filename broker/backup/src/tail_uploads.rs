@@ -30,7 +30,7 @@ pub struct TailUploads {
     pub(crate) host: BrokerTier,
     metadata: Metadata,
     tier: Arc<Tier>,
-    clock: Arc<dyn Clock>,
+    pub(crate) clock: Arc<dyn Clock>,
     /// One upload at a time.
     uploading: tokio::sync::Mutex<()>,
 }

@@ -169,6 +169,14 @@ impl TierMove {
             transfer.reserve(self.clock.unix_millis()).await?;
         }
         if state.target.is_empty() {
+            // An erasure may have ended since a cancelled move has left its copies there.
+            let has_erasures = !self.tier.backup().catalog().await?.erasures().is_empty();
+            if has_erasures && transfer.has_copies().await? {
+                return Err(TierMoveError::Invalid(format!(
+                    "{new} has objects of an earlier move, which may have erased records: delete \
+                     them, or choose an empty prefix"
+                )));
+            }
             state.target = new.as_str().into();
             self.metadata.propose(state.clone()).await?;
             state.version += 1;

@@ -70,12 +70,20 @@ impl Verification {
         let inventory = TierInventory::new(metadata, Arc::clone(tier));
         for (topic, tp) in inventory.tiered_partitions(self.topic.as_deref()) {
             let mut pages = tier.segment_pages(tp);
-            while let Some(entries) = pages.next().await? {
+            loop {
+                let entries = match pages.next().await {
+                    Ok(Some(entries)) => entries,
+                    Err(error) if !service.metadata.topology().is_erased(&tp.topic_id) => {
+                        return Err(error);
+                    }
+                    _ => break,
+                };
                 let verify = |entry| async move { (tier.verify(tp, &entry).await, entry) }.boxed();
                 let reads: Vec<_> = entries.into_iter().map(verify).collect();
                 let mut verified = stream::iter(reads).buffered(CONCURRENT_READS);
                 while let Some((verified, entry)) = verified.next().await {
                     let damage = match verified {
+                        Err(_) if service.metadata.topology().is_erased(&tp.topic_id) => continue,
                         Err(error) if error.kind() == ErrorKind::Corrupt => {
                             let offsets = (entry.base_offset, entry.end_offset);
                             vec![at(Some(&topic), tp.partition, offsets, &error)]
@@ -152,7 +160,11 @@ impl Verification {
         for range in &ranges {
             match backup.read_tail(&tail.key, range).await {
                 Err(error) if is_damage(&error) => {
-                    if self.points.service.tier.is_stored(tail.key.as_ref()).await? {
+                    // An erasure may have removed the range since.
+                    let now = backup.tail_ranges(tail).await;
+                    if !now.is_ok_and(|ranges| !ranges.contains(range))
+                        && self.points.service.tier.is_stored(tail.key.as_ref()).await?
+                    {
                         let topic = topics.get(&range.topic_id).map(Arc::as_ref);
                         let offsets = (range.start_offset, range.end_offset);
                         damage.push(at(topic, range.partition, offsets, &error));

@@ -223,6 +223,9 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         let slash = if tenant.is_empty() { "" } else { "/" };
         note(format!("Left out: records of {tenant}{slash}{name}, which is not tiered"));
     }
+    for erased in &restored.erased {
+        note(format!("Left out: {erased}, which was erased"));
+    }
     for (topic, partitions) in &restored.left_out {
         note(format!(
             "Left out: {partitions} partitions of topic {topic}, which are newer than the restore point"

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strandline_protocol::codec::{StrBytes, Uuid};
 
 use crate::command::Command;
-use crate::image::{Topic, Topology};
+use crate::image::{Limit, TenantEntry, TenantState, Topic, Topology};
 use crate::records::{
     AclRecord, AddAcls, AlterScramCredentials, ConfigChange, CreatePartitions, CreateTopic,
     DeleteTopic, PartitionAssignment, QuotaChange, RaiseLeaderEpoch, RemoveAcls,
@@ -21,12 +21,23 @@ const EPOCHS_AHEAD: i32 = 25_000;
 /// Rules or credentials in one command.
 const ITEMS_PER_COMMAND: usize = 100;
 
+/// The limits of a tenant that apply on a replica too. The others would keep the replica from
+/// following a tenant that is above a lowered limit.
+const OWN_LIMITS: [Limit; 6] = [
+    Limit::BytesIn,
+    Limit::BytesOut,
+    Limit::Requests,
+    Limit::Connections,
+    Limit::Groups,
+    Limit::Offsets,
+];
+
 /// The settings of every topic on a replica: its records are in the store, and nothing goes there.
 const FIXED: [&str; 2] = ["remote.storage.enable", "remote.log.copy.disable"];
 
-/// The commands after which `own` has the users, ACLs and quotas of `original`, and those of its
-/// topics that are `followed`, on one broker. Rules come first: no topic is there without its
-/// protection.
+/// The commands after which `own` has the tenants, users, ACLs and quotas of `original`, and those
+/// of its topics that are `followed`, on one broker. Rules come first: no topic is there without
+/// its protection.
 pub fn follow(
     own: &Topology,
     original: &Topology,
@@ -34,6 +45,7 @@ pub fn follow(
     broker_id: i32,
 ) -> Vec<Command> {
     let mut commands = Vec::new();
+    tenants(own, original, &mut commands);
     acls(own, original, &mut commands);
     credentials(own, original, &mut commands);
     quotas(own, original, &mut commands);
@@ -43,6 +55,38 @@ pub fn follow(
     for wanted in original.topics().filter(|topic| followed.contains(&topic.id)) {
         topic(own.topic(&wanted.id).map(|own| &**own), wanted, broker_id, &mut commands);
     }
+    commands
+}
+
+/// The commands after which a tenant has the users, ACLs and quotas that it had in `former`.
+/// Removals come first, so that the tenant stays within its limits.
+pub fn restore_access(own: &Topology, former: &Topology, tenant: &str) -> Vec<Command> {
+    let mut commands = Vec::new();
+    acls(own, former, &mut commands);
+    credentials(own, former, &mut commands);
+    quotas(own, former, &mut commands);
+    commands.retain_mut(|command| match command {
+        Command::AddAcls(AddAcls { tenant: of, .. })
+        | Command::RemoveAcls(RemoveAcls { tenant: of, .. })
+        | Command::SetQuotas(SetQuotas { tenant: of, .. }) => **of == *tenant,
+        Command::AlterScramCredentials(AlterScramCredentials { credentials, .. }) => {
+            credentials.retain(|of| of.user.split_once('/').is_some_and(|(of, _)| of == tenant));
+            !credentials.is_empty()
+        }
+        _ => false,
+    });
+    let mut removals = Vec::new();
+    for command in &mut commands {
+        if let Command::AlterScramCredentials(altered) = command {
+            let credentials = altered.credentials.extract_if(.., |of| of.iterations == 0).collect();
+            removals
+                .push(AlterScramCredentials { credentials, decoy_key: altered.decoy_key.clone() });
+        }
+    }
+    commands.splice(..0, removals.into_iter().map(Command::from));
+    commands
+        .retain(|of| !matches!(of, Command::AlterScramCredentials(c) if c.credentials.is_empty()));
+    commands.sort_by_key(|command| !matches!(command, Command::RemoveAcls(_)));
     commands
 }
 
@@ -87,6 +131,34 @@ fn topic(own: Option<&Topic>, original: &Topic, broker_id: i32, commands: &mut V
     if has < count || own.is_some_and(is_behind) {
         let leader_epoch = needed.saturating_add(EPOCHS_AHEAD);
         commands.push(RaiseLeaderEpoch { topic_id, leader_epoch }.into());
+    }
+}
+
+/// A replica has no plans: each tenant gets the limits that result from its plan. A deleted tenant
+/// is suspended, which locks out its users as well, and needs no erasure before its name returns.
+fn tenants(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
+    if !own.stores_tenants() {
+        return;
+    }
+    let names = own.tenants().chain(original.tenants()).map(|tenant| tenant.name.as_str());
+    for name in names.collect::<BTreeSet<_>>() {
+        let limit = |limit| Some((limit, Some(original.limit(name, limit)?)));
+        let has = own.tenant(name).map(|has| TenantEntry::clone(has));
+        let administrators = original.tenant(name).map(|tenant| tenant.administrators.clone());
+        let mut wants = TenantEntry {
+            name: name.to_owned(),
+            state: match original.tenant_state(name) {
+                TenantState::Deleted => TenantState::Suspended,
+                state => state,
+            },
+            administrators: administrators.unwrap_or_default(),
+            limits: OWN_LIMITS.into_iter().filter_map(limit).collect(),
+            ..has.clone().unwrap_or_default()
+        };
+        if has.as_ref() != Some(&wants) {
+            wants.version += 1;
+            commands.push(wants.record().into());
+        }
     }
 }
 

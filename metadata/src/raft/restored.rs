@@ -24,13 +24,13 @@ use crate::image::group_offsets::GroupOffsets;
 use crate::image::sharded::SHARDS;
 use crate::image::tables::{GroupEntry, TableShard, partition_shard};
 use crate::image::{
-    BrokerRegistration, COORDINATOR_SHARDS, EPOCHS_PER_LIFE, NO_BROKER, PartitionRegistration,
-    ShardOwner, Tables, Topology, TransactionState,
+    BrokerRegistration, COORDINATOR_SHARDS, EPOCHS_PER_LIFE, Erasure, NO_BROKER,
+    PartitionRegistration, ShardOwner, Tables, Topology, TransactionState,
 };
 use crate::level;
 use crate::outcome::Refusal;
 use crate::records::{
-    CreateStoredTopic, EndTransaction, GroupRecord, PartitionAssignment, ReserveTopic,
+    CreateStoredTopic, DeleteTopic, EndTransaction, GroupRecord, PartitionAssignment, ReserveTopic,
     SnapshotHeader, TransactionRecord,
 };
 use crate::snapshot::reserve::AvailableSpace;
@@ -147,6 +147,40 @@ impl RestoredMetadata {
     /// Groups, offsets, transactions and manifests.
     pub fn tables(&self) -> &Tables {
         &self.image.tables
+    }
+
+    /// Takes out the topics of an erasure, so that they cannot even be undeleted. If this state
+    /// `is_earlier` than the erasure, the rest of its tenant goes too, and the restored cluster
+    /// continues the erasure. Returns what was live, in words.
+    pub fn erase(&mut self, mut erasure: Erasure, is_earlier: bool) -> Vec<String> {
+        let is_new = is_earlier && self.topology().erasure(&erasure.id).is_none();
+        let mut erased = Vec::new();
+        if is_new && erasure.topic.is_none() {
+            let (topology, tenant) = (self.topology(), erasure.tenant.as_str());
+            erasure.topic_ids.extend(topology.topics_to_erase(self.tables(), tenant, None));
+            erasure.topic_ids.sort_unstable();
+            erasure.topic_ids.dedup();
+            erased.push(format!("tenant {tenant}"));
+        }
+        for &topic_id in &erasure.topic_ids {
+            if let Some(topic) = self.topology().topic(&topic_id) {
+                let slash = if topic.tenant.is_empty() { "" } else { "/" };
+                erased.push(format!("topic {}{slash}{}", topic.tenant, topic.name));
+                // It exists, so that nothing speaks against it.
+                let _ = self.image.delete_topic(&DeleteTopic { topic_id });
+            }
+            if self.tables().deleted_topics().contains_key(&topic_id) {
+                self.image.tables.change_deleted(|topics| topics.remove(&topic_id));
+            }
+        }
+        if is_new {
+            if erasure.topic.is_none() {
+                self.image.delete_tenant(&erasure.tenant);
+            }
+            erasure.index = self.index();
+            Arc::make_mut(&mut self.image.topology.erasures).insert(erasure.id, Arc::new(erasure));
+        }
+        erased
     }
 
     /// Writes the metadata directory of a broker that is alone and has a replica of every partition.
@@ -270,6 +304,13 @@ impl RestoredMetadata {
         topology.tier_store_id = tier_store_id;
         topology.forget_tier_location();
         topology.forget_brokers();
+        for erasure in Arc::make_mut(&mut topology.erasures).values_mut() {
+            if erasure.completed_ms.is_none() {
+                let erasure = Arc::make_mut(erasure);
+                erasure.brokers_left = BTreeSet::from([broker_id]);
+                erasure.blocked_brokers.clear();
+            }
+        }
         for owner in &mut topology.shards {
             *owner = ShardOwner { broker_id: NO_BROKER, epoch: owner.epoch + ELECTIONS };
         }

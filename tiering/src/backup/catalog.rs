@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use object_store::path::Path;
 use strandline_protocol::Uuid;
 
 use super::{BackupKind, BackupObject};
@@ -23,6 +24,7 @@ pub struct Catalog {
     points: Vec<BackupObject>,
     lives: Vec<BackupObject>,
     unindexed_tails: Vec<BackupObject>,
+    pub(super) erasures: Vec<Path>,
 }
 
 impl Catalog {
@@ -68,6 +70,12 @@ impl Catalog {
     /// The restore points of one life, oldest first.
     pub fn points_of(&self, store_id: Uuid) -> impl DoubleEndedIterator<Item = &BackupObject> {
         self.points.iter().filter(move |point| point.store_id == store_id)
+    }
+
+    /// The keys of the entries in the list of erasures.
+    #[must_use]
+    pub fn erasures(&self) -> &[Path] {
+        &self.erasures
     }
 
     /// The records of the lives that have one.

@@ -24,6 +24,8 @@ pub struct BackupObject {
     pub modified_ms: i64,
     /// Its length.
     pub bytes: u64,
+    /// The id of an old version in a bucket; `None` for the object itself.
+    pub version: Option<String>,
 }
 
 /// What an object is.

@@ -45,8 +45,12 @@ pub enum Kind {
     Owner,
     /// Directory of a tail object.
     Tail,
+    /// Usage of tenants in one hour.
+    Usage,
     /// Restore point.
     RestorePoint,
+    /// Entry of the list of erasures.
+    Erasure,
 }
 
 impl Kind {
@@ -57,7 +61,9 @@ impl Kind {
             Self::Trash => b"STRANDTL",
             Self::Owner => b"STRANDOW",
             Self::Tail => b"STRANDTD",
+            Self::Usage => b"STRANDUS",
             Self::RestorePoint => b"STRANDRP",
+            Self::Erasure => b"STRANDER",
         }
     }
 
@@ -68,7 +74,9 @@ impl Kind {
             Self::Trash => "trash list",
             Self::Owner => "owner",
             Self::Tail => "tail directory",
+            Self::Usage => "usage object",
             Self::RestorePoint => "restore point",
+            Self::Erasure => "erasure entry",
         }
     }
 }

@@ -1417,3 +1417,97 @@ impl RestorePoint {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 9;
 }
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ErasureEntry {
+    pub id: Uuid,
+    pub tenant: StrBytes,
+    pub topic: Option<StrBytes>,
+    pub topic_ids: Vec<Uuid>,
+    pub store_id: Uuid,
+    pub index: i64,
+    pub former_store_ids: Vec<Uuid>,
+    pub requested_at_ms: i64,
+    pub deadline_at_ms: i64,
+    pub requested_by: StrBytes,
+}
+
+impl ErasureEntry {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.id = r.uuid()?;
+        s.tenant = r.string(f, "tenant")?;
+        s.topic = r.nullable_string(f)?;
+        s.topic_ids = r.array(f, "topic_ids", |r| Ok(r.uuid()?))?;
+        s.store_id = r.uuid()?;
+        s.index = r.i64()?;
+        s.former_store_ids = r.array(f, "former_store_ids", |r| Ok(r.uuid()?))?;
+        s.requested_at_ms = r.i64()?;
+        s.deadline_at_ms = r.i64()?;
+        s.requested_by = r.string(f, "requested_by")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.id);
+        w.string(f, &s.tenant)?;
+        w.nullable_string(f, s.topic.as_deref())?;
+        w.array(f, &s.topic_ids, |w, x| { w.uuid(*x); Ok(()) })?;
+        w.uuid(s.store_id);
+        w.i64(s.index);
+        w.array(f, &s.former_store_ids, |w, x| { w.uuid(*x); Ok(()) })?;
+        w.i64(s.requested_at_ms);
+        w.i64(s.deadline_at_ms);
+        w.string(f, &s.requested_by)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ErasureEntry {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.id = g.uuid();
+        s.tenant = g.string();
+        s.topic = if g.null() { None } else { Some(g.string()) };
+        s.topic_ids = (0..g.count()).map(|_| g.uuid()).collect();
+        s.store_id = g.uuid();
+        s.index = g.i64();
+        s.former_store_ids = (0..g.count()).map(|_| g.uuid()).collect();
+        s.requested_at_ms = g.i64();
+        s.deadline_at_ms = g.i64();
+        s.requested_by = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ErasureEntry {
+    const NAME: &'static str = "ErasureEntry";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ErasureEntry {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 11;
+}

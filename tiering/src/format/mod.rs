@@ -14,9 +14,9 @@ use object_store::path::Path;
 use strandline_protocol::codec::{Message, Reader, Writer};
 
 pub use generated::{
-    AbortedTransaction, EntryEpoch, FooterEpoch, IndexEntry, ManifestPage, NamedSegment,
-    OwnerRecord, PageRef, ProducerEntry, ProducerSnapshot, RestoreEnd, RestorePoint, SegmentEntry,
-    SegmentFooter, SnapshotBatch, TailDirectory, TailRange, TrashItem, TrashList,
+    AbortedTransaction, EntryEpoch, ErasureEntry, FooterEpoch, IndexEntry, ManifestPage,
+    NamedSegment, OwnerRecord, PageRef, ProducerEntry, ProducerSnapshot, RestoreEnd, RestorePoint,
+    SegmentEntry, SegmentFooter, SnapshotBatch, TailDirectory, TailRange, TrashItem, TrashList,
 };
 
 use self::envelope::Kind;

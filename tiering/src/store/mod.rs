@@ -31,5 +31,6 @@ pub use bucket::Bucket;
 pub use get::{get_all, get_exact};
 pub use location::StoreLocation;
 pub use moving::{Locations, Locator, MovingStore};
+pub(crate) use open::open_versions;
 pub use open::{StoreOptions, open_store};
 pub use read_only::ReadOnlyStore;

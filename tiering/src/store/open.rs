@@ -8,10 +8,11 @@ use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
+use strandline_bucket::Versions;
 use strandline_protocol::clock::Clock;
 
 use super::StoreLocation;
-use super::credentials::ChainCredentials;
+use super::credentials::{ChainCredentials, load_config};
 use super::s3::S3Address;
 use crate::error::TierError;
 
@@ -96,6 +97,17 @@ async fn open_s3(
     let (store, _) = bucket_client(location, options, clock).await?;
     let prefix = location.prefix();
     Ok(if prefix.is_empty() { Arc::new(store) } else { Arc::new(PrefixStore::new(store, prefix)) })
+}
+
+/// Access to the old versions in a bucket, with the address and credentials of [`open_store`].
+/// `None` for other stores.
+pub(crate) async fn open_versions(location: &StoreLocation) -> Option<Versions> {
+    let StoreLocation::S3 { bucket, prefix, endpoint, region } = location else {
+        return None;
+    };
+    let address = S3Address::resolve(bucket, endpoint.as_deref(), region.as_deref(), None).await;
+    let config = load_config(None, Some(&address.region)).await;
+    Some(Versions::new(&config, address.endpoint.as_deref(), bucket, prefix))
 }
 
 /// The client of a whole bucket, and where its requests go.

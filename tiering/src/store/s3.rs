@@ -5,6 +5,7 @@ use std::time::Duration;
 use aws_config::imds::region::ImdsRegionProvider;
 use aws_config::{SdkConfig, imds};
 use aws_types::service_config::ServiceConfigKey;
+use futures::FutureExt as _;
 
 use super::credentials::load_config;
 
@@ -41,12 +42,13 @@ impl S3Address {
         region: Option<&str>,
         profile: Option<&str>,
     ) -> Self {
-        let config = load_config(profile, region).await;
+        // Boxed: the SDK's futures are nested so deeply that callers exceed the compiler's limit.
+        let config = load_config(profile, region).boxed().await;
         let endpoint = endpoint.map(str::to_owned).or_else(|| configured_endpoint(&config));
         let region = match config.region() {
             Some(region) => region.to_string(),
             None if endpoint.is_some() => ANY_REGION.to_owned(),
-            None => region_of_instance().await.unwrap_or_else(|| ANY_REGION.to_owned()),
+            None => region_of_instance().boxed().await.unwrap_or_else(|| ANY_REGION.to_owned()),
         };
         Self { bucket: bucket.to_owned(), region, endpoint }
     }

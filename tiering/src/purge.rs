@@ -1,0 +1,360 @@
+//! Removes every record of some topics from a store, whatever refers to it (ADR 0020).
+//!
+//! ```text
+//! delete the objects of the topics ──> rewrite shared tails ──> abort uploads ──> delete old versions
+//! ```
+//!
+//! A round lists everything anew, and removes what it finds. The store is the only state, so any
+//! broker can continue, and the records are gone when a round has found nothing.
+
+use std::collections::HashSet;
+use std::path::{Path as FilePath, PathBuf};
+
+use futures::future::BoxFuture;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures::{FutureExt as _, TryFutureExt as _};
+use object_store::path::Path;
+use strandline_bucket::{BucketError, Position, Version, Versions};
+use strandline_protocol::Uuid;
+use thiserror::Error;
+
+use crate::backup::{BackupKind, BackupObject, BackupStore};
+use crate::error::{StoreFaultClass, TierError};
+use crate::object::Keys;
+use crate::store::classify::classify;
+use crate::store::copy::delete;
+use crate::store::{StoreLocation, open_versions};
+use crate::tier::Tier;
+
+/// Number of concurrent requests.
+const CONCURRENT_REQUESTS: usize = 16;
+
+/// Why a purge has not finished.
+#[derive(Debug, Error)]
+pub enum PurgeError {
+    /// It cannot finish until an operator acts, or a lock expires.
+    #[error("{0}")]
+    Blocked(String),
+    /// Another attempt may succeed.
+    #[error("{}", .0.explain())]
+    Store(TierError),
+}
+
+impl From<TierError> for PurgeError {
+    fn from(error: TierError) -> Self {
+        match error.store_class() {
+            Some(StoreFaultClass::AccessDenied | StoreFaultClass::PermissionDenied) => {
+                Self::Blocked(error.explain())
+            }
+            _ => Self::Store(error),
+        }
+    }
+}
+
+impl From<BucketError> for PurgeError {
+    fn from(error: BucketError) -> Self {
+        match error {
+            BucketError::Failed { .. } => Self::Store(TierError::Invalid(error.to_string())),
+            _ => Self::Blocked(error.to_string()),
+        }
+    }
+}
+
+/// The purge of one store.
+#[derive(Debug)]
+pub struct Purge<'a> {
+    tier: &'a Tier,
+    backup: BackupStore,
+    keys: Keys,
+    /// Of a bucket.
+    versions: Option<Versions>,
+    /// Of a store in a file system.
+    dir: Option<PathBuf>,
+    /// The files of unfinished tail uploads that were in `dir` at the beginning.
+    staged: Vec<PathBuf>,
+    /// Tails and their old versions that have none of the records.
+    clean: HashSet<(Path, Option<String>)>,
+}
+
+impl<'a> Purge<'a> {
+    /// Begins the purge of `tier`, which is at `location`. Before the first round, the caller waits
+    /// for the uploads that are running now.
+    ///
+    /// # Errors
+    /// If a directory cannot be read.
+    pub async fn begin(tier: &'a Tier, location: &StoreLocation) -> Result<Self, PurgeError> {
+        let backup = tier.backup();
+        let (dir, staged) = match location {
+            StoreLocation::Directory(dir) => {
+                let folder = dir.join(backup.prefix().as_ref());
+                (Some(dir.clone()), on_files(folder, |folder| staged_tails(folder, 2)).await?)
+            }
+            _ => (None, Vec::new()),
+        };
+        let (keys, versions) = (Keys::new(backup.cluster_id()), open_versions(location).boxed());
+        let versions = versions.await;
+        Ok(Self { tier, backup, keys, versions, dir, staged, clean: HashSet::new() })
+    }
+
+    /// The deleted restore points that a bucket still has as old versions.
+    ///
+    /// # Errors
+    /// See [`PurgeError`].
+    pub async fn deleted_points(&self) -> Result<Vec<BackupObject>, PurgeError> {
+        let (mut points, mut next) = (Vec::new(), Some(Position::default()));
+        while let Some(from) = next {
+            let listed;
+            (listed, next) = self.old_backup(from, BackupKind::RestorePoint).await?;
+            points.extend(listed.into_iter().map(|(point, _)| point));
+        }
+        Ok(points)
+    }
+
+    /// Removes what it finds of `topics`, and returns whether it has found anything. All rounds of
+    /// a purge must be for the same topics.
+    ///
+    /// # Errors
+    /// See [`PurgeError`]. What is visible goes first, so a refusal leaves only old versions.
+    pub async fn round(&mut self, topics: &HashSet<Uuid>) -> Result<bool, PurgeError> {
+        let mut found = 0;
+        for topic_id in topics {
+            found += self.delete_objects(*topic_id).boxed().await?;
+        }
+        let (rewritten, damaged) = self.rewrite_tails(topics).boxed().await?;
+        found += rewritten + self.abort_uploads(topics).boxed().await?;
+        for topic_id in topics {
+            found += self.delete_versions(*topic_id).boxed().await?;
+        }
+        found += self.delete_old_tails(topics).boxed().await?;
+        match damaged {
+            None => Ok(found > 0),
+            Some(key) => Err(PurgeError::Blocked(format!(
+                "the tail object `{key}` is damaged and may have such records: delete it, because \
+                 no restore can use it"
+            ))),
+        }
+    }
+
+    async fn delete_objects(&self, topic_id: Uuid) -> Result<usize, PurgeError> {
+        let (store, prefix) = (self.backup.store().as_ref(), self.keys.topic(topic_id));
+        let listed = store.list(Some(&prefix)).map_err(|error| classify("list", &prefix, error));
+        let mut listed = listed.chunks(1_000);
+        let mut found = 0;
+        while let Some(objects) = listed.next().await {
+            let deletions = objects.into_iter().map(|object| {
+                async move {
+                    let object = object?;
+                    delete(store, &object.location).await?;
+                    self.tier.count_deletion(object.size);
+                    Ok(())
+                }
+                .boxed()
+            });
+            found += all(deletions.collect()).await?.len();
+        }
+        Ok(found)
+    }
+
+    /// Returns the number of tails that had records, and one whose directory cannot be read.
+    async fn rewrite_tails(
+        &mut self,
+        topics: &HashSet<Uuid>,
+    ) -> Result<(usize, Option<Path>), PurgeError> {
+        let (catalog, mut found, mut damaged) = (self.backup.catalog().await?, 0, None);
+        for store_id in catalog.store_ids() {
+            let mut tails = self.backup.tails(*store_id, 0).await?;
+            tails.extend(catalog.unindexed_tails(*store_id).cloned());
+            let contents = self.inspect(&tails, topics).await?;
+            for (tail, contents) in tails.iter().zip(contents) {
+                match contents {
+                    Contents::Clean => {}
+                    Contents::Unknown => damaged = Some(tail.key.clone()),
+                    // The collector may have deleted it, which leaves an old version.
+                    Contents::Erased => match self.backup.rewrite_tail(tail, topics).await {
+                        Err(error) if !is_missing(&error) => return Err(error.into()),
+                        _ => found += 1,
+                    },
+                }
+            }
+        }
+        Ok((found, damaged))
+    }
+
+    /// Reads the directories of the tails that are not known to be clean.
+    async fn inspect(
+        &mut self,
+        tails: &[BackupObject],
+        topics: &HashSet<Uuid>,
+    ) -> Result<Vec<Contents>, PurgeError> {
+        let id = |tail: &BackupObject| (tail.key.clone(), tail.version.clone());
+        let (backup, clean) = (&self.backup, &self.clean);
+        let mut reads = Vec::new();
+        for tail in tails {
+            let read = async move {
+                if clean.contains(&id(tail)) {
+                    return Ok(Contents::Clean);
+                }
+                match backup.tail_ranges(tail).await {
+                    Ok(ranges) if ranges.iter().any(|range| topics.contains(&range.topic_id)) => {
+                        Ok(Contents::Erased)
+                    }
+                    Err(TierError::Corrupt { .. }) => Ok(Contents::Unknown),
+                    Err(error) if !is_missing(&error) => Err(error.into()),
+                    _ => Ok(Contents::Clean),
+                }
+            };
+            reads.push(read.boxed());
+        }
+        let contents = all(reads).await?;
+        let clean = tails.iter().zip(&contents).filter(|(_, of)| **of == Contents::Clean);
+        self.clean.extend(clean.map(|(tail, _)| id(tail)));
+        Ok(contents)
+    }
+
+    /// Unfinished uploads have records too, and no listing of objects shows them.
+    async fn abort_uploads(&mut self, topics: &HashSet<Uuid>) -> Result<usize, PurgeError> {
+        let mut found = 0;
+        if let Some(dir) = &self.dir {
+            for topic_id in topics {
+                let folder = dir.join(self.keys.topic(*topic_id).as_ref());
+                found += on_files(folder, |of| std::fs::remove_dir_all(of).map(|()| 1)).await?;
+            }
+            for file in std::mem::take(&mut self.staged) {
+                found += on_files(file, |file| std::fs::remove_file(file).map(|()| 1)).await?;
+            }
+        }
+        let Some(versions) = &self.versions else {
+            return Ok(found);
+        };
+        let cluster = format!("{}/", self.keys.cluster());
+        for upload in versions.uploads().await? {
+            let folder = upload.key.strip_prefix(&cluster).and_then(|rest| rest.split_once('/'));
+            // Only the copy of a move uploads tails in parts, and none is running.
+            if folder.is_some_and(|(folder, name)| {
+                name.ends_with(".tail") || folder.parse().is_ok_and(|id| topics.contains(&id))
+            }) {
+                versions.abort(&upload).await?;
+                found += 1;
+            }
+        }
+        Ok(found)
+    }
+
+    async fn delete_versions(&self, topic_id: Uuid) -> Result<usize, PurgeError> {
+        let Some(versions) = &self.versions else {
+            return Ok(0);
+        };
+        let (prefix, mut found) = (format!("{}/", self.keys.topic(topic_id)), 0);
+        // The markers go last: without its marker, a locked version would be visible again.
+        for are_markers in [false, true] {
+            let (mut next, mut has_markers) = (Some(Position::default()), false);
+            while let Some(from) = next {
+                let mut page = versions.list(&prefix, from).await?;
+                has_markers |= page.versions.iter().any(|version| version.is_marker);
+                page.versions.retain(|version| version.is_marker == are_markers);
+                found += self.delete_all(&page.versions).await?;
+                next = page.next;
+            }
+            if !has_markers {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    /// An old version cannot be rewritten. No restore point needs it, so it goes as a whole.
+    async fn delete_old_tails(&mut self, topics: &HashSet<Uuid>) -> Result<usize, PurgeError> {
+        let (mut found, mut next) = (0, Some(Position::default()));
+        while let Some(from) = next {
+            let listed;
+            (listed, next) = self.old_backup(from, BackupKind::Tail).await?;
+            let (tails, versions): (Vec<_>, Vec<_>) = listed.into_iter().unzip();
+            let contents = self.inspect(&tails, topics).await?;
+            let versions = versions.into_iter().zip(contents);
+            let erased = versions.filter(|(_, contents)| *contents != Contents::Clean);
+            let erased: Vec<_> = erased.map(|(version, _)| version).collect();
+            found += self.delete_all(&erased).await?;
+        }
+        Ok(found)
+    }
+
+    /// A page of the old versions of tails or of restore points.
+    async fn old_backup(
+        &self,
+        from: Position,
+        kind: BackupKind,
+    ) -> Result<(Vec<(BackupObject, Version)>, Option<Position>), PurgeError> {
+        let Some(versions) = &self.versions else {
+            return Ok((Vec::new(), None));
+        };
+        let prefix = format!("{}/", self.backup.prefix());
+        let page = versions.list(&prefix, from).await?;
+        let old = page.versions.into_iter().filter(|of| !of.is_latest && !of.is_marker);
+        let old = old.filter_map(|old| {
+            let (store_id, name) = old.key.strip_prefix(&prefix)?.split_once('/')?;
+            let object = self.backup.object(store_id.parse().ok()?, name)?;
+            let object = BackupObject { bytes: old.bytes, version: Some(old.id.clone()), ..object };
+            (object.kind == kind).then_some((object, old))
+        });
+        Ok((old.collect(), page.next))
+    }
+
+    async fn delete_all(&self, old: &[Version]) -> Result<usize, PurgeError> {
+        let mut deletions = Vec::new();
+        for version in old {
+            deletions
+                .extend(self.versions.as_ref().map(|of| of.delete(version).err_into().boxed()));
+        }
+        Ok(all(deletions).await?.len())
+    }
+}
+
+/// What a tail has of the erased topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Contents {
+    Clean,
+    Erased,
+    /// Its directory is damaged.
+    Unknown,
+}
+
+async fn all<T: Send>(
+    requests: Vec<BoxFuture<'_, Result<T, PurgeError>>>,
+) -> Result<Vec<T>, PurgeError> {
+    stream::iter(requests).buffered(CONCURRENT_REQUESTS).try_collect().boxed().await
+}
+
+fn is_missing(error: &TierError) -> bool {
+    error.store_class() == Some(StoreFaultClass::NotFound)
+}
+
+/// Works on a file or directory. One that does not exist gives the default.
+async fn on_files<T: Default + Send + 'static>(
+    path: PathBuf,
+    work: fn(&FilePath) -> std::io::Result<T>,
+) -> Result<T, PurgeError> {
+    let shown = path.display().to_string();
+    match tokio::task::spawn_blocking(move || work(&path)).await.map_err(|_| TierError::Closed)? {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(T::default()),
+        done => {
+            done.map_err(|error| PurgeError::Blocked(format!("cannot erase `{shown}`: {error}")))
+        }
+    }
+}
+
+/// A directory store writes `NAME#NUMBER` and then renames it. A crash leaves that file behind.
+fn staged_tails(folder: &FilePath, depth: usize) -> std::io::Result<Vec<PathBuf>> {
+    let mut staged = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.file_name().is_some_and(|name| name.to_string_lossy().contains(".tail#")) {
+            staged.push(path);
+        } else if depth > 0 && path.is_dir() {
+            match staged_tails(&path, depth - 1) {
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                found => staged.extend(found?),
+            }
+        }
+    }
+    Ok(staged)
+}
