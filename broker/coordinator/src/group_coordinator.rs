@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::counter::Counter;
-use strandline_metadata::{COORDINATOR_SHARDS, Metadata, coordinator_shard};
+use strandline_metadata::{COORDINATOR_SHARDS, Metadata, coordinator_shard, tenant_of_key};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::clock::Clock;
@@ -17,11 +17,13 @@ use strandline_security::Authorizer;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
+use super::admission::log_refusal;
 use super::any_group::{AnyGroup, GroupContext, Input};
 use super::group::{
     Answer, ClassicGroup, Event, GroupState, JoinAnswer, JoinRequest, LeaveRequest, SyncAnswer,
     SyncRequest, Token,
 };
+use super::group_memory::{Claimant, GroupMemory};
 use super::modern::{GroupKind, HeartbeatAnswer, HeartbeatError, HeartbeatRequest, TenantTopics};
 use super::options::{GROUP_ID_BYTES_MAX, GroupCoordinatorOptions};
 use super::slot::Slot;
@@ -42,13 +44,16 @@ pub(super) struct Inner {
     authorizer: Arc<dyn Authorizer>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) options: GroupCoordinatorOptions,
-    memory: Arc<Pool>,
+    memory: GroupMemory,
     rebalances: Counter,
     pub(super) shards: Vec<Mutex<Shard>>,
     pub(super) timers: Timers,
     next_number: AtomicU64,
     stopping: CancellationToken,
 }
+
+/// Why a request is refused when the pool is exhausted.
+const NO_MEMORY: &str = "no memory left for groups, or in the tenant's share of it; raise `memory`";
 
 /// States of groups in metrics.
 const STATES: [&str; 6] =
@@ -97,7 +102,7 @@ impl GroupCoordinator {
             authorizer,
             clock,
             options,
-            memory,
+            memory: GroupMemory::new(memory),
             rebalances,
             shards,
             timers: Timers::default(),
@@ -106,11 +111,13 @@ impl GroupCoordinator {
         });
         let coordinator = Self { inner };
         let mut changes = coordinator.inner.metadata.watch();
+        let mut seen = coordinator.inner.metadata.topology().index;
         coordinator.refresh();
         let follower = coordinator.clone();
         let follow = async move {
             while changes.changed().await.is_ok() {
                 follower.refresh();
+                seen = follower.forget_deleted_tenants(seen);
             }
         };
         let (closer, stopped) = (coordinator.clone(), stopping.clone());
@@ -173,7 +180,7 @@ impl GroupCoordinator {
         {
             Ok(Answer::Join(answer)) => answer,
             Ok(_) => JoinAnswer::refused(ErrorCode::UnknownServerError, member_id),
-            Err(error) => JoinAnswer::refused(error, member_id),
+            Err(refused) => JoinAnswer::refused(refused.code, member_id),
         }
     }
 
@@ -192,7 +199,7 @@ impl GroupCoordinator {
         match self.submit(group_id, false, bytes, token, Input::Event(Event::Sync(request))).await {
             Ok(Answer::Sync(answer)) => answer,
             Ok(_) => SyncAnswer::refused(ErrorCode::UnknownServerError),
-            Err(error) => SyncAnswer::refused(error),
+            Err(refused) => SyncAnswer::refused(refused.code),
         }
     }
 
@@ -208,7 +215,9 @@ impl GroupCoordinator {
         let request = make(self.token());
         let token = request.token;
         Self::validate_group_id(group_id)?;
-        match self.submit(group_id, false, 0, token, Input::Event(Event::Leave(request))).await? {
+        let answer =
+            self.submit(group_id, false, 0, token, Input::Event(Event::Leave(request))).await;
+        match answer.map_err(|refused| refused.code)? {
             Answer::Leave(answer) => answer,
             _ => Err(ErrorCode::UnknownServerError),
         }
@@ -228,7 +237,8 @@ impl GroupCoordinator {
             _ => self.inner.options.heartbeat_interval_of(&topology, group_id, kind),
         };
         let (token, create) = (request.token, request.member_epoch == 0);
-        let bytes = if create { request.size_bytes() } else { 0 };
+        let subscribes = request.member_epoch > 0 && request.topic_names.is_some();
+        let bytes = if create || subscribes { request.size_bytes() } else { 0 };
         let answer = match self
             .submit(group_id, create, bytes, token, Input::Heartbeat(kind, request))
             .await
@@ -236,10 +246,10 @@ impl GroupCoordinator {
             Ok(Answer::Heartbeat(answer)) => answer,
             Ok(_) => HeartbeatError::from(ErrorCode::UnknownServerError).into(),
             // There is no such group.
-            Err(ErrorCode::UnknownMemberId) => {
+            Err(refused) if refused.code == ErrorCode::UnknownMemberId => {
                 HeartbeatError::from(ErrorCode::GroupIdNotFound).into()
             }
-            Err(error) => HeartbeatError::from(error).into(),
+            Err(refused) => refused.into(),
         };
         (answer, interval)
     }
@@ -273,22 +283,24 @@ impl GroupCoordinator {
         bytes: usize,
         token: Token,
         input: Input,
-    ) -> Result<Answer, ErrorCode> {
+    ) -> Result<Answer, HeartbeatError> {
         let (sender, answer) = oneshot::channel();
         {
             let mut owned = self.owned(group_id)?;
+            if create && !owned.shard.groups.contains_key(group_id) {
+                self.admit_group(group_id)?;
+            }
             let (key, slot) = self.slot(&mut owned.shard, group_id, create)?;
-            if !slot.memory.try_grow(bytes) {
-                let (inner, number) = (&self.inner, owned.number);
+            let claimant = if create { Claimant::NewMember } else { Claimant::KnownMember };
+            if !slot.memory.try_grow(bytes, claimant) {
                 self.forget_if_idle(&mut owned.shard, &key);
-                tracing::warn!(group = %key, shard = number, pool = inner.memory.used(),
-                    "rejected a request: no memory left for groups");
-                return Err(ErrorCode::CoordinatorNotAvailable);
+                log_refusal(&key, NO_MEMORY);
+                return Err(HeartbeatError::new(ErrorCode::CoordinatorNotAvailable, NO_MEMORY));
             }
             slot.park(token, sender);
             self.handle(&mut owned, &key, input);
         }
-        answer.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)
+        answer.await.map_err(|_| ErrorCode::CoordinatorNotAvailable.into())
     }
 
     /// Passes an event to a group in memory.
@@ -310,9 +322,9 @@ impl GroupCoordinator {
         if is_streams(slot)
             && !slot.persisting
             && let Some(grown @ 1..) = slot.group.size_bytes().checked_sub(covered)
-            && !slot.memory.try_grow(grown)
+            && !slot.memory.try_grow(grown, Claimant::KnownMember)
         {
-            tracing::warn!(group = %key, "rejected a request: no memory left for groups");
+            log_refusal(key, NO_MEMORY);
             // As after a failed proposal: the next request restores what is durable.
             return self.close(&mut owned.shard, key, ErrorCode::CoordinatorNotAvailable);
         }
@@ -333,7 +345,8 @@ impl GroupCoordinator {
         let bytes = slot.group.size_bytes();
         // The reservation before the event covers its growth; a group that was restored at the start may
         // exceed the pool.
-        let _ = bytes <= slot.memory.bytes() || slot.memory.try_grow(bytes - slot.memory.bytes());
+        let grown = bytes.saturating_sub(slot.memory.bytes());
+        let _ = grown == 0 || slot.memory.try_grow(grown, Claimant::KnownMember);
         slot.memory.shrink_to(bytes);
         if slot.has_change() && !slot.persisting {
             slot.persisting = true;
@@ -388,8 +401,11 @@ impl GroupCoordinator {
                 }
                 None => return Err(ErrorCode::UnknownMemberId),
             };
-            let memory = inner.memory.try_reserve(group.size_bytes());
-            let memory = memory.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+            let mut memory = inner.memory.reservation(&key);
+            if !memory.try_grow(group.size_bytes(), Claimant::KnownMember) {
+                log_refusal(&key, NO_MEMORY);
+                return Err(ErrorCode::CoordinatorNotAvailable);
+            }
             shard.groups.insert(key.clone(), Slot::new(self.number(), group, memory));
         }
         let slot = shard.groups.get_mut(&key).ok_or(ErrorCode::CoordinatorNotAvailable)?;
@@ -446,6 +462,23 @@ impl GroupCoordinator {
         }
     }
 
+    /// Drops the groups of tenants that were deleted after the metadata index `seen`, so that a new
+    /// tenant of the same name does not find them. Returns the current index.
+    fn forget_deleted_tenants(&self, seen: u64) -> u64 {
+        let topology = self.inner.metadata.topology();
+        let erasures = topology.erasures().filter(|of| of.index > seen && of.topic.is_none());
+        for erasure in erasures {
+            for shard in &self.inner.shards {
+                let mut shard = shard.lock();
+                let keys = shard.groups.keys().filter(|key| tenant_of_key(key) == erasure.tenant);
+                for key in keys.cloned().collect::<Vec<_>>() {
+                    self.close(&mut shard, &key, ErrorCode::NotCoordinator);
+                }
+            }
+        }
+        topology.index
+    }
+
     pub(super) fn shard_numbers(&self) -> impl Iterator<Item = i32> + use<> {
         0..i32::try_from(COORDINATOR_SHARDS).unwrap_or(i32::MAX)
     }
@@ -469,9 +502,9 @@ impl GroupCoordinator {
                 continue;
             };
             let key = group.group_id().clone();
-            let mut slot = Slot::new(self.number(), group, inner.memory.reservation());
+            let mut slot = Slot::new(self.number(), group, inner.memory.reservation(&key));
             // Restored groups may exceed the pool.
-            let _ = slot.memory.try_grow(slot.group.size_bytes());
+            let _ = slot.memory.try_grow(slot.group.size_bytes(), Claimant::KnownMember);
             slot.armed = slot.group.wake_at();
             inner.timers.arm(&key, None, slot.armed);
             shard.groups.insert(key, slot);

@@ -33,6 +33,7 @@
 //! | `share/` | records that share groups have not finished, at the leaders of the partitions |
 //! | `any_group` | a group of either protocol, and the change between them |
 //! | `group_coordinator` | shards, events, answers |
+//! | `group_memory`, `admission` | the share of each tenant in the memory; limits of new groups and offsets |
 //! | `slot` | one group in memory: its state machine, waiting requests, the record in flight |
 //! | `persist_group` | proposals of group records |
 //! | `timers` | waking groups |
@@ -51,9 +52,11 @@
     )
 )]
 
+mod admission;
 mod any_group;
 pub mod group;
 mod group_coordinator;
+mod group_memory;
 mod listing;
 pub mod modern;
 mod offsets;
@@ -68,6 +71,7 @@ mod tests;
 mod timers;
 pub mod transaction;
 
+pub use admission::OffsetMemory;
 pub use group_coordinator::{GroupCoordinator, MemberIdentity};
 pub use listing::{
     ConsumerGroupDescription, DescribedMember, GroupDescription, GroupType, ListedGroup,

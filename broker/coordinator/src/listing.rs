@@ -7,6 +7,7 @@ use strandline_metadata::records::{self, DeleteGroup, SetShareOffsets, SharePart
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 
+use super::admission::{log_if_limit, log_refusal};
 use super::any_group::{AnyGroup, STREAMS, kind_of, protocol_type};
 use super::group::{ClassicGroup, GroupState, Member};
 use super::group_coordinator::GroupCoordinator;
@@ -240,9 +241,21 @@ impl GroupCoordinator {
             let is_other = tables.has_group(group_id) && tables.modern_group(group_id).is_none();
             return if is_other { Err(ErrorCode::GroupIdNotFound) } else { Ok(()) };
         }
-        let group_id = group_id.into();
-        let command = SetShareOffsets { shard, shard_epoch, group_id, partitions };
-        let result = self.inner().metadata.propose(command).await;
+        let metadata = &self.inner().metadata;
+        let is_new = |at: &records::ShareOffset| {
+            let partition = TopicPartition { topic_id: at.topic_id, partition: at.partition };
+            at.start_offset >= 0
+                && metadata.tables().share_partition(group_id, &partition).is_none()
+        };
+        if (partitions.iter().any(is_new) || !metadata.tables().has_group(group_id))
+            && let Err(reason) = self.options().offset_memory.check(metadata, group_id)
+        {
+            log_refusal(group_id, &reason);
+            return Err(ErrorCode::InvalidCommitOffsetSize);
+        }
+        let command = SetShareOffsets { shard, shard_epoch, group_id: group_id.into(), partitions };
+        let result = metadata.propose(command).await;
+        let result = result.inspect_err(|error| log_if_limit(metadata, group_id, error));
         result.map(|_| ()).map_err(|error| coordinator_error(&error))
     }
 

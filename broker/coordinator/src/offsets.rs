@@ -11,6 +11,7 @@ use strandline_metadata::{CommittedOffset, ProposeError, Refusal, Reply};
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_protocol::{ErrorCode, TopicPartition};
 
+use super::admission::{limit_error, log_if_limit};
 use super::any_group::AnyGroup;
 use super::group_coordinator::{GroupCoordinator, Inner, MemberIdentity, Shard};
 use super::options::GROUP_ID_BYTES_MAX;
@@ -63,6 +64,8 @@ impl GroupCoordinator {
             return Ok(Vec::new());
         }
         let committed = self.inner().metadata.propose(command).await;
+        let committed =
+            committed.inspect_err(|error| log_if_limit(&self.inner().metadata, group_id, error));
         committed.map(unknown_partitions).map_err(|error| commit_error(&error).into())
     }
 
@@ -90,6 +93,8 @@ impl GroupCoordinator {
         let participation = Participation::new(self.inner().metadata.clone());
         let id = producer.transactional_id;
         let committed = participation.propose(id, || command.clone().into()).await;
+        let committed =
+            committed.inspect_err(|error| log_if_limit(&self.inner().metadata, group_id, error));
         committed.map(unknown_partitions).map_err(|error| transaction_error(&error).into())
     }
 
@@ -122,6 +127,7 @@ impl GroupCoordinator {
             // An error means that the group was closed: the loop checks it again.
             let _ = behind.await;
         };
+        self.admit_offsets(group_id, &topics, in_transaction)?;
         Ok(CommitOffsets {
             shard,
             shard_epoch,
@@ -327,7 +333,9 @@ pub(super) fn coordinator_error(error: &ProposeError) -> ErrorCode {
             | Refusal::StaleMemberEpoch
             | Refusal::IllegalGeneration),
         ) => refusal.error_code(),
-        ProposeError::Refused(_) | ProposeError::TooLarge { .. } => ErrorCode::UnknownServerError,
+        ProposeError::Refused(_) | ProposeError::TooLarge { .. } => {
+            limit_error(error).unwrap_or(ErrorCode::UnknownServerError)
+        }
         // Clients look for the coordinator again.
         _ => ErrorCode::CoordinatorNotAvailable,
     }
@@ -343,6 +351,8 @@ fn unknown_partitions(reply: Reply) -> Vec<TopicPartition> {
 fn commit_error(error: &ProposeError) -> ErrorCode {
     match error {
         ProposeError::TooLarge { .. } => ErrorCode::InvalidCommitOffsetSize,
+        // A commit can create its group, but its clients know no error for that.
+        ProposeError::Refused(Refusal::TenantLimit(_)) => ErrorCode::InvalidCommitOffsetSize,
         error => coordinator_error(error),
     }
 }

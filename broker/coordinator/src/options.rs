@@ -14,6 +14,7 @@ use strandline_settings::broker_settings::{
 };
 use strandline_settings::{Key, Settings, group_settings};
 
+use super::admission::OffsetMemory;
 use super::group::GroupOptions;
 use super::modern::{GroupKind, ModernOptions};
 use super::streams::StreamsOptions;
@@ -43,6 +44,7 @@ pub struct GroupCoordinatorOptions {
     pub session_timeout_ms: RangeInclusive<i32>,
     /// The longest note at a committed offset, in bytes (`offset.metadata.max.bytes`).
     pub offset_metadata_bytes_max: usize,
+    pub offset_memory: OffsetMemory,
     /// Retention of offsets (`offsets.retention.minutes`).
     pub offsets_retention: Duration,
     /// Interval of the check for expired offsets (`offsets.retention.check.interval.ms`).
@@ -87,6 +89,7 @@ impl GroupCoordinatorOptions {
                 .get(&OFFSET_METADATA_MAX_BYTES)
                 .try_into()
                 .unwrap_or_default(),
+            offset_memory: OffsetMemory::from_settings(settings),
             offsets_retention: millis(minutes.saturating_mul(60_000)),
             retention_check_interval: millis(settings.get(&OFFSETS_RETENTION_CHECK_INTERVAL_MS)),
         }

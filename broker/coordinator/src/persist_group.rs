@@ -5,6 +5,7 @@ use strandline_metadata::{ProposeError, Refusal};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 
+use super::admission::{limit_error, log_if_limit};
 use super::group_coordinator::{GroupCoordinator, OwnedShard};
 
 /// Proposes until the metadata has the current record.
@@ -32,8 +33,12 @@ pub(super) async fn run(
         let more = coordinator.in_epoch(&key, shard_epoch, |owned| {
             let slot = owned.shard.groups.get_mut(&key).filter(|slot| slot.id == slot_id)?;
             if let Err(error) = &result {
-                tracing::warn!(group = %key, %error, "failed to store a group");
-                coordinator.close(&mut owned.shard, &key, group_error(error));
+                let code = limit_error(error).unwrap_or_else(|| {
+                    tracing::warn!(group = %key, %error, "failed to store a group");
+                    group_error(error)
+                });
+                log_if_limit(&coordinator.inner().metadata, &key, error);
+                coordinator.close(&mut owned.shard, &key, code);
                 return None;
             }
             slot.persisted(wish);

@@ -4,11 +4,11 @@ use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use strandline_protocol::ErrorCode;
-use strandline_resources::Reservation;
 use tokio::sync::oneshot;
 
 use super::any_group::{AnyGroup, Change, GroupContext, Input};
 use super::group::{Answer, Effect, Event, Token};
+use super::group_memory::GroupReservation;
 
 /// The receiver of an answer.
 pub(super) type AnswerSender = oneshot::Sender<Answer>;
@@ -33,7 +33,7 @@ pub(super) struct Slot {
     pub(super) persisting: bool,
     /// The armed deadline.
     pub(super) armed: Option<Duration>,
-    pub(super) memory: Reservation,
+    pub(super) memory: GroupReservation,
 }
 
 /// A change that is not proposed yet.
@@ -68,7 +68,7 @@ impl HeldResponse {
 }
 
 impl Slot {
-    pub(super) fn new(id: u64, group: AnyGroup, memory: Reservation) -> Self {
+    pub(super) fn new(id: u64, group: AnyGroup, memory: GroupReservation) -> Self {
         Self {
             id,
             group,

@@ -58,13 +58,13 @@ impl GroupCoordinator {
     }
 }
 
-fn streams_answer(submitted: Result<Answer, ErrorCode>) -> StreamsAnswer {
+fn streams_answer(submitted: Result<Answer, HeartbeatError>) -> StreamsAnswer {
     let error = match submitted {
         Ok(Answer::Streams(answer)) => return *answer,
         Ok(_) => ErrorCode::UnknownServerError,
         // There is no such group.
-        Err(ErrorCode::UnknownMemberId) => ErrorCode::GroupIdNotFound,
-        Err(error) => error,
+        Err(refused) if refused.code == ErrorCode::UnknownMemberId => ErrorCode::GroupIdNotFound,
+        Err(refused) => return refused.into(),
     };
     HeartbeatError::from(error).into()
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use strandline_metadata::{Topic, Topology};
 use strandline_protocol::Uuid;
+use strandline_protocol::codec::StrBytes;
 
 use super::principal::Tenant;
 
@@ -23,6 +24,36 @@ impl Namespace {
         name: &str,
     ) -> Option<&'a Arc<Topic>> {
         topology.topic_by_name(tenant.name(), name)
+    }
+
+    /// As [`Self::topic`], for requests that administer a topic and do not reach its records: a
+    /// client without a tenant names the topic of a tenant as `TENANT/NAME`.
+    pub fn administered_topic<'a>(
+        &self,
+        topology: &'a Topology,
+        tenant: &Tenant,
+        name: &str,
+    ) -> Option<&'a Arc<Topic>> {
+        match name.split_once('/') {
+            Some((owner, name)) if tenant.is_none() && !owner.is_empty() => {
+                topology.topic_by_name(owner, name)
+            }
+            _ => self.topic(topology, tenant, name),
+        }
+    }
+
+    /// The topics that `tenant` can administer, with their names for [`Self::administered_topic`].
+    pub fn administered_topics<'a>(
+        &self,
+        topology: &'a Topology,
+        tenant: &'a Tenant,
+    ) -> impl Iterator<Item = (StrBytes, &'a Arc<Topic>)> {
+        topology.topics().filter_map(|topic| {
+            if *topic.tenant == *tenant.name() {
+                return Some((topic.name.clone(), topic));
+            }
+            tenant.is_none().then(|| (format!("{}/{}", topic.tenant, topic.name).into(), topic))
+        })
     }
 
     pub fn topic_by_id<'a>(
@@ -86,6 +117,7 @@ mod tests {
             for name in names {
                 let key = Namespace.group_key(tenant, name);
                 assert_eq!(Namespace.split_key(&key), (tenant.name(), name));
+                assert_eq!(strandline_metadata::tenant_of_key(&key), tenant.name());
                 for other in &tenants {
                     let shown = Namespace.name_of_key(other, &key);
                     assert_eq!(shown, (other == tenant).then_some(name));

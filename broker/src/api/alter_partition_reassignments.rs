@@ -106,7 +106,7 @@ fn plan(
     asked: &ReassignablePartition,
     may_resize: bool,
 ) -> Result<ReassignPartition, ApiError> {
-    let topic = Namespace.topic(topology, tenant, topic);
+    let topic = Namespace.administered_topic(topology, tenant, topic);
     let partition = topic.and_then(|topic| topic.partition(asked.partition_index));
     let (Some(topic), Some(partition)) = (topic, partition) else {
         return Err(ApiError::plain(ErrorCode::UnknownTopicOrPartition));

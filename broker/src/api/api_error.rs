@@ -7,6 +7,7 @@ use strandline_metadata::{ProposeError, Reply};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_security::quota::ControllerMutationQuota;
+use strandline_security::{PolicyViolation, explain_refusal};
 
 use super::{Broker, READ_ONLY};
 
@@ -26,6 +27,26 @@ impl ApiError {
     pub(crate) fn plain(code: ErrorCode) -> Self {
         Self::new(code, if code == ErrorCode::PolicyViolation { READ_ONLY } else { code.message() })
     }
+}
+
+impl From<PolicyViolation> for ApiError {
+    fn from(violation: PolicyViolation) -> Self {
+        Self::new(ErrorCode::PolicyViolation, violation.0)
+    }
+}
+
+/// As [`proposed`], for a proposal that a limit of `tenant` can refuse.
+pub(crate) fn proposed_for(
+    broker: &Broker,
+    tenant: &str,
+    outcome: Result<Reply, ProposeError>,
+) -> Result<Reply, ApiError> {
+    outcome.map_err(|error| {
+        ApiError::new(
+            error.error_code(),
+            explain_refusal(&broker.metadata.topology(), tenant, &error),
+        )
+    })
 }
 
 /// The result of a proposal with Kafka's error.

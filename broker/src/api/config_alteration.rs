@@ -8,7 +8,7 @@ use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Command, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
-use strandline_security::{Namespace, Operation, Tenant, check_topic_name};
+use strandline_security::{Operation, Tenant, TopicPolicy};
 use strandline_settings::change::{self, Change, ChangeError};
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::LINK_NAME;
@@ -16,7 +16,7 @@ use strandline_settings::{Settings, reason_without_meaning, rules};
 use tokio::sync::Mutex;
 
 use super::api_error::{ApiError, proposed, wait_until_applied};
-use super::describe_configs::ResourceType;
+use super::describe_configs::{ResourceType, configured_topic};
 use super::duplicates::count_occurrences;
 use super::{Broker, RequestContext, authorization};
 
@@ -102,12 +102,14 @@ async fn alter_one(
     }
     let changes = difference(&before, &after);
     let names = changes.iter().map(|change| &*change.name).collect::<Vec<_>>().join(" ");
-    let command = SetConfigs {
-        resource_type: kind.code(),
-        tenant: StrBytes::from(context.tenant.name()),
-        resource_name: alteration.resource_name.clone(),
-        changes,
+    let (tenant, resource_name) = match kind {
+        ResourceType::Topic => {
+            let topic = configured_topic(&topology, &context.tenant, name)?;
+            (topic.tenant.clone(), topic.name.clone())
+        }
+        _ => (StrBytes::from(context.tenant.name()), alteration.resource_name.clone()),
     };
+    let command = SetConfigs { resource_type: kind.code(), tenant, resource_name, changes };
     proposed(broker.metadata.propose(Command::SetConfigs(command)).await)?;
     wait_until_applied(broker).await;
     authorization::changed(broker, context, kind.resource(name), &names);
@@ -148,7 +150,7 @@ impl Target<'_> {
         let link = before.get_key_value(LINK_NAME.name).into_iter();
         let link = link.map(|(name, value)| (name.clone(), value.clone())).collect();
         let kept = if replaces { &link } else { &before };
-        let after = change::apply(self.settings, resource, kept, changes).map_err(|error| {
+        let mut after = change::apply(self.settings, resource, kept, changes).map_err(|error| {
             let code = match error {
                 ChangeError::InvalidConfig(_) if kind != ResourceType::Broker => {
                     ErrorCode::InvalidConfig
@@ -160,6 +162,13 @@ impl Target<'_> {
             ApiError::new(code, error.to_string())
         })?;
         if kind == ResourceType::Topic {
+            let owner = &configured_topic(self.topology, self.tenant, name)?.tenant;
+            // The operator throttles the reassignments of a tenant's topics, whatever its plan is.
+            let is_throttle = |change: &Change<'_>| change.name.ends_with(".throttled.replicas");
+            if **owner == *self.tenant.name() || replaces || !changes.iter().all(is_throttle) {
+                TopicPolicy::of(self.topology, self.settings, owner)
+                    .admit_change(&before, &mut after)?;
+            }
             rules::check_topic(self.settings, Some(&before), &after)
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
         }
@@ -173,11 +182,7 @@ impl Target<'_> {
                 return Err(invalid("Default topic resources are not allowed.".to_owned()));
             }
             ResourceType::Topic => {
-                check_topic_name(name)
-                    .map_err(|text| ApiError::new(ErrorCode::InvalidTopicException, text))?;
-                let topic = Namespace.topic(self.topology, self.tenant, name);
-                let topic =
-                    topic.ok_or_else(|| ApiError::plain(ErrorCode::UnknownTopicOrPartition))?;
+                let topic = configured_topic(self.topology, self.tenant, name)?;
                 return Ok((*topic.configs).clone());
             }
             ResourceType::Broker if !name.is_empty() => {

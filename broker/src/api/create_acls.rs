@@ -12,7 +12,7 @@ use strandline_resources::TimeSlice;
 use strandline_security::{ANY_HOST, AddressRange, Operation, Principal, Resource, ResourceType};
 
 use super::acl_filter::{self, OPERATION_MAX, RESOURCE_TYPE_MAX};
-use super::api_error::{ApiError, proposed};
+use super::api_error::{ApiError, proposed_for};
 use super::{Broker, RequestContext, authorization, named_user};
 
 /// Rules that are stored with one command, which must fit into an entry of the metadata log.
@@ -105,7 +105,7 @@ async fn store(
         |acl: &&AclRecord| &*acl.host != ANY_HOST && AddressRange::parse(&acl.host).is_none();
     let with_host_name = acls.iter().filter(names_host).map(acl_filter::detail).collect::<Vec<_>>();
     let command = AddAcls { tenant: StrBytes::from(context.tenant.name()), acls };
-    proposed(broker.metadata.propose(command).await)?;
+    proposed_for(broker, context.tenant.name(), broker.metadata.propose(command).await)?;
     for rule in with_host_name {
         tracing::warn!(
             %rule,

@@ -12,11 +12,13 @@ use strandline_protocol::messages::create_partitions_request::{
 use strandline_protocol::messages::create_partitions_response::{
     CreatePartitionsResponse, CreatePartitionsTopicResult,
 };
-use strandline_security::{Namespace, Operation, Resource, Tenant};
+use strandline_security::{Namespace, Operation, Resource, Tenant, TopicPolicy};
+use strandline_settings::Settings;
 
-use super::api_error::{ApiError, charge_mutations, proposed, wait_until_applied, with_timeout};
+use super::api_error::{ApiError, proposed_for, wait_until_applied, with_timeout};
 use super::create_topics::{PARTITIONS_PER_REQUEST_MAX, check_alive, check_assignment, place};
 use super::duplicates::count_occurrences;
+use super::partition_budget::PartitionBudget;
 use super::{Broker, RequestContext, authorization};
 
 /// The version from which clients know THROTTLING_QUOTA_EXCEEDED.
@@ -31,9 +33,9 @@ pub async fn handle(
         count_occurrences(request.topics.iter().map(|topic| &topic.name).collect()).await;
     let topology = broker.metadata.topology();
     let mut budget = PARTITIONS_PER_REQUEST_MAX;
-    let is_strict = context.api_version >= FIRST_WITH_QUOTA;
-    let mut mutations = broker.quotas.controller_mutations(context.quota_client(), is_strict);
     let (timeout, validate_only) = (request.timeout_ms, request.validate_only);
+    let knows_quota = context.api_version >= FIRST_WITH_QUOTA;
+    let mut mutations = PartitionBudget::new(broker, context, knows_quota, validate_only);
     let mut jobs = Vec::new();
     for topic in &request.topics {
         let Some(times) = times.remove(&topic.name) else {
@@ -46,10 +48,9 @@ pub async fn handle(
                 if times > 1 {
                     return Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."));
                 }
-                let command = plan(&topology, &context.tenant, topic, &mut budget)?;
-                if !validate_only {
-                    charge_mutations(&mut mutations, command.partitions.len())?;
-                }
+                let command =
+                    plan(&topology, &broker.settings, &context.tenant, topic, &mut budget)?;
+                mutations.take(&topology, 0, command.partitions.len())?;
                 Ok(command)
             });
         jobs.push((topic.name.clone(), planned));
@@ -59,7 +60,7 @@ pub async fn handle(
         let outcome = match planned {
             Ok(_) if validate_only => Ok(()),
             Ok(command) => {
-                let created = create(broker, command, timeout).await;
+                let created = create(broker, &context.tenant, command, timeout).await;
                 created.inspect(|()| {
                     authorization::changed(broker, context, Resource::topic(&name), "")
                 })
@@ -78,6 +79,7 @@ pub async fn handle(
 
 fn plan(
     topology: &Topology,
+    settings: &Settings,
     tenant: &Tenant,
     asked: &CreatePartitionsTopic,
     budget: &mut usize,
@@ -100,6 +102,11 @@ fn plan(
             "The topic {} currently has {current} partition(s); {} would not be an increase.",
             asked.name, asked.count
         ));
+    }
+    let policy = TopicPolicy::of(topology, settings, tenant.name());
+    policy.check_partitions(wanted)?;
+    if asked.assignments.is_some() {
+        policy.check_replica_assignment()?;
     }
     let added = wanted - current;
     *budget = budget.checked_sub(added).ok_or_else(|| {
@@ -133,11 +140,16 @@ fn plan(
 
 async fn create(
     broker: &Arc<Broker>,
+    tenant: &Tenant,
     command: CreatePartitions,
     timeout_ms: i32,
 ) -> Result<(), ApiError> {
     with_timeout(timeout_ms, async {
-        proposed(broker.metadata.propose(Command::CreatePartitions(command)).await)?;
+        proposed_for(
+            broker,
+            tenant.name(),
+            broker.metadata.propose(Command::CreatePartitions(command)).await,
+        )?;
         wait_until_applied(broker).await;
         Ok(())
     })
@@ -165,7 +177,8 @@ mod tests {
         cluster.create_topic("t", 2, 2).await;
         let topology = cluster.metadata.topology();
         let planned = |topic: CreatePartitionsTopic| {
-            plan(&topology, &Tenant::default(), &topic, &mut 10_000.clone())
+            let settings = Settings::defaults(strandline_settings::Profile::Server);
+            plan(&topology, &settings, &Tenant::default(), &topic, &mut 10_000.clone())
         };
         let cases: [(CreatePartitionsTopic, ErrorCode, &str); 9] = [
             (asked("no", 3, None), ErrorCode::UnknownTopicOrPartition, ""),

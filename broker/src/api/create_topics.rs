@@ -17,13 +17,14 @@ use strandline_protocol::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 use strandline_resources::random_id;
-use strandline_security::{Namespace, Operation, Resource, Tenant, check_topic_name};
+use strandline_security::{Namespace, Operation, Resource, Tenant, TopicPolicy, check_topic_name};
 use strandline_settings::broker_settings::{DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS};
 use strandline_settings::{Settings, describe, rules};
 
-use super::api_error::{ApiError, charge_mutations, proposed, wait_until_applied, with_timeout};
+use super::api_error::{ApiError, proposed_for, wait_until_applied, with_timeout};
 use super::authorization::{self, is_allowed};
 use super::duplicates::count_occurrences;
+use super::partition_budget::PartitionBudget;
 use super::{Broker, RequestContext};
 
 /// The most partitions that one request creates, as in Kafka.
@@ -45,9 +46,9 @@ pub async fn handle(
     let topology = broker.metadata.topology();
     let mut budget = PARTITIONS_PER_REQUEST_MAX;
     let is_too_large = partitions(&broker.settings, &request.topics) > PARTITIONS_PER_REQUEST_MAX;
-    let is_strict = context.api_version >= FIRST_WITH_QUOTA;
-    let mut mutations = broker.quotas.controller_mutations(context.quota_client(), is_strict);
     let (timeout, validate_only) = (request.timeout_ms, request.validate_only);
+    let knows_quota = context.api_version >= FIRST_WITH_QUOTA;
+    let mut mutations = PartitionBudget::new(broker, context, knows_quota, validate_only);
     let mut jobs = Vec::new();
     for topic in request.topics {
         let name = topic.name.clone();
@@ -62,9 +63,7 @@ pub async fn handle(
                 return Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."));
             }
             let command = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget)?;
-            if !validate_only {
-                charge_mutations(&mut mutations, command.partitions.len())?;
-            }
+            mutations.take(&topology, 1, command.partitions.len())?;
             Ok(command)
         });
         jobs.push((name, planned));
@@ -103,39 +102,36 @@ fn allow(broker: &Broker, context: &RequestContext, name: &str) -> Result<(), Ap
     )
 }
 
-/// Creates a topic for Metadata with the broker's defaults and waits until this broker serves it. The
-/// caller has checked the authorization. TOPIC_ALREADY_EXISTS if another request was faster.
+/// Creates a topic for Metadata with the defaults, unless another request is faster, and waits until
+/// this broker serves it. The caller has checked the authorization.
 pub(crate) async fn auto_create(
     broker: &Arc<Broker>,
     context: &RequestContext,
     name: &str,
-) -> ErrorCode {
+) -> Result<(), ApiError> {
     let topic = CreatableTopic {
         name: StrBytes::from(name),
         num_partitions: -1,
         replication_factor: -1,
         ..Default::default()
     };
-    let topology = broker.metadata.topology();
-    let mut budget = PARTITIONS_PER_REQUEST_MAX;
-    let planned = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget);
-    let outcome = match planned {
-        Ok(command) => {
-            let mut mutations = broker.quotas.controller_mutations(context.quota_client(), true);
-            if !mutations.take(command.partitions.len()) {
-                return ErrorCode::ThrottlingQuotaExceeded;
-            }
-            create(broker, context, command, AUTO_CREATE_TIMEOUT_MS).await
-        }
-        Err(refused) => Err(refused),
+    let created = async {
+        let topology = broker.metadata.topology();
+        let mut budget = PARTITIONS_PER_REQUEST_MAX;
+        let command = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget)?;
+        PartitionBudget::new(broker, context, true, false).take(
+            &topology,
+            1,
+            command.partitions.len(),
+        )?;
+        create(broker, context, command, AUTO_CREATE_TIMEOUT_MS).await
     };
-    match outcome {
-        Ok(_) => ErrorCode::None,
+    match created.await {
         Err(refused) if refused.code == ErrorCode::TopicAlreadyExists => {
             wait_until_applied(broker).await;
-            ErrorCode::TopicAlreadyExists
+            Ok(())
         }
-        Err(refused) => refused.code,
+        outcome => outcome.map(drop),
     }
 }
 
@@ -158,11 +154,17 @@ fn plan(
         let text = format!("Topic '{name}' collides with existing topic: {}", other.name);
         return Err(ApiError::new(ErrorCode::InvalidTopicException, text));
     }
-    let configs = overrides(settings, topic)?;
+    let policy = TopicPolicy::of(topology, settings, tenant.name());
+    let configs = overrides(settings, &policy, topic)?;
     let partitions = if topic.assignments.is_empty() {
-        automatic_assignment(topology, settings, topic, *budget)?
+        automatic_assignment(topology, settings, &policy, topic, *budget)?
     } else {
-        manual_assignment(topology, topic)?
+        policy.check_replica_assignment()?;
+        let partitions = manual_assignment(topology, topic)?;
+        policy.check_partitions(partitions.len())?;
+        policy
+            .check_replication_factor(partitions.first().map_or(0, |first| first.replicas.len()))?;
+        partitions
     };
     *budget = budget.checked_sub(partitions.len()).ok_or_else(too_many)?;
     Ok(CreateTopic {
@@ -181,6 +183,7 @@ fn too_many() -> ApiError {
 
 fn overrides(
     settings: &Settings,
+    policy: &TopicPolicy,
     topic: &CreatableTopic,
 ) -> Result<BTreeMap<String, String>, ApiError> {
     let invalid = |text: String| ApiError::new(ErrorCode::InvalidConfig, text);
@@ -191,6 +194,7 @@ fn overrides(
         })?;
         overrides.insert(config.name.to_string(), value.to_string());
     }
+    policy.admit_configs(&mut overrides)?;
     rules::tier_by_default(settings, &mut overrides);
     rules::check_topic(settings, None, &overrides).map_err(|refused| invalid(refused.0))?;
     Ok(rules::canonical_topic(&overrides))
@@ -199,11 +203,14 @@ fn overrides(
 fn automatic_assignment(
     topology: &Topology,
     settings: &Settings,
+    policy: &TopicPolicy,
     topic: &CreatableTopic,
     budget: usize,
 ) -> Result<Vec<PartitionAssignment>, ApiError> {
     let factor = match topic.replication_factor {
-        -1 => settings.get(&DEFAULT_REPLICATION_FACTOR),
+        -1 => {
+            policy.default_replication_factor().unwrap_or(settings.get(&DEFAULT_REPLICATION_FACTOR))
+        }
         factor => i32::from(factor),
     };
     if factor <= 0 {
@@ -212,7 +219,7 @@ fn automatic_assignment(
         return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, text));
     }
     let count = match topic.num_partitions {
-        -1 => settings.get(&NUM_PARTITIONS),
+        -1 => policy.default_partitions().unwrap_or(settings.get(&NUM_PARTITIONS)),
         count => count,
     };
     if count <= 0 {
@@ -223,7 +230,10 @@ fn automatic_assignment(
     if count > budget {
         return Err(too_many());
     }
-    place(topology, 0, count, usize::try_from(factor).unwrap_or(usize::MAX), topic.name.as_bytes())
+    let factor = usize::try_from(factor).unwrap_or(usize::MAX);
+    policy.check_partitions(count)?;
+    policy.check_replication_factor(factor)?;
+    place(topology, 0, count, factor, topic.name.as_bytes())
 }
 
 /// Replicas for partitions `first` to `first + count - 1`.
@@ -348,7 +358,7 @@ async fn create(
 ) -> Result<CreateTopic, ApiError> {
     let proposal = broker.metadata.propose(Command::CreateTopic(command.clone()));
     with_timeout(timeout_ms, async {
-        proposed(proposal.await)?;
+        proposed_for(broker, &command.tenant, proposal.await)?;
         wait_until_applied(broker).await;
         Ok(())
     })

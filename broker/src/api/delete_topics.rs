@@ -1,5 +1,6 @@
 //! DeleteTopics (key 20). Topics are identified by name, or by id from version 6. A topic is
-//! removed from the metadata before the response is sent; its data is deleted later.
+//! removed from the metadata before the response is sent; its data is deleted later. The
+//! operator deletes the topic of a tenant by the name `TENANT/NAME`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -92,7 +93,10 @@ pub async fn handle(
     }
     let jobs = resolved.into_iter().map(|(asked, outcome)| async move {
         let outcome = match outcome {
-            Ok(topic) => delete(broker, context, &topic, timeout).await.map(|()| topic),
+            Ok(topic) => {
+                let name = asked.name.as_ref().unwrap_or(&topic.name);
+                delete(broker, context, topic.id, name, timeout).await.map(|()| topic)
+            }
             Err(refused) => Err(refused),
         };
         result(broker, context, asked, outcome)
@@ -126,7 +130,7 @@ fn resolve(
             check_enabled(broker, context)?;
             // Also for a topic that does not exist, so that the error does not tell.
             require(Operation::Describe, name).map_err(ApiError::plain)?;
-            let topic = Namespace.topic(&topology, &context.tenant, name);
+            let topic = Namespace.administered_topic(&topology, &context.tenant, name);
             let topic = topic.ok_or_else(|| ApiError::plain(ErrorCode::UnknownTopicOrPartition))?;
             require(Operation::Delete, name).map_err(ApiError::plain)?;
             Ok(Arc::clone(topic))
@@ -156,14 +160,15 @@ fn check_enabled(broker: &Broker, context: &RequestContext) -> Result<(), ApiErr
 async fn delete(
     broker: &Arc<Broker>,
     context: &RequestContext,
-    topic: &Topic,
+    topic_id: Uuid,
+    name: &str,
     timeout_ms: i32,
 ) -> Result<(), ApiError> {
-    let command = Command::DeleteTopic(DeleteTopic { topic_id: topic.id });
+    let command = Command::DeleteTopic(DeleteTopic { topic_id });
     with_timeout(timeout_ms, async {
         proposed(broker.metadata.propose(command).await)?;
         wait_until_applied(broker).await;
-        authorization::changed(broker, context, Resource::topic(&topic.name), "");
+        authorization::changed(broker, context, Resource::topic(name), "");
         Ok(())
     })
     .await
@@ -177,7 +182,7 @@ fn result(
 ) -> DeletableTopicResult {
     match outcome {
         Ok(topic) => DeletableTopicResult {
-            name: Some(topic.name.clone()),
+            name: asked.name.or_else(|| Some(topic.name.clone())),
             topic_id: topic.id,
             ..Default::default()
         },

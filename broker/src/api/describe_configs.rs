@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use strandline_metadata::{Topic, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::describe_configs_request::{
@@ -14,7 +15,7 @@ use strandline_protocol::messages::describe_configs_response::{
     DescribeConfigsSynonym,
 };
 use strandline_resources::TimeSlice;
-use strandline_security::{Namespace, Operation, Resource, check_topic_name};
+use strandline_security::{Namespace, Operation, Resource, Tenant, check_topic_name};
 use strandline_settings::describe::{self, Described};
 use strandline_settings::own_settings::DIAGNOSTICS_LEVEL;
 use strandline_settings::{ConfigSource, Kind};
@@ -205,11 +206,7 @@ fn describe_resource(
     };
     match kind {
         ResourceType::Topic => {
-            check_topic_name(name)
-                .map_err(|text| ApiError::new(ErrorCode::InvalidTopicException, text))?;
-            let topic = Namespace
-                .topic(&topology, &context.tenant, name)
-                .ok_or_else(|| ApiError::plain(ErrorCode::UnknownTopicOrPartition))?;
+            let topic = configured_topic(&topology, &context.tenant, name)?;
             Ok(describe::topic(settings, &topic.configs))
         }
         ResourceType::Broker if name.is_empty() => Ok(describe::broker_defaults(&stored(""))),
@@ -234,6 +231,20 @@ fn describe_resource(
         }
         ResourceType::Group => Ok(describe::group(settings, &stored(name))),
     }
+}
+
+/// The topic whose configs a request names.
+pub(super) fn configured_topic<'a>(
+    topology: &'a Topology,
+    tenant: &Tenant,
+    name: &str,
+) -> Result<&'a Arc<Topic>, ApiError> {
+    Namespace.administered_topic(topology, tenant, name).ok_or_else(|| {
+        match check_topic_name(name) {
+            Ok(()) => ApiError::plain(ErrorCode::UnknownTopicOrPartition),
+            Err(text) => ApiError::new(ErrorCode::InvalidTopicException, text),
+        }
+    })
 }
 
 /// A broker describes only itself: clients route the request by broker id.

@@ -91,8 +91,8 @@ fn is_needless(elected: &Result<(), ApiError>) -> bool {
 
 fn every_partition(topology: &Topology, tenant: &Tenant) -> Vec<Name> {
     let mut names = Vec::new();
-    for topic in Namespace.topics(topology, tenant) {
-        names.extend((0..).zip(&topic.partitions).map(|(number, _)| (topic.name.clone(), number)));
+    for (name, topic) in Namespace.administered_topics(topology, tenant) {
+        names.extend((0..).zip(&topic.partitions).map(|(number, _)| (name.clone(), number)));
     }
     names
 }
@@ -106,7 +106,7 @@ async fn elect(
 ) -> Result<TopicPartition, ApiError> {
     let unknown = |text: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, text);
     let topology = broker.metadata.topology();
-    let topic = Namespace.topic(&topology, tenant, name);
+    let topic = Namespace.administered_topic(&topology, tenant, name);
     let topic = topic.ok_or_else(|| unknown(format!("No such topic as {name}")))?;
     if topic.partition(*partition).is_none() {
         return Err(unknown(format!("No such partition as {name}-{partition}")));

@@ -31,25 +31,30 @@ pub async fn handle(
     match request.topics {
         Some(asked) => {
             for asked in asked {
-                if let Some(topic) = Namespace.topic(&topology, &context.tenant, &asked.name) {
-                    topics.extend(ongoing(topic, Some(&asked.partition_indexes)));
+                if let Some(topic) =
+                    Namespace.administered_topic(&topology, &context.tenant, &asked.name)
+                {
+                    topics.extend(ongoing(asked.name, topic, Some(&asked.partition_indexes)));
                 }
             }
         }
         None => {
-            let visible = Namespace.topics(&topology, &context.tenant);
-            topics.extend(visible.filter_map(|topic| ongoing(topic, None)));
+            let visible = Namespace.administered_topics(&topology, &context.tenant);
+            topics.extend(visible.filter_map(|(name, topic)| ongoing(name, topic, None)));
         }
     }
     ListPartitionReassignmentsResponse { error_message: None, topics, ..Default::default() }
 }
 
 /// The moving partitions among those asked for, `None` if there are none.
-fn ongoing(topic: &Topic, asked: Option<&[i32]>) -> Option<OngoingTopicReassignment> {
+fn ongoing(
+    name: StrBytes,
+    topic: &Topic,
+    asked: Option<&[i32]>,
+) -> Option<OngoingTopicReassignment> {
     let all = (0..).zip(&topic.partitions);
     let wanted = all.filter(|(index, _)| asked.is_none_or(|asked| asked.contains(index)));
     let partitions: Vec<_> = wanted.filter_map(|(index, p)| moving(index, p)).collect();
-    let name = topic.name.clone();
     (!partitions.is_empty()).then_some(OngoingTopicReassignment { name, partitions })
 }
 

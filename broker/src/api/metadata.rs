@@ -1,7 +1,7 @@
 //! Kafka API: Metadata. Brokers, topics, partitions and their leaders.
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use strandline_metadata::{BrokerRegistration, Topic, Topology};
@@ -12,7 +12,7 @@ use strandline_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use strandline_protocol::messages::{MetadataRequest, MetadataResponse};
-use strandline_resources::TimeSlice;
+use strandline_resources::{LogRateLimit, TimeSlice};
 use strandline_security::{Operation, Resource, check_topic_name};
 use strandline_settings::broker_settings::AUTO_CREATE_TOPICS_ENABLE;
 
@@ -116,6 +116,9 @@ pub fn address(
     let listener = registration.listeners.iter().find(same)?;
     Some(AdvertisedAddress { host: listener.host.to_string(), port: listener.port })
 }
+
+/// The response has no message, so the log names the limit or rule that prevents a new topic.
+static REFUSED_CREATIONS: LazyLock<LogRateLimit<1>> = LazyLock::new(LogRateLimit::default);
 
 struct Answer<'a> {
     broker: &'a Arc<Broker>,
@@ -224,8 +227,23 @@ impl<'a> Answer<'a> {
         if !authorization::is_allowed(broker, context, Operation::Create, cluster) {
             authorization::require(broker, context, Operation::Create, Resource::topic(name))?;
         }
-        match create_topics::auto_create(broker, context, name).await {
-            ErrorCode::None | ErrorCode::TopicAlreadyExists => Ok(()),
+        let Err(refused) = create_topics::auto_create(broker, context, name).await else {
+            return Ok(());
+        };
+        match refused.code {
+            ErrorCode::PolicyViolation => {
+                if let Some(suppressed) = REFUSED_CREATIONS.admit(broker.clock.monotonic()) {
+                    let (tenant, topic) = (context.tenant.name(), &**name);
+                    tracing::warn!(
+                        tenant,
+                        topic,
+                        suppressed,
+                        "cannot create a topic: {}",
+                        refused.message
+                    );
+                }
+                Err(ErrorCode::PolicyViolation)
+            }
             ErrorCode::InvalidTopicException => Err(ErrorCode::InvalidTopicException),
             ErrorCode::ThrottlingQuotaExceeded => Err(ErrorCode::LeaderNotAvailable),
             error => {

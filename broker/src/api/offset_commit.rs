@@ -2,7 +2,7 @@
 //!
 //! Unknown topics, unauthorized topics and oversized offset metadata fail only their own
 //! partitions. A group error fails the whole request. The retention time of old versions overrides
-//! `offsets.retention.minutes`.
+//! `offsets.retention.minutes`. A limit on offsets fails only the partitions that have none yet.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -61,17 +61,34 @@ pub async fn handle(
             generation: request.generation_id_or_member_epoch,
         };
         let knows_epochs = context.api_version >= MEMBER_EPOCHS;
+        let new = broker.groups.split_off_new_offsets(&key, &mut accepted);
         let result = if knows_epochs || !broker.groups.has_epoch(&key, &request.member_id) {
             broker.groups.commit_offsets(&key, member, accepted).await
         } else {
             Err(ErrorCode::UnsupportedVersion.into())
         };
+        let commits_new = result.is_ok() && !new.is_empty();
         settle(knows_epochs, &mut answers, result);
+        if commits_new {
+            let partitions = partitions_of(&new);
+            let result = Box::pin(broker.groups.commit_offsets(&key, member, new)).await;
+            settle_part(knows_epochs, &mut answers, result, |key| partitions.contains(key));
+        }
     }
     OffsetCommitResponse {
         topics: answers.into_iter().map(|answer| answer.response).collect(),
         ..OffsetCommitResponse::default()
     }
+}
+
+fn partitions_of(topics: &[OffsetCommitTopic]) -> HashSet<TopicPartition> {
+    let mut all = HashSet::new();
+    for topic in topics {
+        let key =
+            |o: &OffsetCommit| TopicPartition { topic_id: topic.topic_id, partition: o.partition };
+        all.extend(topic.partitions.iter().map(key));
+    }
+    all
 }
 
 /// The response for a topic, and the topic in the metadata.
@@ -133,6 +150,16 @@ pub(super) fn settle(
     answers: &mut [Answer],
     result: Result<Vec<TopicPartition>, CommitError>,
 ) {
+    settle_part(knows_missing, answers, result, |_| true);
+}
+
+/// As [`settle`], for a commit of those partitions that it `includes`.
+fn settle_part(
+    knows_missing: bool,
+    answers: &mut [Answer],
+    result: Result<Vec<TopicPartition>, CommitError>,
+    includes: impl Fn(&TopicPartition) -> bool,
+) {
     let (error, gone) = match result {
         Ok(unknown) => (None, unknown.into_iter().collect::<HashSet<_>>()),
         Err(CommitError::Code(code)) => (Some(code), HashSet::new()),
@@ -147,7 +174,7 @@ pub(super) fn settle(
         };
         for partition in &mut answer.response.partitions {
             let key = TopicPartition { topic_id: topic.id, partition: partition.partition_index };
-            if partition.error_code != ErrorCode::None.code() {
+            if partition.error_code != ErrorCode::None.code() || !includes(&key) {
                 continue;
             }
             if let Some(error) = error {

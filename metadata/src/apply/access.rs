@@ -1,9 +1,11 @@
 //! ACLs and quotas.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Image;
 use super::limits::Limits;
+use crate::Limit;
 use crate::image::{AclRule, Acls, QuotaEntity, Quotas, ResourcePattern};
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{AclRecord, AddAcls, RemoveAcls, SetQuotas};
@@ -18,6 +20,9 @@ impl Image {
         if there + command.acls.len() > limits.of_tenant(&command.tenant, limits.acls) {
             return Err(Refusal::LimitExceeded);
         }
+        if !command.tenant.is_empty() {
+            self.topology.check_room(&command.tenant, Limit::Acls, self.new_acls(command))?;
+        }
         let acls = self.topology.acls.entry(command.tenant.detached()).or_default();
         let acls: &mut Acls = Arc::make_mut(acls);
         for record in &command.acls {
@@ -26,6 +31,21 @@ impl Image {
         }
         self.topology_changed = true;
         Ok(Reply::Done)
+    }
+
+    /// How many different rules of a command do not exist yet.
+    fn new_acls(&self, command: &AddAcls) -> usize {
+        let rules = command.acls.iter();
+        let rules =
+            rules.filter_map(|record| Some((ResourcePattern::of(record)?, AclRule::of(record))));
+        let existing = self.topology.acls(&command.tenant);
+        let exists = |(pattern, rule): &(ResourcePattern<'_>, AclRule)| {
+            existing.is_some_and(|acls| {
+                let mut covering = acls.covering(pattern.resource_type, pattern.name);
+                covering.any(|(of, rules)| of == *pattern && rules.binary_search(rule).is_ok())
+            })
+        };
+        rules.filter(|rule| !exists(rule)).collect::<BTreeSet<_>>().len()
     }
 
     pub(super) fn remove_acls(&mut self, command: &RemoveAcls) -> Outcome {
@@ -56,6 +76,9 @@ impl Image {
         let former = self.topology.quotas(&command.tenant);
         let is_new = former.is_none_or(|quotas| quotas.get(entity).is_none())
             && command.changes.iter().any(|change| !change.remove);
+        if is_new {
+            self.topology.check_not_deleted(&command.tenant)?;
+        }
         let there = former.map_or(0, |quotas| quotas.len());
         if is_new && there >= limits.of_tenant(&command.tenant, limits.quota_entities) {
             return Err(Refusal::LimitExceeded);

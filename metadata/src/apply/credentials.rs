@@ -1,15 +1,17 @@
 //! Credentials of users.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Image;
 use super::limits::Limits;
+use crate::Limit;
+use crate::image::tenant_counts::tenant_of_user;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{AlterScramCredentials, ScramCredentialRecord};
 
 impl Image {
     pub(super) fn alter_scram_credentials(&mut self, command: &AlterScramCredentials) -> Outcome {
-        let (limits, credentials) = (self.limits(), &mut self.topology.credentials);
+        let (limits, credentials) = (self.limits(), &self.topology.credentials);
         let has_key = (1..=limits.credential_bytes).contains(&command.decoy_key.len());
         if !has_key || !command.credentials.iter().all(|record| is_valid(record, limits)) {
             return Err(Refusal::Malformed);
@@ -22,6 +24,23 @@ impl Image {
         if !new.is_empty() && credentials.len() + new.len() > limits.users {
             return Err(Refusal::LimitExceeded);
         }
+        let mut by_tenant = BTreeMap::new();
+        for user in new {
+            *by_tenant.entry(tenant_of_user(user)).or_insert(0) += 1;
+        }
+        for (tenant, added) in by_tenant {
+            let topology = &self.topology;
+            topology.check_room(tenant, Limit::Users, added)?;
+            // Tenants create their own users, so one without a limit must leave room for others.
+            let used = topology.count(tenant, Limit::Users).unwrap_or(0) + added as u64;
+            if topology.stores_tenants()
+                && topology.limit(tenant, Limit::Users).is_none()
+                && used > limits.of_tenant(tenant, limits.users) as u64
+            {
+                return Err(Refusal::LimitExceeded);
+            }
+        }
+        let credentials = &mut self.topology.credentials;
         credentials.offer_decoy_key(&command.decoy_key);
         for record in &command.credentials {
             credentials.set(record);
@@ -53,6 +72,7 @@ mod tests {
             salt: b"salt".to_vec().into(),
             stored_key: b"stored".to_vec().into(),
             server_key: b"server".to_vec().into(),
+            ..ScramCredentialRecord::default()
         }
     }
 

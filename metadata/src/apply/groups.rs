@@ -7,7 +7,7 @@ use strandline_protocol::codec::StrBytes;
 use super::Image;
 use super::offsets::check_shard;
 use crate::image::offset_expiration::is_idle;
-use crate::image::tables::{GroupEntry, group_shard};
+use crate::image::tables::GroupEntry;
 use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{DeleteGroup, PutGroup, UpdateModernGroup};
@@ -17,7 +17,8 @@ impl Image {
     pub(super) fn put_group(&mut self, command: PutGroup) -> Outcome {
         let record = command.group;
         check_shard(command.shard, &record.group_id)?;
-        self.tables.change(group_shard(&record.group_id), |shard| {
+        self.admit_group(&record.group_id)?;
+        self.tables.change_group(&record.group_id.clone(), |shard| {
             let group = shard.groups.get(&record.group_id);
             if group.is_some_and(|group| record.generation < generation(group)) {
                 return Err(Refusal::IllegalGeneration);
@@ -36,7 +37,8 @@ impl Image {
         if !level::stores_member_principals(self.topology.level) {
             record.members.iter_mut().for_each(|member| member.principal = StrBytes::default());
         }
-        self.tables.change(group_shard(&record.group_id), |shard| {
+        self.admit_group(&record.group_id)?;
+        self.tables.change_group(&record.group_id.clone(), |shard| {
             let group = shard.groups.get(&record.group_id);
             if !command.replaces && group.is_none_or(|group| group.modern.is_none()) {
                 return Err(Refusal::GroupIdNotFound);
@@ -57,7 +59,7 @@ impl Image {
 
     pub(super) fn delete_group(&mut self, command: &DeleteGroup) -> Outcome {
         check_shard(command.shard, &command.group_id)?;
-        self.tables.change(group_shard(&command.group_id), |shard| {
+        self.tables.change_group(&command.group_id, |shard| {
             let group = shard.groups.get(&command.group_id).ok_or(Refusal::GroupIdNotFound)?;
             if !is_idle(group) {
                 return Err(Refusal::NonEmptyGroup);

@@ -42,7 +42,11 @@ impl Image {
                 }
             }
         }
-        self.tables.change(group_shard(&command.group_id), |shard| {
+        let key = &command.group_id;
+        let partitions =
+            known.iter().map(|(id, o)| TopicPartition { topic_id: *id, partition: o.partition });
+        self.admit_offsets(key, partitions, |partition| self.tables.has_offset(key, partition))?;
+        self.tables.change_group(key, |shard| {
             let group = shard.groups.get(&command.group_id);
             let (generation, member_id) = (command.generation_id, &command.member_id);
             let in_transaction = producer_id.is_some();
@@ -76,7 +80,7 @@ impl Image {
     pub(super) fn delete_offsets(&mut self, command: &DeleteOffsets) -> Outcome {
         check_shard(command.shard, &command.group_id)?;
         let in_order = level::orders_offsets(self.topology.level);
-        self.tables.change(group_shard(&command.group_id), |shard| {
+        self.tables.change_group(&command.group_id, |shard| {
             let Some(group) = shard.groups.get_mut(&command.group_id) else {
                 return Err(Refusal::GroupIdNotFound);
             };
@@ -117,7 +121,7 @@ impl Image {
             if !self.tables.shard(table).groups.get(&id).is_some_and(is_due) {
                 continue;
             }
-            self.tables.change(table, |shard| {
+            self.tables.change_group(&id, |shard| {
                 let group = shard.groups.get_mut(&id);
                 if group.is_some_and(|group| expiry.expire(Arc::make_mut(group))) {
                     shard.groups.remove(&id);
@@ -133,7 +137,7 @@ impl Image {
                 || group.pending.values().any(|p| p.has_topic(topic_id))
                 || group.shares.keys().any(|tp| tp.topic_id == *topic_id)
         };
-        for (table, shard) in self.tables.capture().into_iter().enumerate() {
+        for shard in self.tables.capture() {
             let ids: Vec<StrBytes> = shard
                 .groups
                 .iter()
@@ -141,11 +145,8 @@ impl Image {
                 .map(|(id, _)| id.clone())
                 .collect();
             drop(shard);
-            if ids.is_empty() {
-                continue;
-            }
-            self.tables.change(table, |shard| {
-                for id in ids {
+            for id in ids {
+                self.tables.change_group(&id, |shard| {
                     if let Some(group) = shard.groups.get_mut(&id) {
                         let group = Arc::make_mut(group);
                         group.offsets.remove_topic(topic_id);
@@ -155,8 +156,8 @@ impl Image {
                             .for_each(|offsets| offsets.remove_topic(topic_id));
                         group.shares.retain(|tp, _| tp.topic_id != *topic_id);
                     }
-                }
-            });
+                });
+            }
         }
     }
 }

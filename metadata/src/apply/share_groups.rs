@@ -7,7 +7,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use super::Image;
 use super::offsets::check_shard;
 use crate::image::offset_expiration::is_idle;
-use crate::image::tables::{GroupEntry, group_shard};
+use crate::image::tables::GroupEntry;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{ModernGroupRecord, PutSharePartition, SetShareOffsets, SharePartitionRecord};
 
@@ -25,7 +25,10 @@ impl Image {
         let key = TopicPartition { topic_id, partition };
         let topic_partitions = self.partition_count(&command.topic_id);
         let mut state = command.state;
-        self.tables.change(group_shard(&command.group_id), |shard| {
+        if state.epoch == 0 {
+            self.admit_shares(&command.group_id, std::iter::once(key))?;
+        }
+        self.tables.change_group(&command.group_id, |shard| {
             let group = shard.groups.get_mut(&command.group_id);
             let group = group.filter(|group| group.is_share()).ok_or(Refusal::GroupIdNotFound)?;
             match group.shares.get(&key) {
@@ -55,9 +58,13 @@ impl Image {
                 return Err(Refusal::UnknownTopic);
             }
         }
+        self.admit_group(&command.group_id)?;
+        let set = command.partitions.iter().filter(|at| at.start_offset >= 0);
+        let set = set.map(|at| TopicPartition { topic_id: at.topic_id, partition: at.partition });
+        self.admit_shares(&command.group_id, set)?;
         let counts = command.partitions.iter().map(|at| self.partition_count(&at.topic_id));
         let counts: Vec<i32> = counts.collect();
-        self.tables.change(group_shard(&command.group_id), |shard| {
+        self.tables.change_group(&command.group_id, |shard| {
             if let Some(group) = shard.groups.get(&command.group_id) {
                 if !group.is_share() {
                     return Err(Refusal::GroupIdNotFound);
@@ -92,6 +99,15 @@ impl Image {
             }
             Ok(Reply::Done)
         })
+    }
+
+    /// The progress of a share group in a partition counts as an offset.
+    fn admit_shares(
+        &self,
+        key: &str,
+        partitions: impl Iterator<Item = TopicPartition>,
+    ) -> Result<(), Refusal> {
+        self.admit_offsets(key, partitions, |at| self.tables.share_partition(key, at).is_some())
     }
 
     fn partition_count(&self, topic_id: &Uuid) -> i32 {

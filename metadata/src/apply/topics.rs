@@ -14,13 +14,13 @@ use crate::image::{
     DeletedTopic, EPOCHS_PER_LIFE, FormerTopic, ManifestRoot, NO_BROKER, PartitionRegistration,
     PartitionState, Topic,
 };
-use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{
     ConfigChange, CreatePartitions, CreateStoredTopic, CreateTopic, DeleteTopic, ForgetTopic,
     PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart,
 };
 use crate::resource_type;
+use crate::{Limit, level};
 
 impl Image {
     pub(super) fn create_topic(&mut self, index: u64, command: CreateTopic) -> Outcome {
@@ -38,6 +38,8 @@ impl Image {
         if command.partitions.is_empty() || command.partitions.len() > self.limits().partitions {
             return Err(Refusal::InvalidPartitions);
         }
+        self.topology.check_room(&command.tenant, Limit::Topics, 1)?;
+        self.topology.check_room(&command.tenant, Limit::Partitions, command.partitions.len())?;
         let partitions = self.register_partitions(&command.partitions, &[])?;
         let configs: BTreeMap<_, _> = command
             .configs
@@ -46,7 +48,7 @@ impl Image {
             .collect();
         let key = TopicKey::new(&command.tenant, &command.name);
         self.topology.names.insert(key, command.topic_id);
-        self.topology.partitions += partitions.len();
+        self.topology.count_added(&command.tenant, 1, partitions.len());
         let topic = Topic {
             id: command.topic_id,
             tenant: command.tenant,
@@ -70,14 +72,15 @@ impl Image {
         if current != Some(topic.partitions.len()) || !grows {
             return Err(Refusal::InvalidPartitions);
         }
+        self.topology.check_room(&topic.tenant, Limit::Partitions, command.partitions.len())?;
         let mut added = self.register_partitions(&command.partitions, &topic.partitions)?;
         if level::allows(self.topology.level, level::FOURTH) {
             // The store may have objects of partitions with these numbers that a restore gave up.
             let life = topic.partitions[0].leader_epoch / EPOCHS_PER_LIFE;
             added.iter_mut().for_each(|new| new.leader_epoch += life * EPOCHS_PER_LIFE);
         }
+        self.topology.count_added(&topic.tenant, 0, added.len());
         drop(topic);
-        self.topology.partitions += added.len();
         let topic = self.topology.topics.get_mut(&command.topic_id).expect("it was just found");
         Arc::make_mut(topic).partitions.extend(added);
         self.topology_changed = true;
@@ -142,10 +145,10 @@ impl Image {
     /// Removes the topic, every group's offsets for it, and the state of its partitions. The
     /// deletion is remembered until it is forgotten by a command: a broker that crashed before it
     /// deleted its logs knows by the note that it may (I21), and the tier what it still holds.
-    pub(super) fn delete_topic(&mut self, command: &DeleteTopic) -> Outcome {
+    pub(crate) fn delete_topic(&mut self, command: &DeleteTopic) -> Outcome {
         let topic = self.topology.topics.remove(&command.topic_id).ok_or(Refusal::UnknownTopic)?;
         self.topology.names.remove(&TopicKey::new(&topic.tenant, &topic.name));
-        self.topology.partitions -= topic.partitions.len();
+        self.topology.count_deleted(&topic.tenant, topic.partitions.len());
         self.topology_changed = true;
         self.drop_topic_offsets(&topic.id);
         let mut tiered = Vec::new();
@@ -185,6 +188,7 @@ impl Image {
         if topic_id == Uuid::ZERO || self.topology.topic(&topic_id).is_some() {
             return Err(Refusal::TopicExists);
         }
+        self.topology.check_not_deleted(&command.tenant)?;
         let reserved = DeletedTopic {
             topic_id,
             tenant: command.tenant,
@@ -212,6 +216,9 @@ impl Image {
         }
         // Without the note its objects may be gone.
         if !self.tables.deleted_topics().contains_key(&topic_id) {
+            return Err(Refusal::UnknownTopic);
+        }
+        if origins.iter().chain([&topic_id]).any(|id| self.topology.is_erased(id)) {
             return Err(Refusal::UnknownTopic);
         }
         let created = self.create_topic(index, topic)?;
@@ -265,6 +272,7 @@ impl Image {
     }
 
     pub(super) fn set_configs(&mut self, command: SetConfigs) -> Outcome {
+        self.check_tenant_link(&command)?;
         if command.resource_type == resource_type::TOPIC {
             let topic = self.topology.topic_by_name(&command.tenant, &command.resource_name);
             let topic_id = topic.ok_or(Refusal::UnknownTopic)?.id;
@@ -273,6 +281,9 @@ impl Image {
             change_configs(Arc::make_mut(&mut topic.configs), &command.changes);
             self.elect_missing_leaders(&topic_id);
         } else {
+            if command.changes.iter().any(|change| change.value.is_some()) {
+                self.topology.check_not_deleted(&command.tenant)?;
+            }
             let key = ResourceKey {
                 resource_type: command.resource_type,
                 tenant: command.tenant,

@@ -18,8 +18,8 @@ use strandline_protocol::codec::StrBytes;
 
 use super::Image;
 use super::offsets::check_shard;
+use crate::Limit;
 use crate::image::TransactionState;
-use crate::image::tables::group_shard;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::*;
 
@@ -33,11 +33,14 @@ impl Image {
         let is_new = command.producer_id < 0;
         let mut record = match self.tables.transaction(&command.transactional_id) {
             // What a producer had whose transactional id is forgotten says nothing.
-            None => TransactionRecord {
-                transactional_id: command.transactional_id.detached(),
-                producer_id: self.new_producer_id(),
-                ..TransactionRecord::default()
-            },
+            None => {
+                self.admit_to_tables(&command.transactional_id, Limit::TransactionalIds, 1)?;
+                TransactionRecord {
+                    transactional_id: command.transactional_id.detached(),
+                    producer_id: self.new_producer_id(),
+                    ..TransactionRecord::default()
+                }
+            }
             Some(known) if !is_new && had == previous(&known) => return Ok(producer(&known)),
             Some(known) if !is_new && had != current(&known) => {
                 return Err(Refusal::ProducerFenced);
@@ -165,7 +168,7 @@ impl Image {
                 record.is_unused(self.timestamp, command.retention_ms)
             };
             if self.tables.transaction(id).is_some_and(is_due) {
-                self.tables.change(group_shard(id), |shard| shard.transactions.remove(id));
+                self.tables.remove_transaction(id);
             }
         }
         Ok(Reply::Done)
@@ -196,7 +199,7 @@ impl Image {
     /// Offsets of the transaction count from now on, or never.
     fn decide_offsets(&mut self, record: &TransactionRecord, committed: bool) {
         for group_id in &record.groups {
-            self.tables.change(group_shard(group_id), |shard| {
+            self.tables.change_group(group_id, |shard| {
                 let Some(group) = shard.groups.get_mut(group_id) else {
                     return;
                 };
@@ -216,10 +219,7 @@ impl Image {
     fn put_transaction(&mut self, mut record: TransactionRecord) -> Reply {
         record.update_timestamp = self.timestamp;
         let reply = producer(&record);
-        let id = record.transactional_id.clone();
-        self.tables.change(group_shard(&id), |shard| {
-            shard.transactions.insert(id, Arc::new(record));
-        });
+        self.tables.put_transaction(record);
         reply
     }
 }

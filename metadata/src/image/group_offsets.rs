@@ -6,11 +6,25 @@ use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::tables::CommittedOffset;
 
+/// Memory of an offset, with the unused capacity of its list.
+pub(super) const OFFSET_BYTES: u64 = 48;
+
+/// Memory of a topic's list: its place in the map, and its smallest allocation.
+pub(super) const TOPIC_BYTES: u64 = 192;
+
+/// Memory of the [`OffsetExtras`] with this metadata.
+pub(super) fn extras_bytes(metadata: &str) -> u64 {
+    48 + metadata.len() as u64
+}
+
 /// Offsets by topic and partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct GroupOffsets {
     /// Each list is sorted by partition and not empty.
     topics: BTreeMap<Uuid, Vec<StoredOffset>>,
+    len: u64,
+    /// The sum of [`StoredOffset::bytes`].
+    offset_bytes: u64,
 }
 
 /// One committed offset.
@@ -45,6 +59,10 @@ impl OffsetExtras {
 }
 
 impl StoredOffset {
+    fn bytes(&self) -> u64 {
+        OFFSET_BYTES + self.extras.as_ref().map_or(0, |extras| extras_bytes(&extras.metadata))
+    }
+
     pub(crate) fn metadata(&self) -> &str {
         self.extras.as_ref().map_or("", |extras| &extras.metadata)
     }
@@ -78,6 +96,15 @@ impl GroupOffsets {
         self.topics.is_empty()
     }
 
+    pub(crate) fn len(&self) -> u64 {
+        self.len
+    }
+
+    /// An estimate of their memory.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.offset_bytes + TOPIC_BYTES * self.topics.len() as u64
+    }
+
     pub(crate) fn get(&self, topic_id: &Uuid, partition: i32) -> Option<&StoredOffset> {
         let offsets = self.topics.get(topic_id)?;
         let at = offsets.binary_search_by_key(&partition, |offset| offset.partition).ok()?;
@@ -86,19 +113,33 @@ impl GroupOffsets {
 
     pub(crate) fn set(&mut self, topic_id: Uuid, offset: StoredOffset) {
         let offsets = self.topics.entry(topic_id).or_default();
+        self.len += 1;
+        self.offset_bytes += offset.bytes();
         // Commits come in ascending order as a rule.
         if offsets.last().is_none_or(|last| last.partition < offset.partition) {
             offsets.push(offset);
             return;
         }
         match offsets.binary_search_by_key(&offset.partition, |stored| stored.partition) {
-            Ok(at) => offsets[at] = offset,
+            Ok(at) => {
+                self.len -= 1;
+                self.offset_bytes -= std::mem::replace(&mut offsets[at], offset).bytes();
+            }
             Err(at) => offsets.insert(at, offset),
         }
     }
 
     pub(crate) fn remove(&mut self, topic_id: &Uuid, partition: i32) {
-        self.retain(|topic, offset| topic != topic_id || offset.partition != partition);
+        let Some(offsets) = self.topics.get_mut(topic_id) else {
+            return;
+        };
+        if let Ok(at) = offsets.binary_search_by_key(&partition, |offset| offset.partition) {
+            self.len -= 1;
+            self.offset_bytes -= offsets.remove(at).bytes();
+        }
+        if offsets.is_empty() {
+            self.topics.remove(topic_id);
+        }
     }
 
     pub(crate) fn has_topic(&self, topic_id: &Uuid) -> bool {
@@ -107,6 +148,7 @@ impl GroupOffsets {
 
     pub(crate) fn remove_topic(&mut self, topic_id: &Uuid) {
         self.topics.remove(topic_id);
+        self.recount();
     }
 
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(&Uuid, &StoredOffset) -> bool) {
@@ -114,6 +156,12 @@ impl GroupOffsets {
             offsets.retain(|offset| keep(topic_id, offset));
         }
         self.topics.retain(|_, offsets| !offsets.is_empty());
+        self.recount();
+    }
+
+    fn recount(&mut self) {
+        self.len = self.topics.values().map(|offsets| offsets.len() as u64).sum();
+        self.offset_bytes = self.iter().map(|(_, offset)| offset.bytes()).sum();
     }
 
     /// All offsets by topic id and partition.

@@ -17,7 +17,10 @@ use super::group_offsets::{GroupOffsets, StoredOffset};
 use super::modern_group::ModernGroup;
 use super::offset_expiration::{OffsetExpiration, is_idle};
 use super::sharded::{SHARDS, ShardKey};
+use super::table_usage::{TableUsage, Usage};
 use super::topology::{COORDINATOR_SHARDS, Topology, group_hash};
+use super::usage::MeteredUsage;
+use crate::Limit;
 use crate::records::{GroupRecord, SharePartitionRecord, TransactionRecord};
 
 /// Read access to the tables. A clone reads the same tables; what it sees is at least as new as
@@ -26,6 +29,8 @@ use crate::records::{GroupRecord, SharePartitionRecord, TransactionRecord};
 pub struct Tables {
     shards: Arc<[RwLock<Arc<TableShard>>]>,
     deleted: Arc<RwLock<DeletedTopics>>,
+    metered: Arc<RwLock<Arc<MeteredUsage>>>,
+    usage: Arc<RwLock<TableUsage>>,
 }
 
 /// Deleted topics by id.
@@ -143,11 +148,42 @@ impl PartitionState {
 
 impl Default for Tables {
     fn default() -> Self {
-        Self { shards: (0..SHARDS).map(|_| RwLock::default()).collect(), deleted: Arc::default() }
+        Self {
+            shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
+            deleted: Arc::default(), metered: Arc::default(),
+            usage: Arc::default(),
+        }
     }
 }
 
 impl Tables {
+    /// How many groups, offsets or transactional ids a tenant has; `None` for other limits.
+    pub fn count(&self, tenant: &str, limit: Limit) -> Option<u64> {
+        let usage = self.usage.read().of_tenant(tenant);
+        match limit {
+            Limit::Groups => Some(usage.groups),
+            Limit::Offsets => Some(usage.offsets),
+            Limit::TransactionalIds => Some(usage.transactional_ids),
+            _ => None,
+        }
+    }
+
+    /// An estimate of the memory of stored groups and their offsets, in bytes: of all groups, and
+    /// of those of `tenant`.
+    pub fn offset_bytes(&self, tenant: &str) -> (u64, u64) {
+        let usage = self.usage.read();
+        (usage.bytes, usage.of_tenant(tenant).bytes)
+    }
+
+    /// Whether a group has an offset for a partition: committed, or in an open transaction.
+    pub(crate) fn has_offset(&self, group_id: &str, partition: &TopicPartition) -> bool {
+        let TopicPartition { topic_id, partition } = partition;
+        self.group_shard(group_id).groups.get(group_id).is_some_and(|group| {
+            group.offsets.get(topic_id, *partition).is_some()
+                || group.has_pending(topic_id, *partition)
+        })
+    }
+
     /// The offset that `group_id` committed for a partition.
     pub fn committed_offset(
         &self,
@@ -227,6 +263,11 @@ impl Tables {
         let shard = self.group_shard(group_id);
         let shares = shard.groups.get(group_id).into_iter().flat_map(|group| &group.shares);
         shares.map(|(partition, state)| (*partition, Arc::clone(state))).collect()
+    }
+
+    /// Whether a share group has this id.
+    pub fn is_share_group(&self, group_id: &str) -> bool {
+        self.group_shard(group_id).groups.get(group_id).is_some_and(|group| group.is_share())
     }
 
     /// Whether there is a record or an offset of this group.
@@ -315,14 +356,61 @@ impl Tables {
         change(Arc::make_mut(&mut self.deleted.write()))
     }
 
+    /// What tenants have used in recent hours.
+    pub fn metered(&self) -> Arc<MeteredUsage> {
+        self.metered.read().clone()
+    }
+
+    pub(crate) fn change_metered(&self, change: impl FnOnce(&mut MeteredUsage)) {
+        change(Arc::make_mut(&mut self.metered.write()));
+    }
+
     /// A consistent copy of a shard.
     pub(crate) fn shard(&self, shard: usize) -> Arc<TableShard> {
         self.shards[shard].read().clone()
     }
 
-    /// Changes one shard. Called by `apply` only.
+    /// Changes one shard. Called by `apply` only. Groups and transactional ids are added, changed
+    /// and removed with the methods below, which count them.
     pub(crate) fn change<T>(&self, shard: usize, change: impl FnOnce(&mut TableShard) -> T) -> T {
         change(Arc::make_mut(&mut self.shards[shard].write()))
+    }
+
+    /// Changes the shard of a group. `change` must not touch other groups.
+    pub(crate) fn change_group<T>(
+        &self,
+        key: &str,
+        change: impl FnOnce(&mut TableShard) -> T,
+    ) -> T {
+        let measure = |shard: &TableShard| {
+            shard.groups.get(key).map(|group| Usage::of_group(key, group)).unwrap_or_default()
+        };
+        let (before, result, after) =
+            self.change(group_shard(key), |shard| (measure(shard), change(shard), measure(shard)));
+        if before != after {
+            self.usage.write().replace(key, before, after);
+        }
+        result
+    }
+
+    pub(crate) fn put_transaction(&self, record: TransactionRecord) {
+        let key = record.transactional_id.clone();
+        let put = |shard: &mut TableShard| shard.transactions.insert(key.clone(), Arc::new(record));
+        if self.change(group_shard(&key), put).is_none() {
+            self.usage.write().replace(&key, Usage::default(), Usage::TRANSACTIONAL_ID);
+        }
+    }
+
+    pub(crate) fn remove_transaction(&self, key: &str) {
+        if self.change(group_shard(key), |shard| shard.transactions.remove(key)).is_some() {
+            self.usage.write().replace(key, Usage::TRANSACTIONAL_ID, Usage::default());
+        }
+    }
+
+    /// Counts all groups and transactional ids again, after changes with [`Self::change`].
+    pub(crate) fn recount(&self) {
+        let usage = TableUsage::of_shards(self.capture().iter().map(|shard| &**shard));
+        *self.usage.write() = usage;
     }
 
     /// Pointers to all shards. Called between two entries it is one consistent state.
@@ -341,6 +429,7 @@ impl Tables {
             *place.write() = Arc::new(shard);
         }
         *self.deleted.write() = Arc::new(deleted);
+        self.recount();
     }
 
     /// Replaces everything by what `other` holds.
@@ -349,6 +438,8 @@ impl Tables {
             *place.write() = shard.read().clone();
         }
         *self.deleted.write() = other.deleted.read().clone();
+        *self.metered.write() = other.metered();
+        self.recount();
     }
 
     /// Holds back changes of the shard; a cloned pointer would make them copy it.

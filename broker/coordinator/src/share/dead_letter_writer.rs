@@ -193,13 +193,17 @@ impl DeadLetterWriter {
                 configs,
                 ..Default::default()
             };
-            client
+            let created = client
                 .request(&CreateTopicsRequest {
                     topics: vec![topic],
                     timeout_ms: 10_000,
                     validate_only: false,
                 })
                 .await?;
+            if let Some(failed) = created.topics.first().filter(|topic| topic.error_code != 0) {
+                let reason = failed.error_message.as_deref().unwrap_or_default();
+                ensure!(find().is_some(), "cannot create topic `{name}`: {reason}");
+            }
         }
         let topic = find().with_context(|| {
             format!("topic `{name}` does not exist. Create it with {}=true", IS_QUEUE.name)

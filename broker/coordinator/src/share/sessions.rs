@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use parking_lot::Mutex;
+use strandline_metadata::tenant_of_key;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 
@@ -60,7 +61,7 @@ impl ShareSessions {
         let key = (consumer.0.clone(), consumer.1.clone());
         let mut sessions = self.sessions.lock();
         if epoch == INITIAL_EPOCH {
-            if sessions.len() >= self.max && !sessions.contains_key(&key) {
+            if !sessions.contains_key(&key) && !self.has_room(&sessions, tenant_of_key(&key.0)) {
                 return Err(ErrorCode::ShareSessionLimitReached);
             }
             let partitions = Vec::new();
@@ -90,6 +91,15 @@ impl ShareSessions {
             session.partitions.rotate_left(1);
         }
         Ok(Opened { partitions: session.partitions.clone(), is_final: false })
+    }
+
+    /// A tenant may have as many sessions as remain free.
+    fn has_room(&self, sessions: &HashMap<Consumer, Session>, tenant: &str) -> bool {
+        let own = match tenant {
+            "" => 0,
+            _ => sessions.keys().filter(|(group, _)| tenant_of_key(group) == tenant).count(),
+        };
+        sessions.len() + own < self.max
     }
 
     /// Checks the epoch of a ShareAcknowledge request.

@@ -15,6 +15,7 @@ use strandline_replica::{DelayedFetch, Partition};
 use tokio::sync::{Notify, watch};
 
 use super::share_partition::{ShareLimits, SharePartition};
+use crate::admission::{OffsetMemory, log_if_limit, log_refusal};
 
 type Key = (StrBytes, TopicPartition);
 
@@ -24,6 +25,7 @@ pub struct SharePartitions {
     metadata: Metadata,
     clock: Arc<dyn Clock>,
     archived: Counter,
+    memory: OffsetMemory,
     /// Notified when records are abandoned.
     pub(super) abandoned: Notify,
     partitions: Mutex<HashMap<Key, Arc<LeaderSharePartition>>>,
@@ -51,8 +53,20 @@ struct LockedState {
 }
 
 impl SharePartitions {
-    pub fn new(metadata: Metadata, clock: Arc<dyn Clock>, archived: Counter) -> Self {
-        Self { metadata, clock, archived, abandoned: Notify::new(), partitions: Mutex::default() }
+    pub fn new(
+        metadata: Metadata,
+        clock: Arc<dyn Clock>,
+        archived: Counter,
+        memory: OffsetMemory,
+    ) -> Self {
+        Self {
+            metadata,
+            clock,
+            archived,
+            memory,
+            abandoned: Notify::new(),
+            partitions: Mutex::default(),
+        }
     }
 
     /// The state of a group in a partition that this broker leads; `None` if the group has not begun there.
@@ -117,7 +131,7 @@ impl SharePartitions {
     /// before anything is read: a new leader must not choose another one.
     ///
     /// # Errors
-    /// Another broker leads the partition, or there is no such group.
+    /// Another broker leads the partition, there is no such group, or it may have no more offsets.
     pub async fn begin(
         &self,
         group: &StrBytes,
@@ -125,6 +139,10 @@ impl SharePartitions {
         start_offset: i64,
     ) -> Result<(), ErrorCode> {
         let leader_epoch = partition.leader_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        if let Err(reason) = self.memory.check(&self.metadata, group) {
+            log_refusal(group, &reason);
+            return Err(ErrorCode::PolicyViolation);
+        }
         let tp = partition.topic_partition();
         let state = SharePartitionRecord {
             start_offset,
@@ -138,7 +156,10 @@ impl SharePartitions {
             leader_epoch,
             state,
         };
-        self.metadata.propose(command).await.map(drop).map_err(|error| code(&error))
+        self.metadata.propose(command).await.map(drop).map_err(|error| {
+            log_if_limit(&self.metadata, group, &error);
+            code(&error)
+        })
     }
 
     /// Changes a share partition, and returns when everything that the result depends on is durable.
@@ -264,6 +285,7 @@ impl LeaderSharePartition {
 fn code(error: &ProposeError) -> ErrorCode {
     match error {
         ProposeError::Refused(Refusal::UnknownTopic) => ErrorCode::UnknownTopicOrPartition,
+        ProposeError::Refused(Refusal::TenantLimit(_)) => ErrorCode::PolicyViolation,
         _ => ErrorCode::NotLeaderOrFollower,
     }
 }

@@ -158,6 +158,7 @@ pub(super) fn options() -> GroupCoordinatorOptions {
         share_heartbeat_interval: Duration::from_secs(5),
         session_timeout_ms: 1..=1_800_000,
         offset_metadata_bytes_max: 4096,
+        offset_memory: OffsetMemory { bytes_max: 1 << 30 },
         offsets_retention: Duration::from_secs(7 * 24 * 3600),
         retention_check_interval: Duration::from_secs(600),
     }

@@ -191,7 +191,8 @@ impl World {
                 || AnyGroup::Classic(group::ClassicGroup::new(GROUP.into(), self.options.group));
             let machine =
                 AnyGroup::restore(&self.metadata.tables(), GROUP, context).unwrap_or_else(new);
-            Slot::new(1, machine, self.memory.pool(PoolName::Coordinators).reservation())
+            let pool = self.memory.pool(PoolName::Coordinators).clone();
+            Slot::new(1, machine, crate::group_memory::GroupMemory::new(pool).reservation("g"))
         });
         slot.handle(context, 0, input);
     }

@@ -131,7 +131,9 @@ pub(crate) fn transaction_error(error: &ProposeError) -> ErrorCode {
             | Refusal::IllegalGeneration
             | Refusal::StaleMemberEpoch),
         ) => refusal.error_code(),
-        ProposeError::Refused(_) | ProposeError::TooLarge { .. } => ErrorCode::UnknownServerError,
+        ProposeError::Refused(_) | ProposeError::TooLarge { .. } => {
+            crate::admission::limit_error(error).unwrap_or(ErrorCode::UnknownServerError)
+        }
         // Clients look for the coordinator again.
         _ => ErrorCode::CoordinatorNotAvailable,
     }

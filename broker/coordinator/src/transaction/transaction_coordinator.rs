@@ -118,7 +118,11 @@ impl TransactionCoordinator {
             };
             match metadata.propose(command).await {
                 Err(ProposeError::Refused(Refusal::ConcurrentTransactions)) => {}
-                done => return producer(&done.map_err(|error| transaction_error(&error))?),
+                Ok(reply) => return producer(&reply),
+                Err(error) => {
+                    crate::admission::log_if_limit(metadata, transactional_id, &error);
+                    return Err(transaction_error(&error));
+                }
             }
             let record = metadata.tables().transaction(transactional_id);
             let is_ongoing = |record: &Arc<TransactionRecord>| {

@@ -30,6 +30,11 @@ impl<'a> ControllerMutationQuota<'a> {
         taken.is_ok()
     }
 
+    /// The partitions that a full budget holds; `None` without a quota.
+    pub fn burst(&self) -> Option<usize> {
+        self.charge.map(|charge| self.quotas.mutation_burst(charge))
+    }
+
     /// How long the client has to pause, for the response.
     pub fn throttle_time_ms(&self) -> i32 {
         i32::try_from(self.pause.as_millis()).unwrap_or(i32::MAX)
