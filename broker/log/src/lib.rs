@@ -20,7 +20,7 @@
 //! |---|---|
 //! | [`format`] | the bytes, with tables |
 //! | `store` | files, the account of space, tail cache, footers; knows no logs |
-//! | `journal` | writer, recovery, recycling, copy-forward |
+//! | `journal` | writer, recovery, recycling, copy-forward, purge |
 //! | `partition` | one log: append, read, truncate, segments, producers, epochs, time; `queued_log` is what the writer sees of it |
 //! | [`compaction`] | which records of a compacted topic stay, and a pass over a log |
 //! | [`disk`] | the seam to the disk, and the simulated one |
@@ -51,7 +51,7 @@ pub use disk::{Disk, OsDisk};
 pub use error::{AppendError, LogError, ReadError};
 pub use journal::recovery::{Corruption, DamagedRange, RecoveryReport, TornEnd};
 pub use journal::stats::JournalStats;
-pub use journal::{Backfill, Journal};
+pub use journal::{Backfill, Journal, Purge, PurgeError};
 pub use linked_transactions::{LINKED_PRODUCER_IDS, LinkedOutcome, LinkedTransactions};
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;

@@ -19,7 +19,6 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_protocol::record_batch::batch_headers;
@@ -46,6 +45,7 @@ use crate::partition::journal_core::{ColdStream, JournalCore};
 use crate::partition::run_reader::RunReader;
 use crate::partition::state_records;
 use crate::store::counters::Counters;
+use crate::store::files::FreeSlot;
 
 /// Files in use may be twice as large as what lives in them, and this many files more, before dead
 /// bytes are a reason to copy while there is space.
@@ -71,9 +71,7 @@ impl Housekeeper {
         let Some(_cold) = ColdStream::take(&core) else {
             return Ok(false);
         };
-        let (one, several) = store.room_for_copy();
-        let limits = CopyLimits { block: store.block, group: group_budget(&core), one, several };
-        let slot = match CopyPlan::choose(self.victims(is_short), limits) {
+        let slot = match CopyPlan::choose(self.victims(is_short), self.copy_limits()) {
             Some(plan) => {
                 // An unused file is as good if it costs no more than half of the gain.
                 let whole = 2 * account.file_size.saturating_sub(plan.bytes) <= plan.gain();
@@ -86,10 +84,20 @@ impl Housekeeper {
             self.fruitless = now;
             return Ok(false);
         };
+        self.copy(plan, slot)
+    }
+
+    pub(super) fn copy_limits(&self) -> CopyLimits {
+        let (one, several) = self.core.store.room_for_copy();
+        CopyLimits { block: self.core.store.block, group: group_budget(&self.core), one, several }
+    }
+
+    /// Carries a plan out; false if the same plan would fail again. The caller holds the cold stream.
+    pub(super) fn copy(&self, plan: CopyPlan, slot: FreeSlot) -> Result<bool, LogError> {
         let mut copy = FileCopy {
             housekeeper: self,
             victims: plan.victims,
-            open: OpenFile::open(&core, slot, Stream::Cold)?,
+            open: OpenFile::open(&self.core, slot, Stream::Cold)?,
             held: Vec::new(),
         };
         if !copy.run(&plan.items)? {
@@ -181,19 +189,8 @@ impl FileCopy<'_> {
         }
         write_all_at(&*self.open.handle, group.buffer.as_ref(), position)
             .map_err(io("write", &self.open.file.path))?;
-        self.slow_down(bytes);
+        core.store.pace(bytes);
         Ok(Some(done))
-    }
-
-    /// Copies are not in a hurry while there is space.
-    fn slow_down(&self, bytes: u64) {
-        let store = &self.housekeeper.core.store;
-        let rate = store.options.copy_bytes_per_second;
-        if !store.options.threads || rate == 0 || store.space.account().is_short() {
-            return;
-        }
-        let pause = Duration::from_millis(bytes.saturating_mul(1000) / rate);
-        store.work.wait_for(store.work.count(), pause);
     }
 
     /// Abandons the copy. The source files are all still intact.

@@ -135,6 +135,23 @@ impl CopyPlan {
         None
     }
 
+    /// Empties the first of the victims even if that frees nothing, and as many of those after it
+    /// as fit into the copy. `None` if there is no room for a copy of the first.
+    pub(super) fn at_any_price(mut victims: Vec<Victim>, limits: CopyLimits) -> Option<Self> {
+        let (mut chosen, _) = limits.fill(&victims);
+        if chosen.first() != Some(&0) {
+            chosen = vec![0];
+        }
+        let (mut items, mut bytes) = limits.lay_out(&victims, &chosen);
+        while bytes > limits.size(chosen.len()) {
+            let _ = chosen.pop().filter(|last| *last > 0)?;
+            (items, bytes) = limits.lay_out(&victims, &chosen);
+        }
+        let mut index = 0..;
+        victims.retain(|_| index.next().is_some_and(|at| chosen.contains(&at)));
+        Some(Self { victims, items, bytes })
+    }
+
     /// Bytes that the copy frees.
     pub(super) fn gain(&self) -> u64 {
         let sizes = self.victims.iter().map(|v| v.pin.0.size());

@@ -8,6 +8,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 
 use super::logs::Logs;
+use super::purge::Purge;
 use super::recovery::{self, RecoveryReport};
 use super::restore::{new_core, restore};
 use super::stats::JournalStats;
@@ -147,6 +148,28 @@ impl Journal {
             waiting.push((log, ticket));
         }
         waiting.iter().try_for_each(|(log, ticket)| log.wait_published(*ticket))
+    }
+
+    /// Begins to remove every byte of the logs that were deleted so far from the files and the tail
+    /// cache. It replaces a purge that is still running, which then never ends. Blocks while logs
+    /// are being deleted.
+    #[must_use]
+    pub fn purge(&self) -> Purge {
+        let _one = self.logs.lifecycle.lock();
+        self.request_purge(self.core.store.files.number_end())
+    }
+
+    /// Continues a purge that has failed.
+    #[must_use]
+    pub fn retry_purge(&self, failed: &Purge) -> Purge {
+        self.request_purge(failed.boundary)
+    }
+
+    fn request_purge(&self, boundary: u64) -> Purge {
+        let purge = Purge::new(boundary);
+        *self.logs.purge.lock() = Some(purge.clone());
+        self.core.store.work.notify();
+        purge
     }
 
     /// The log of a partition, if there is one.

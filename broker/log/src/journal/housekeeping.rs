@@ -18,6 +18,7 @@ use std::time::Duration;
 use strandline_protocol::{TopicPartition, panics};
 
 use super::logs::Logs;
+use super::purge::PurgePass;
 use crate::error::LogError;
 use crate::format::footer::FileIndex;
 use crate::partition::PartitionLog;
@@ -40,11 +41,12 @@ pub(crate) struct Housekeeper {
     pub(super) logs: Arc<Logs>,
     /// Bytes in files, live ones and free ones when nothing was worth a copy.
     pub(super) fruitless: (u64, u64, u64),
+    pub(super) pass: Option<PurgePass>,
 }
 
 impl Housekeeper {
     pub(crate) fn new(core: Arc<JournalCore>, logs: Arc<Logs>) -> Self {
-        Self { core, logs, fruitless: (0, 0, 0) }
+        Self { core, logs, fruitless: (0, 0, 0), pass: None }
     }
 
     /// Works until the journal stops or closes.
@@ -67,7 +69,11 @@ impl Housekeeper {
     pub(crate) fn maintain(&mut self) -> bool {
         match self.try_maintain() {
             Ok(done) => done,
-            Err(LogError::Stopped | LogError::NoSpace) => false,
+            Err(LogError::Stopped) => false,
+            Err(LogError::NoSpace) => {
+                self.stall_purge();
+                false
+            }
             Err(error) => {
                 self.core.fail(&error);
                 false
@@ -88,7 +94,7 @@ impl Housekeeper {
                 store.end_loan();
             }
             let made_room = store.space.account().is_short() && store.shorten_files()?;
-            done = made_room || self.copy_forward()? || store.prepare_file()?;
+            done = made_room || self.copy_forward()? || store.prepare_file()? || self.purge()?;
         }
         if done {
             let _ = store.update_level();

@@ -11,6 +11,7 @@ mod handle;
 mod housekeeping;
 mod logs;
 mod open_file;
+mod purge;
 pub(crate) mod recovery;
 mod restore;
 pub(crate) mod rewrite;
@@ -21,3 +22,4 @@ mod writer;
 
 pub use self::backfill::Backfill;
 pub use self::handle::Journal;
+pub use self::purge::{Purge, PurgeError};

@@ -96,7 +96,9 @@ pub(super) fn restore(
     report: &mut RecoveryReport,
 ) -> Result<Logs, LogError> {
     let store = &core.store;
-    store.files.restore(recovered.next_number, recovered.next_slot);
+    let in_use = recovered.files.iter().map(|file| &file.slot);
+    let slots = in_use.chain(&recovered.free).chain(recovered.wipe.iter().map(|(slot, _)| slot));
+    store.files.restore((recovered.next_number, recovered.next_slot), slots.map(|of| of.slot));
     let mut unsealed = Vec::new();
     let unflushed = |f: &&RecoveredFile| f.newest || f.unsealed.is_some();
     let unflushed = recovered.files.iter().filter(unflushed);

@@ -104,13 +104,17 @@ impl Writer {
 
     /// Writes one group and publishes it.
     pub(crate) fn step(&mut self, core: &JournalCore) -> Progress {
-        core.queue.take(&mut self.waiting, &mut self.recycles);
-        if core.is_stopped() || (self.waiting.is_empty() && self.recycles.is_empty()) {
+        let roll = core.queue.take(&mut self.waiting, &mut self.recycles);
+        let is_idle = self.waiting.is_empty() && self.recycles.is_empty() && roll.is_none();
+        if core.is_stopped() || is_idle {
             return Progress::Idle;
         }
         // Everything that may hang counts: files are also taken into use and sealed here.
         core.store.options.writing.start(core.store.clock.monotonic());
-        let written = self.write_group(core);
+        let written = match roll {
+            Some(file) => self.roll_on_request(core, file),
+            None => self.write_group(core),
+        };
         core.store.options.writing.stop();
         match written {
             Ok(progress) => progress,
@@ -119,6 +123,15 @@ impl Writer {
                 Progress::Idle
             }
         }
+    }
+
+    fn roll_on_request(&mut self, core: &JournalCore, file: u64) -> Result<Progress, LogError> {
+        if self.open.as_ref().is_some_and(|open| open.file.number == file) {
+            let _ = self.roll(core)?;
+        }
+        core.queue.end_roll();
+        core.durable.notify();
+        Ok(Progress::Made)
     }
 
     fn write_group(&mut self, core: &JournalCore) -> Result<Progress, LogError> {
@@ -288,6 +301,7 @@ impl Writer {
         let open = OpenFile::open(core, next, Stream::Hot)?;
         let left = open.builder.remaining(0);
         store.space.open.store(left, Ordering::Relaxed);
+        core.hot_file.store(open.file.number, Ordering::Release);
         self.open = Some(open);
         store.work.notify();
         let _ = store.update_level();

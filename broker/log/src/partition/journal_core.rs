@@ -28,6 +28,8 @@ pub(crate) struct JournalCore {
     pub(crate) metadata_index: AtomicU64,
     /// Number of the last sealed cold file.
     pub(crate) last_cold_file: AtomicU64,
+    /// Number of the hot file that was opened last.
+    pub(crate) hot_file: AtomicU64,
     /// Sequence of the next group of either stream.
     pub(crate) sequence: AtomicU64,
     pub(crate) stopped: AtomicBool,
@@ -51,6 +53,7 @@ impl JournalCore {
             queue: WriterQueue::default(),
             metadata_index: AtomicU64::new(index),
             last_cold_file: AtomicU64::new(cold),
+            hot_file: AtomicU64::new(0),
             sequence: AtomicU64::new(sequence),
             stopped: AtomicBool::new(false),
             stalled_since: AtomicU64::new(0),

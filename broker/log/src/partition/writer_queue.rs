@@ -18,6 +18,8 @@ pub(crate) struct WriterQueue {
 struct QueueState {
     logs: VecDeque<QueuedLog>,
     recycles: Vec<u64>,
+    /// The hot file that is to be sealed before it is full.
+    roll: Option<u64>,
     sleeping: bool,
     closed: bool,
 }
@@ -41,17 +43,42 @@ impl WriterQueue {
         let _ = self.ready.notify_one();
     }
 
-    pub(crate) fn take(&self, logs: &mut VecDeque<QueuedLog>, recycles: &mut Vec<u64>) {
+    /// Asks the writer to seal a hot file, if it is still the open one.
+    pub(crate) fn request_roll(&self, file: u64) {
+        self.state.lock().roll = Some(file);
+        self.wake();
+    }
+
+    pub(crate) fn requested_roll(&self) -> Option<u64> {
+        self.state.lock().roll
+    }
+
+    /// The writer has sealed the file, or had no space for the next one.
+    pub(crate) fn end_roll(&self) {
+        self.state.lock().roll = None;
+    }
+
+    /// Moves what waits to the writer. Answers the file that it is asked to seal.
+    pub(crate) fn take(
+        &self,
+        logs: &mut VecDeque<QueuedLog>,
+        recycles: &mut Vec<u64>,
+    ) -> Option<u64> {
         let mut state = self.state.lock();
         logs.append(&mut state.logs);
         recycles.append(&mut state.recycles);
+        state.roll
     }
 
     /// Sleeps until there is something to write; false when the queue was closed and is empty.
     /// `timeout` bounds the sleep of a writer that holds back entries for lack of space.
     pub(crate) fn wait(&self, timeout: Option<Duration>) -> bool {
         let mut state = self.state.lock();
-        while state.logs.is_empty() && state.recycles.is_empty() && !state.closed {
+        while state.logs.is_empty()
+            && state.recycles.is_empty()
+            && state.roll.is_none()
+            && !state.closed
+        {
             state.sleeping = true;
             match timeout {
                 None => self.ready.wait(&mut state),

@@ -130,8 +130,23 @@ struct Table {
     free: VecDeque<FreeSlot>,
     /// Recycled by a durable entry, but still read by somebody, or not yet marked unused.
     retired: Vec<Arc<JournalFile>>,
+    /// For each slot that may hold bytes of earlier files, the lowest of their numbers.
+    residue: BTreeMap<u32, u64>,
     next_number: u64,
     next_slot: u32,
+}
+
+impl Table {
+    /// Takes a file out of use. Its bytes stay in its slot.
+    fn remove(&mut self, number: u64) -> Option<Arc<JournalFile>> {
+        let file = self.files.remove(&number)?;
+        let _ = self.residue.entry(file.slot).or_insert(number);
+        Some(file)
+    }
+
+    fn has_residue(&self, slot: u32, boundary: u64) -> bool {
+        self.residue.get(&slot).is_some_and(|oldest| *oldest < boundary)
+    }
 }
 
 /// All files of a journal.
@@ -161,9 +176,14 @@ pub(crate) struct FileSums {
 }
 
 impl Files {
-    /// Continues the numbers that recovery found.
-    pub(crate) fn restore(&self, next_number: u64, next_slot: u32) {
+    /// Continues the numbers that recovery found. Its `slots` may hold bytes of any earlier file.
+    pub(crate) fn restore(
+        &self,
+        (next_number, next_slot): (u64, u32),
+        slots: impl Iterator<Item = u32>,
+    ) {
         let mut table = self.table.lock();
+        table.residue = slots.map(|slot| (slot, 0)).collect();
         table.next_number = next_number;
         table.next_slot = next_slot;
     }
@@ -172,6 +192,33 @@ impl Files {
         let mut table = self.table.lock();
         table.next_number += 1;
         table.next_number - 1
+    }
+
+    /// All files so far have a lower number than this.
+    pub(crate) fn number_end(&self) -> u64 {
+        self.table.lock().next_number
+    }
+
+    /// Whether a slot may hold bytes of an earlier file with a number below `boundary`.
+    pub(crate) fn has_residue(&self, slot: u32, boundary: u64) -> bool {
+        self.table.lock().has_residue(slot, boundary)
+    }
+
+    /// The same for all slots, also those that are just being taken or released.
+    pub(crate) fn has_any_residue(&self, boundary: u64) -> bool {
+        self.table.lock().residue.values().any(|oldest| *oldest < boundary)
+    }
+
+    /// Notes that a slot was removed, or holds no bytes of earlier files.
+    pub(super) fn forget_residue(&self, slot: u32) {
+        let _ = self.table.lock().residue.remove(&slot);
+    }
+
+    /// Takes a free slot for which [`Self::has_residue`] is true.
+    pub(super) fn take_free_with_residue(&self, boundary: u64) -> Option<FreeSlot> {
+        let mut table = self.table.lock();
+        let at = table.free.iter().position(|free| table.has_residue(free.slot, boundary))?;
+        table.free.remove(at)
     }
 
     pub(crate) fn next_slot(&self) -> u32 {
@@ -234,14 +281,14 @@ impl Files {
     /// Takes a file out of use after its durable `recycle` entry.
     pub(crate) fn retire(&self, number: u64) {
         let mut table = self.table.lock();
-        if let Some(file) = table.files.remove(&number) {
+        if let Some(file) = table.remove(number) {
             table.retired.push(file);
         }
     }
 
     /// Drops a file that never counted.
     pub(crate) fn forget(&self, number: u64) {
-        let _ = self.table.lock().files.remove(&number);
+        let _ = self.table.lock().remove(number);
     }
 
     /// A retired file that nobody reads any more.

@@ -5,6 +5,7 @@
 pub(crate) mod counters;
 pub(crate) mod files;
 pub(crate) mod footer_cache;
+mod residue;
 pub(crate) mod slots;
 pub(crate) mod space;
 mod tail;

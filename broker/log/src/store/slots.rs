@@ -182,7 +182,7 @@ impl Store {
             let Some(slot) = self.take_unused() else {
                 return Ok(None);
             };
-            self.remove(&slot.path)?;
+            self.remove(&slot)?;
         }
         self.make_slot(bytes, false)
     }
@@ -218,7 +218,7 @@ impl Store {
     /// Makes a slot free in which nothing lives, durably. `number` is the last that it had.
     pub(crate) fn release(&self, slot: FreeSlot, number: u64) -> Result<(), LogError> {
         if slot.size != self.space.file_size {
-            self.remove(&slot.path)?;
+            self.remove(&slot)?;
             return Ok(());
         }
         self.mark_unused(&slot, number)?;
@@ -229,22 +229,23 @@ impl Store {
     /// Adds a slot that is marked unused; one of another size is removed.
     pub(crate) fn add_found(&self, slot: FreeSlot) -> Result<(), LogError> {
         if slot.size != self.space.file_size {
-            return self.remove(&slot.path);
+            return self.remove(&slot);
         }
         self.add_unused(slot);
         Ok(())
     }
 
-    fn add_unused(&self, slot: FreeSlot) {
+    pub(super) fn add_unused(&self, slot: FreeSlot) {
         let _ = self.space.unused.fetch_add(slot.size, Ordering::Relaxed);
         self.files.add_free(slot);
     }
 
     /// Gives the bytes of a file back to the file system.
-    fn remove(&self, path: &Path) -> Result<(), LogError> {
-        self.disk.remove(path).map_err(io("remove", path))?;
+    pub(super) fn remove(&self, slot: &FreeSlot) -> Result<(), LogError> {
+        self.disk.remove(&slot.path).map_err(io("remove", &slot.path))?;
         let dir = &self.options.dir;
         self.disk.sync_dir(dir).map_err(io("flush", dir))?;
+        self.files.forget_residue(slot.slot);
         let _ = self.refresh_space();
         Ok(())
     }

@@ -102,6 +102,16 @@ impl TailCache {
         }
     }
 
+    /// Drops the groups of the files below `boundary`, which are sealed.
+    pub(crate) fn forget_before(&self, boundary: u64) {
+        let mut ring = self.ring.write();
+        let count = ring.groups.partition_point(|group| group.file < boundary);
+        let dropped: Vec<TailGroup> = ring.groups.drain(..count).collect();
+        ring.bytes -= dropped.iter().map(|group| group.kept).sum::<usize>();
+        // The writer does not wait while the memory is freed.
+        drop(ring);
+    }
+
     /// `len` bytes at a position of a file, if they are here.
     pub(crate) fn get(&self, file: u64, position: u64, len: usize) -> Option<Bytes> {
         let ring = self.ring.read();

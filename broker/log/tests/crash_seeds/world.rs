@@ -515,6 +515,10 @@ impl World<'_> {
         match deleted {
             Ok(()) => {
                 let _ = self.logs.remove(&partition);
+                // Housekeeping does the purge between the operations that follow.
+                if self.index.is_multiple_of(2) {
+                    let _ = journal.purge();
+                }
                 Ok(())
             }
             Err(_) if journal.is_stopped() || self.disk.is_down() => Ok(()),
