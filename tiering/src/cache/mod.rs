@@ -6,9 +6,11 @@
 //! neither a flipped bit nor a value under a wrong key is ever served.
 //!
 //! Keys are (object id, chunk number). Objects are immutable and ids are never used twice, so
-//! nothing is invalidated.
+//! nothing is invalidated. An erasure discards the whole cache.
 
 mod foyer_cache;
+
+use std::path::PathBuf;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -87,4 +89,29 @@ pub trait ChunkCache: Send + Sync + std::fmt::Debug {
     fn stats(&self) -> ChunkCacheStats;
     /// Writes what is pending and stops. Later calls are harmless.
     async fn close(&self);
+}
+
+/// Removes a directory with all its contents, durably. It need not exist, and it may be a mount
+/// point or a symbolic link, which are only emptied.
+///
+/// # Errors
+/// If something in it cannot be removed.
+pub async fn remove_directory(dir: PathBuf) -> std::io::Result<()> {
+    let remove = move || {
+        let entries = match std::fs::read_dir(&dir) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+            entries => entries?,
+        };
+        for entry in entries {
+            let entry = entry?;
+            match entry.file_type()?.is_dir() {
+                true => std::fs::remove_dir_all(entry.path())?,
+                false => std::fs::remove_file(entry.path())?,
+            }
+        }
+        std::fs::File::open(&dir)?.sync_all()?;
+        let _ = std::fs::remove_dir(&dir);
+        Ok(())
+    };
+    tokio::task::spawn_blocking(remove).await?
 }

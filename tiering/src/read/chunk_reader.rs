@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::FutureExt;
@@ -16,7 +16,9 @@ use tokio::sync::OnceCell;
 
 use super::single_flight::Flight;
 use crate::budget::{Budget, Reservation};
-use crate::cache::{Chunk, ChunkCache, ChunkCacheStats, ChunkKey, FoyerChunkCache};
+use crate::cache::{
+    Chunk, ChunkCache, ChunkCacheStats, ChunkKey, FoyerChunkCache, remove_directory,
+};
 use crate::error::TierError;
 use crate::format::SegmentEntry;
 use crate::object::Footer;
@@ -90,13 +92,21 @@ pub(crate) struct ChunkReader {
 struct Inner {
     store: Arc<dyn ObjectStore>,
     options: ChunkCacheOptions,
-    cache: CacheCell,
+    /// Replaced when the cache is discarded.
+    cache: Mutex<Arc<CacheCell>>,
     flights: Mutex<HashMap<ChunkKey, Group>>,
     /// Demand and read-ahead have separate budgets, so that abandoned read-ahead never blocks a
     /// reader.
     demand: Budget,
     ahead: Budget,
     stats: ChunkReaderStats,
+}
+
+impl Inner {
+    /// The cache, if it was opened.
+    fn opened_cache(&self) -> Option<Arc<dyn ChunkCache>> {
+        self.cache.lock().get().cloned().flatten()
+    }
 }
 
 impl ChunkReader {
@@ -109,7 +119,7 @@ impl ChunkReader {
         let inner = Inner {
             store,
             options,
-            cache: OnceCell::new(),
+            cache: Mutex::default(),
             flights: Mutex::default(),
             demand: Budget::new(budget_bytes / 2),
             ahead: Budget::new(budget_bytes / 2),
@@ -121,7 +131,7 @@ impl ChunkReader {
     /// Uses a given cache instead of opening one; for tests and for embedders with their own.
     pub(crate) fn with_cache(self, cache: Arc<dyn ChunkCache>) -> Self {
         // A second cache is refused by the cell; the first one stays.
-        let _ = self.inner.cache.set(Some(cache));
+        let _ = self.inner.cache.lock().set(Some(cache));
         self
     }
 
@@ -165,8 +175,9 @@ impl ChunkReader {
         &self,
         object: &Arc<ObjectHandle>,
         range: Range<u32>,
+        share: Option<&Budget>,
     ) -> (Vec<Group>, bool) {
-        let cache = self.inner.cache.get().cloned().flatten();
+        let cache = self.inner.opened_cache();
         let mut groups = Vec::new();
         let mut at = range.start;
         while at < range.end {
@@ -186,7 +197,7 @@ impl ChunkReader {
             while end < range.end && !self.is_near(object, end, cache.as_deref()) {
                 end += 1;
             }
-            let Some(reservation) = self.inner.ahead.try_reserve((end - at) as usize * CHUNK_BYTES)
+            let Some(reservation) = self.reserve_ahead(share, (end - at) as usize * CHUNK_BYTES)
             else {
                 return (groups, false);
             };
@@ -197,18 +208,18 @@ impl ChunkReader {
     }
 
     /// Takes memory for what a reader keeps for its next read, if it is free now.
-    pub(crate) fn reserve_ahead(&self, bytes: usize) -> Option<Reservation> {
-        self.inner.ahead.try_reserve(bytes)
+    pub(crate) fn reserve_ahead(&self, share: Option<&Budget>, bytes: usize) -> Option<Reservation> {
+        self.inner.ahead.try_reserve_in(share, bytes)
+    }
+
+    /// The size of the budget for reading ahead.
+    pub(crate) fn ahead_capacity(&self) -> usize {
+        self.inner.ahead.capacity()
     }
 
     /// Counters of the cache, if it was opened.
     pub(crate) fn cache_stats(&self) -> ChunkCacheStats {
-        self.inner
-            .cache
-            .get()
-            .and_then(Option::as_ref)
-            .map(|cache| cache.stats())
-            .unwrap_or_default()
+        self.inner.opened_cache().map(|cache| cache.stats()).unwrap_or_default()
     }
 
     /// Own counters.
@@ -223,9 +234,26 @@ impl ChunkReader {
 
     /// Closes the cache.
     pub(crate) async fn close(&self) {
-        if let Some(Some(cache)) = self.inner.cache.get() {
+        if let Some(cache) = self.inner.opened_cache() {
             cache.close().await;
         }
+    }
+
+    /// Discards the cache and removes its directory, durably. Reads continue without a cache
+    /// meanwhile, and the next one opens a new cache. GETs in flight fill only the old one.
+    pub(crate) async fn discard_cache(&self) -> std::io::Result<()> {
+        let absent = Arc::new(CacheCell::new_with(Some(None)));
+        let old = std::mem::replace(&mut *self.inner.cache.lock(), absent);
+        // Waits for a read that is opening it, and keeps others from doing so.
+        if let Some(cache) = old.get_or_init(|| async { None }).await {
+            cache.close().await;
+        }
+        let removed = match self.inner.options.dir.clone() {
+            Some(dir) => remove_directory(dir).await,
+            None => Ok(()),
+        };
+        *self.inner.cache.lock() = Arc::default();
+        removed
     }
 
     async fn cache(&self) -> Option<Arc<dyn ChunkCache>> {
@@ -238,7 +266,8 @@ impl ChunkReader {
                 }
             }
         };
-        self.inner.cache.get_or_init(open).await.clone()
+        let cell = Arc::clone(&self.inner.cache.lock());
+        cell.get_or_init(open).await.clone()
     }
 
     async fn lookup(
@@ -333,9 +362,10 @@ impl ChunkReader {
             range: range.clone(),
         };
         let (object_of_task, range_of_task) = (Arc::clone(object), range.clone());
+        let cache = self.inner.opened_cache().as_ref().map(Arc::downgrade);
         let task = tokio::spawn(async move {
             let guard = guard;
-            fetch(&guard.inner, &object_of_task, range_of_task, reservation).await
+            fetch(&guard.inner, &object_of_task, range_of_task, reservation, cache).await
         });
         let flight: Flight<Arc<Fetched>> =
             async move { task.await.unwrap_or(Err(TierError::Closed)) }.boxed().shared();
@@ -378,6 +408,7 @@ async fn fetch(
     object: &ObjectHandle,
     range: Range<u32>,
     reservation: Option<Reservation>,
+    cache: Option<Weak<dyn ChunkCache>>,
 ) -> Result<Arc<Fetched>, TierError> {
     let _in_flight = match reservation {
         Some(_) => None,
@@ -389,7 +420,7 @@ async fn fetch(
         Err(TierError::Corrupt { .. }) => fetch_once(inner, object, &range).await?,
         other => other?,
     };
-    if let Some(Some(cache)) = inner.cache.get() {
+    if let Some(cache) = cache.as_ref().and_then(Weak::upgrade) {
         for (chunk, value) in range.zip(&chunks) {
             cache.insert(ChunkKey { object_id: object.entry.object_id, chunk }, value.clone());
         }

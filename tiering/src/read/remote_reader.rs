@@ -4,16 +4,19 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use object_store::ObjectStore;
+use parking_lot::Mutex;
 use strandline_log::AbortedTransaction;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Records;
+use tokio::sync::watch;
 
 use super::chunk_reader::{ChunkReader, Nearby, ObjectHandle};
 use super::footer_reader::FooterReader;
 use super::manifest_reader::ManifestReader;
 use super::scan::{Scan, ScanStep, Wanted, Window, records};
 use super::streams::{Frontier, Reached, SharedStream, Streams};
+use crate::budget::Budget;
 use crate::cache::ChunkCache;
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::SegmentEntry;
@@ -29,6 +32,8 @@ const READ_BYTES_MAX: usize = 8 * 1024 * 1024;
 #[derive(Clone)]
 pub(crate) struct RemoteReader {
     inner: Arc<Inner>,
+    /// The part of the budget for reading ahead that this reader may use; `None` for all of it.
+    share: Option<Budget>,
 }
 
 struct Inner {
@@ -38,6 +43,8 @@ struct Inner {
     footers: FooterReader,
     chunks: ChunkReader,
     streams: Streams,
+    /// Every running read holds a receiver, so that its end can be awaited.
+    reads: Mutex<watch::Sender<()>>,
 }
 
 impl RemoteReader {
@@ -61,10 +68,16 @@ impl RemoteReader {
                 None => chunks,
             },
             streams: Streams::new(),
+            reads: Mutex::default(),
             options: options.clone(),
             clock,
         };
-        Self { inner: Arc::new(inner) }
+        Self { inner: Arc::new(inner), share: None }
+    }
+
+    /// The same reader, which reads ahead only within `share`.
+    pub(crate) fn within(&self, share: Option<Budget>) -> Self {
+        Self { inner: Arc::clone(&self.inner), share }
     }
 
     pub(crate) fn manifests(&self) -> &Arc<ManifestReader> {
@@ -84,12 +97,30 @@ impl RemoteReader {
         self.inner.streams.len()
     }
 
+    /// Counts a read as running until the result is dropped.
+    pub(super) fn begin_read(&self) -> watch::Receiver<()> {
+        self.inner.reads.lock().subscribe()
+    }
+
+    /// See [`crate::Tier::clear_cache`].
+    pub(crate) async fn clear_cache(&self) -> std::io::Result<()> {
+        // A running read may have a manifest that is gone. Before it ends, it may start to read
+        // ahead, which the second round waits for.
+        for _ in 0..2 {
+            let earlier = std::mem::take(&mut *self.inner.reads.lock());
+            earlier.closed().await;
+        }
+        self.inner.streams.clear();
+        self.inner.chunks.discard_cache().await
+    }
+
     /// See [`crate::Tier::read`].
     pub(crate) async fn read(
         &self,
         tp: TopicPartition,
         wanted: Wanted,
     ) -> Result<Records, TierError> {
+        let _running = self.begin_read();
         let manifest = self.inner.manifests.manifest(tp)?;
         match self.read_at(&manifest, wanted).await {
             // The manifest may have been replaced since it was read, and its objects deleted.
@@ -169,7 +200,7 @@ impl RemoteReader {
                 };
                 let now = self.inner.clock.monotonic();
                 let next = found.next_offset;
-                let reserve = |bytes| self.inner.chunks.reserve_ahead(bytes);
+                let reserve = |bytes| self.inner.chunks.reserve_ahead(self.share.as_ref(), bytes);
                 let streams = &self.inner.streams;
                 let stream = streams.put(manifest.tp, next, stream, reached, reserve, now);
                 self.fill(manifest.tp, stream);
@@ -240,8 +271,9 @@ impl RemoteReader {
         if !self.fill_object(&stream) || std::mem::replace(&mut stream.lock().filling, true) {
             return;
         }
-        let reader = self.clone();
+        let (reader, running) = (self.clone(), self.begin_read());
         tokio::spawn(async move {
+            let _running = running;
             let result = reader.fill_beyond(tp, &stream).await;
             stream.lock().filling = false;
             if let Err(error) = result {
@@ -267,10 +299,12 @@ impl RemoteReader {
             if frontier.chunk >= chunks {
                 return true;
             }
-            let get_chunks = u32::try_from(inner.get_chunks(options)).unwrap_or(u32::MAX);
+            let most = self.share.as_ref().map_or(usize::MAX, |of| of.capacity() / CHUNK_BYTES);
+            let get_chunks = inner.get_chunks(options).min(most.max(1));
+            let get_chunks = u32::try_from(get_chunks).unwrap_or(u32::MAX);
             let end = frontier.chunk.saturating_add(get_chunks).min(chunks);
             let (groups, complete) =
-                self.inner.chunks.prefetch(&frontier.object, frontier.chunk..end);
+                self.inner.chunks.prefetch(&frontier.object, frontier.chunk..end, self.share.as_ref());
             let reached = groups.last().map_or(frontier.chunk, |group| group.range.end);
             inner.push(groups);
             inner.frontier =

@@ -201,6 +201,11 @@ impl Streams {
         table.len() < before
     }
 
+    /// Drops all streams, with the chunks that they hold.
+    pub(crate) fn clear(&self) {
+        self.table.lock().clear();
+    }
+
     /// Number of streams.
     pub(crate) fn len(&self) -> usize {
         self.table.lock().len()

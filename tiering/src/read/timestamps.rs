@@ -20,6 +20,7 @@ impl RemoteReader {
         timestamp: i64,
         from: i64,
     ) -> Result<Option<RecordBatch>, TierError> {
+        let _running = self.begin_read();
         let manifest = self.manifests().manifest(tp)?;
         let mut from =
             manifest.start_offset().unwrap_or_default().max(manifest.log_start_offset).max(from);
