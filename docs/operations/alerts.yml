@@ -171,3 +171,20 @@ groups:
           summary: "The brokers' clocks cannot be trusted"
           description: "Time-based deletion is paused, so the disks are filling up."
           runbook: docs/operations/runbook.md#strandlineclockwrong
+      - alert: StrandlineErasureBlocked
+        expr: max(strandline_erasures_blocked) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} erasures are blocked"
+          description: "Records that were to be erased are still on a disk or in the object store."
+          runbook: docs/operations/runbook.md#strandlineerasureblocked
+      - alert: StrandlineErasureOverdue
+        expr: max(strandline_erasures_overdue) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} erasures have missed their deadline"
+          description: "Records that were to be erased within erasure.deadline may still exist."
+          runbook: docs/operations/runbook.md#strandlineerasureoverdue

@@ -14,8 +14,9 @@ use strandline_security::check_topic_name;
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, Topic, TopicCommand};
 use super::configs::{self, TOPIC};
+use super::erasure::erase_topics;
 use super::output::{changed, json as json_output, line, objects, table};
-use super::patterns::{NameKind, expand, select};
+use super::patterns::{NameKind, expand, is_pattern, select};
 use super::repair;
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
@@ -32,6 +33,14 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             let made =
                 AdminPort::new(admin, config)?.call(UndeleteTopic { name, at_ms: at }).await?;
             return Ok(changed(format, made.to_string())?);
+        }
+        TopicCommand::Delete { mut names, dry_run, erase } if erase.erase => {
+            // The operator has no Kafka listener for the topics of a tenant.
+            if names.iter().any(|name| is_pattern(name)) {
+                names = selected(&arguments.bootstrap.connect().await?, &names).await?;
+            }
+            let admin = AdminPort::new(erase.admin.clone(), config)?;
+            return erase_topics(&admin, &names, (&erase, dry_run), format).await;
         }
         _ => {}
     }
@@ -54,7 +63,7 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             }
             Ok(())
         }
-        TopicCommand::Delete { names, dry_run } => {
+        TopicCommand::Delete { names, dry_run, .. } => {
             for name in selected(&client, &names).await? {
                 if dry_run {
                     changed(format, format!("would delete {name}"))?;

@@ -55,6 +55,15 @@ impl AuditFile {
         self.file.flush()
     }
 
+    /// Makes the lines so far durable. A pipe or a terminal cannot be synchronized.
+    pub(super) fn sync(&mut self) -> io::Result<()> {
+        self.file.flush()?;
+        match self.file.get_ref().metadata()?.is_file() {
+            true => self.file.get_ref().sync_data(),
+            false => Ok(()),
+        }
+    }
+
     fn rotate(&mut self) -> io::Result<()> {
         self.file.flush()?;
         for number in (1..self.count).rev() {

@@ -7,6 +7,7 @@ use std::thread::JoinHandle;
 use parking_lot::Mutex;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{AUDIT_FILE, AUDIT_ROTATE_COUNT, AUDIT_ROTATE_SIZE};
+use tokio::sync::oneshot;
 
 use super::QUEUE;
 use super::file::AuditFile;
@@ -14,6 +15,8 @@ use super::lines::Counts;
 
 enum Entry {
     Line(String),
+    /// A line whose sender is told when it is durable.
+    Confirmed(String, oneshot::Sender<()>),
     Stop,
 }
 
@@ -46,6 +49,13 @@ impl FileWriter {
         self.counts.sent(self.queue.try_send(Entry::Line(line)).is_ok());
     }
 
+    /// Writes a line durably; false if it could not be written.
+    pub(super) async fn send_confirmed(&self, line: String) -> bool {
+        let (confirm, confirmed) = oneshot::channel();
+        self.counts.sent(self.queue.try_send(Entry::Confirmed(line, confirm)).is_ok());
+        confirmed.await.is_ok()
+    }
+
     /// Writes what waits, and ends the thread.
     pub(super) fn close(&self) {
         if let Some(thread) = self.thread.lock().take() {
@@ -69,6 +79,13 @@ fn write(mut file: AuditFile, entries: &Receiver<Entry>, counts: &Counts) {
                 Entry::Line(line) => {
                     lines += 1;
                     written = written.and_then(|()| file.write(&line));
+                }
+                Entry::Confirmed(line, confirm) => {
+                    lines += 1;
+                    written = written.and_then(|()| file.write(&line)).and_then(|()| file.sync());
+                    if written.is_ok() {
+                        let _ = confirm.send(());
+                    }
                 }
                 Entry::Stop => stops = true,
             }

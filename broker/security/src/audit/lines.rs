@@ -5,10 +5,14 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use strandline_metrics::{MetricsSource, Sample};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::sync::oneshot;
 
 use super::QUEUE;
 
 const LINES_PER_BATCH: usize = 256;
+
+/// A line, and the sender that is told when it is in the topic.
+type Line = (String, Option<oneshot::Sender<()>>);
 
 /// Counts events of one destination.
 #[derive(Debug)]
@@ -65,26 +69,36 @@ impl MetricsSource for Counts {
 /// The end of the queue that events go into.
 #[derive(Debug)]
 pub(super) struct Lines {
-    queue: Sender<String>,
+    queue: Sender<Line>,
     counts: Arc<Counts>,
 }
 
 /// The end of the queue that the topic is written from.
 #[derive(Debug)]
 pub struct AuditLines {
-    queue: Receiver<String>,
+    queue: Receiver<Line>,
+    /// For the lines that were taken and are not written yet.
+    confirmations: Vec<oneshot::Sender<()>>,
     counts: Arc<Counts>,
 }
 
 impl Lines {
     pub(super) fn new() -> (Self, AuditLines) {
         let ((sender, receiver), counts) = (channel(QUEUE), Counts::new("topic"));
-        let lines = AuditLines { queue: receiver, counts: Arc::clone(&counts) };
+        let lines =
+            AuditLines { queue: receiver, confirmations: Vec::new(), counts: Arc::clone(&counts) };
         (Self { queue: sender, counts }, lines)
     }
 
     pub(super) fn send(&self, line: String) {
-        self.counts.sent(self.queue.try_send(line).is_ok());
+        self.counts.sent(self.queue.try_send((line, None)).is_ok());
+    }
+
+    /// Waits until a line is in the topic; false if it was dropped.
+    pub(super) async fn send_confirmed(&self, line: String) -> bool {
+        let (confirm, confirmed) = oneshot::channel();
+        self.counts.sent(self.queue.try_send((line, Some(confirm))).is_ok());
+        confirmed.await.is_ok()
     }
 
     pub(super) fn counts(&self) -> Arc<Counts> {
@@ -97,12 +111,17 @@ impl AuditLines {
     pub async fn next(&mut self) -> Option<Vec<String>> {
         let mut lines = Vec::new();
         self.queue.recv_many(&mut lines, LINES_PER_BATCH).await;
+        let (lines, confirmations): (Vec<String>, Vec<_>) = lines.into_iter().unzip();
+        self.confirmations.extend(confirmations.into_iter().flatten());
         (!lines.is_empty()).then_some(lines)
     }
 
-    /// Counts lines that are in the topic now.
-    pub fn written(&self, lines: usize) {
+    /// Reports that the lines which were taken last are in the topic now.
+    pub fn written(&mut self, lines: usize) {
         self.counts.taken(lines, true);
+        for confirm in self.confirmations.drain(..) {
+            let _ = confirm.send(());
+        }
     }
 
     /// Lines that are not in the topic.

@@ -76,6 +76,7 @@ struct Event<'a> {
     principal: Option<String>,
     #[serde(skip_serializing_if = "str::is_empty")]
     tenant: &'a str,
+    #[serde(skip_serializing_if = "String::is_empty")]
     host: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     api: Option<&'static str>,
@@ -187,6 +188,34 @@ impl Audit {
         });
     }
 
+    /// Records that the records of a topic, or else of a whole tenant, are gone everywhere. Unlike
+    /// other events, it waits until the line is durable: in the file, or without one in the topic.
+    /// False if it could not be written.
+    pub async fn erasure_completed(
+        &self,
+        (tenant, topic): (&str, Option<&str>),
+        requested_by: &str,
+        detail: &str,
+    ) -> bool {
+        let line = self.line(Event {
+            event: "erasure completed",
+            principal: Some(cut(requested_by).to_owned()),
+            tenant,
+            resource_type: Some(if topic.is_some() { "Topic" } else { "Tenant" }.to_owned()),
+            resource: Some(topic.unwrap_or(tenant)),
+            detail,
+            ..Event::default()
+        });
+        match (&self.file, &self.topic) {
+            (Some(file), topic) => {
+                topic.iter().for_each(|topic| topic.send(line.clone()));
+                file.send_confirmed(line).await
+            }
+            (None, Some(topic)) => topic.send_confirmed(line).await,
+            (None, None) => true,
+        }
+    }
+
     fn record<'a>(&self, is_refusal: bool, event: impl FnOnce() -> Event<'a>) {
         if self.file.is_none() && self.topic.is_none() {
             return;
@@ -198,21 +227,26 @@ impl Audit {
             };
             suppressed = before;
         }
-        let since = u64::try_from(self.clock.unix_millis()).unwrap_or(0);
-        let time = humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(since));
         let suppressed = Some(suppressed).filter(|count| *count > 0);
-        let event = Event { time: time.to_string(), suppressed, ..event() };
-        let line = serde_json::to_string(&event).expect("text can be written as JSON");
-        let mut recent = self.recent.lock();
-        recent.truncate(RECENT_MAX - 1);
-        recent.push_front(line.clone());
-        drop(recent);
+        let line = self.line(Event { suppressed, ..event() });
         if let Some(topic) = &self.topic {
             topic.send(line.clone());
         }
         if let Some(file) = &self.file {
             file.send(line);
         }
+    }
+
+    /// The line of an event that happens now, which is also kept for the console.
+    fn line(&self, event: Event<'_>) -> String {
+        let since = u64::try_from(self.clock.unix_millis()).unwrap_or(0);
+        let time = humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(since));
+        let event = Event { time: time.to_string(), ..event };
+        let line = serde_json::to_string(&event).expect("text can be written as JSON");
+        let mut recent = self.recent.lock();
+        recent.truncate(RECENT_MAX - 1);
+        recent.push_front(line.clone());
+        line
     }
 
     /// The newest lines, oldest first; `None` if there is no log.

@@ -4,7 +4,7 @@ use strandline_admin_api::Result;
 use strandline_admin_api::types::{ApiTime, BrokerStatus, GetStatus, TopicSize};
 use strandline_replica::tier::TierInventory;
 
-use super::{clocks, count};
+use super::{clocks, count, erasures};
 use crate::admin::session::Session;
 
 /// Number of APIs in the list of the slowest.
@@ -46,6 +46,7 @@ pub(super) async fn get(cx: &Session, request: GetStatus) -> Result<BrokerStatus
         tier_recovery_point_seconds: number("tier_recovery_point_seconds"),
         tier_problem: state.inventory.get().and_then(TierInventory::problem),
         clock_problems: state.metadata.get().map_or_else(Vec::new, clocks::lines),
+        erasure_problems: erasures::problems(cx),
         connections: whole("connections"),
         refused_connections: metrics.refused(),
         resident_bytes: whole("process_resident_bytes"),

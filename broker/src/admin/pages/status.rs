@@ -27,6 +27,7 @@ pub(super) fn page(status: &BrokerStatus) -> String {
     ];
     lines.extend(status.tier_problem.iter().map(|problem| format!("            {problem}")));
     lines.extend(status.clock_problems.iter().map(|line| format!("time        {line}")));
+    lines.extend(status.erasure_problems.iter().map(|line| format!("erasure     {line}")));
     lines.push(format!(
         "clients     {} connected, {} refused since start",
         status.connections.unwrap_or(0),
@@ -62,6 +63,7 @@ pub(super) fn json(status: &BrokerStatus) -> Value {
         "uptime_seconds": status.uptime_ms / 1_000,
         "tier_problem": status.tier_problem,
         "clocks": status.clock_problems,
+        "erasures": status.erasure_problems,
         "warnings": status.warnings.as_deref().unwrap_or_default(),
         "disk_free_bytes": number(status.disk_free_bytes),
         "journal_live_bytes": number(status.journal_live_bytes),

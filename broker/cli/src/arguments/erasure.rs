@@ -1,0 +1,49 @@
+//! `strandline erasure`, and the options of `topic delete` that start one.
+
+use clap::{Args, Subcommand};
+
+use super::{CommandConfig, Output};
+
+#[derive(Debug, Args)]
+pub(crate) struct Erasure {
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT", global = true)]
+    pub(crate) admin: Option<String>,
+    #[command(flatten)]
+    pub(crate) config: CommandConfig,
+    #[command(flatten)]
+    pub(crate) output: Output,
+    #[command(subcommand)]
+    pub(crate) command: ErasureCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ErasureCommand {
+    /// List the running and completed erasures
+    List,
+    /// Show the state of an erasure, and what it waits for
+    Describe {
+        /// The erasure's id
+        id: String,
+        /// Wait until it is completed (exit status 0) or blocked (exit status 1)
+        #[arg(long)]
+        wait: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Erase {
+    /// Also delete the topic's clones, and erase the records from every disk, cache and object. The
+    /// topic may be deleted already. It cannot be undeleted or restored afterwards
+    #[arg(long)]
+    pub(crate) erase: bool,
+    /// Erase the clones without asking for confirmation
+    #[arg(long, requires = "erase")]
+    pub(crate) yes: bool,
+    /// Wait until the erasure is completed (exit status 0) or blocked (exit status 1)
+    #[arg(long, requires = "erase")]
+    pub(crate) wait: bool,
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT", requires = "erase")]
+    pub(crate) admin: Option<String>,
+}

@@ -1,0 +1,140 @@
+//! `strandline erasure`, and `strandline topic delete --erase`.
+
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+use strandline_admin_api::Client;
+use strandline_admin_api::types::{EraseTopic, Erasure, ErasureState, GetErasure, ListErasures};
+
+use super::admin::AdminPort;
+use super::arguments::{self, DataFormat, Erase, ErasureCommand};
+use super::output::{self, changed, confirm, line, note, table};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long `--wait` keeps asking a broker that does not answer, such as one that restarts.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) async fn run(arguments: arguments::Erasure) -> Result<()> {
+    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let format = arguments.output.output;
+    match arguments.command {
+        ErasureCommand::List => list(&admin, format).await,
+        ErasureCommand::Describe { id, wait } => {
+            report(&admin, admin.call(GetErasure { id }).await?, wait, format).await
+        }
+    }
+}
+
+/// Erases topics. Nothing is erased unless all of them are known and their clones are confirmed.
+pub(super) async fn erase_topics(
+    admin: &Client,
+    names: &[String],
+    (options, dry_run): (&Erase, bool),
+    format: DataFormat,
+) -> Result<()> {
+    let mut requests: Vec<EraseTopic> = Vec::new();
+    for name in names {
+        let request = EraseTopic { name: name.clone(), clones: Vec::new(), dry_run: true };
+        let clones = admin.call(request.clone()).await?.clones;
+        let subject = match clones.is_empty() {
+            true => name.clone(),
+            false => format!("{name} and its clones {}", clones.join(", ")),
+        };
+        if dry_run {
+            changed(format, format!("would erase {subject}"))?;
+            continue;
+        }
+        ensure!(
+            clones.is_empty() || options.yes || confirm(&format!("Erase {subject}?")),
+            "nothing was changed; add --yes to erase {subject}"
+        );
+        requests.push(EraseTopic { clones, dry_run: false, ..request });
+    }
+    let mut started = Vec::new();
+    for request in requests {
+        let erasure = admin.call(request).await?;
+        if options.wait {
+            started.push(erasure);
+        } else {
+            print(&erasure, format)?;
+        }
+    }
+    for erasure in started {
+        report(admin, erasure, true, format).await?;
+    }
+    Ok(())
+}
+
+/// Prints an erasure. With `wait` it does so at its end, and fails unless it was completed.
+pub(super) async fn report(
+    admin: &Client,
+    mut erasure: Erasure,
+    wait: bool,
+    format: DataFormat,
+) -> Result<()> {
+    let (id, clones) = (erasure.id.clone(), erasure.clones.clone());
+    let (mut shown, mut answered) = (String::new(), Instant::now());
+    while wait && erasure.state == ErasureState::Running {
+        if shown != erasure.to_string() {
+            shown = erasure.to_string();
+            note(&shown);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match admin.call(GetErasure { id: id.clone() }).await {
+            Ok(now) => (erasure, answered) = (now, Instant::now()),
+            Err(problem) if !problem.code.is_refusal() && answered.elapsed() < OUTAGE_TIMEOUT => {}
+            Err(problem) => {
+                return Err(problem).with_context(|| {
+                    format!("the erasure continues; see it with: strandline erasure describe {id}")
+                });
+            }
+        }
+    }
+    let erasure = Erasure { clones, ..erasure };
+    print(&erasure, format)?;
+    ensure!(
+        !wait || erasure.state == ErasureState::Completed,
+        "the erasure is blocked, so the records are not all gone. It continues by itself when the \
+         obstacle is removed"
+    );
+    Ok(())
+}
+
+fn print(erasure: &Erasure, format: DataFormat) -> Result<()> {
+    if format == DataFormat::Json {
+        return Ok(output::json(&json!(erasure))?);
+    }
+    line(erasure.to_string())?;
+    if !erasure.clones.is_empty() {
+        line(format!("clones     {}", erasure.clones.join(", ")))?;
+    }
+    line(format!("requested  {} by {}", date(erasure.requested_ms), erasure.requested_by))?;
+    line(format!("deadline   {}", date(erasure.deadline_ms)))?;
+    if let Some(completed_ms) = erasure.completed_ms {
+        line(format!("completed  {}", date(completed_ms)))?;
+    }
+    Ok(())
+}
+
+async fn list(admin: &Client, format: DataFormat) -> Result<()> {
+    let erasures = admin.all(ListErasures::default()).await?;
+    if format == DataFormat::Json {
+        return Ok(output::json(&json!(erasures))?);
+    }
+    let row = |of: &Erasure| {
+        let state = format!("{}{}", of.state.word(), if of.overdue { ", overdue" } else { "" });
+        let waits = Some(of.waits_for().join(", ")).filter(|text| !text.is_empty());
+        let texts =
+            [of.id.clone(), of.subject(), state, date(of.requested_ms), date(of.deadline_ms)];
+        texts.map(|text| json!(text)).into_iter().chain([json!(waits)]).collect()
+    };
+    let columns = ["ID", "SUBJECT", "STATE", "REQUESTED", "DEADLINE", "WAITS FOR"];
+    Ok(table(format, &columns, &erasures.iter().map(row).collect::<Vec<_>>())?)
+}
+
+fn date(ms: i64) -> String {
+    let time = UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs());
+    humantime::format_rfc3339_seconds(time).to_string()
+}
