@@ -33,7 +33,7 @@
 //! | `share/` | records that share groups have not finished, at the leaders of the partitions |
 //! | `any_group` | a group of either protocol, and the change between them |
 //! | `group_coordinator` | shards, events, answers |
-//! | `group_memory`, `admission` | the share of each tenant in the memory; limits of new groups and offsets |
+//! | `group_memory`, `admission` | shares of tenants in the memory; limits of groups and offsets |
 //! | `slot` | one group in memory: its state machine, waiting requests, the record in flight |
 //! | `persist_group` | proposals of group records |
 //! | `timers` | waking groups |

@@ -102,7 +102,7 @@ fn allow(broker: &Broker, context: &RequestContext, name: &str) -> Result<(), Ap
     )
 }
 
-/// Creates a topic for Metadata with the defaults, unless another request is faster, and waits until
+/// Creates a topic for Metadata with the defaults, unless another request is faster. Waits until
 /// this broker serves it. The caller has checked the authorization.
 pub(crate) async fn auto_create(
     broker: &Arc<Broker>,

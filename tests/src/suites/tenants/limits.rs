@@ -1,4 +1,4 @@
-//! Counted limits, the memory of groups and offsets, topic policy, and the operator's `TENANT/NAME`.
+//! Counted limits, the memory of groups and offsets, topic policy, and the name `TENANT/NAME`.
 
 use std::ops::Range;
 
