@@ -48,7 +48,7 @@ const TENANT_FETCH_BYTES_MAX: i32 = 2 << 20;
 /// The highest offset that a tenant's link copies. The gap below it is filled in memory.
 const TENANT_OFFSET_MAX: i64 = 1 << 44;
 
-/// The shortest time between two fetches of a tenant that bring no records, whatever the source does.
+/// The shortest time between two empty fetches of a tenant, whatever the source does.
 const TENANT_IDLE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Backoff before a failed partition is fetched again.

@@ -25,8 +25,8 @@ impl Inner {
         anyhow::Error::msg(explain_refusal(&topology, self.tenant.name(), error))
     }
 
-    /// Why the plan does not let a topic grow from `existing` partitions, which are 0 for a new one,
-    /// to `total`. The metadata checks the counts again.
+    /// Why the plan does not let a topic grow from `existing` partitions, which are 0 for a new
+    /// one, to `total`. The metadata checks the counts again.
     pub(crate) fn refusal_of_partitions(&self, existing: usize, total: usize) -> Option<String> {
         if let Err(violation) = self.with_policy(|policy| policy.check_partitions(total))? {
             return Some(violation.to_string());

@@ -213,7 +213,7 @@ impl Sites {
     fn plan(&self) -> Result<()> {
         self.limit(&json!({ "topics": "1" }))?;
         self.new.api(ACME).expect(204, "PUT /v1/links/old", &self.link(&["orders", "quick"]))?;
-        self.reports(ACME, "limit `topics`")?;
+        self.reports(ACME, "limit topics=1")?;
         self.limit(&json!({ "topics": "plan" }))?;
         self.reports(ACME, "the plan does not allow segment.ms=1000")?;
         eventually(|| self.holds(ACME, "quick", &["a"]))?;
