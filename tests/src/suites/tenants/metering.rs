@@ -46,7 +46,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     begin_next_hour(&mut site)?;
     run.check("a closed hour moves to the store", is_archived(&site));
     run.check("and counts once", has_bytes(&site, sent));
-    site.found(1, &["cluster", "restore", "--at", &at.to_string()])?;
+    site.found(1, &["cluster", "restore", "--yes", "--at", &at.to_string()])?;
     run.check("a restore of an earlier point keeps the closed hour", has_bytes(&site, sent));
     sent += produce(&site)?;
     run.check("each hour has its own bytes", has_hours(&site, sent));
