@@ -142,7 +142,7 @@ fn clones(site: &Site) -> Result<()> {
     change("plans/tight", plan)?;
     change("tenants/acme", json!({ "plan": "tight" }))?;
     let refused = api.expect(409, "POST /v1/topics/copy/undelete", &json!({}))?;
-    ensure!(refused.to_string().contains("`topics`"), "{refused}");
+    ensure!(refused.to_string().contains("topics=1"), "{refused}");
     change("tenants/acme", json!({ "limits": { "topics": "10" } }))?;
     site.admin(ADMIN, "topic undelete copy")?.output()?;
     ensure!(site.kafka(ADMIN)?.configs("copy")?["retention.ms"] == "7200000");
@@ -213,12 +213,14 @@ fn restore(site: &mut Site) -> Result<()> {
     let kafka = site.kafka(ADMIN)?;
     commit(site, ADMIN, "1")?;
     site.client(ADMIN, "acl allow shop read --topic orders")?.output()?;
+    // A partition cannot be read to its end while a transaction is open.
+    let good = state(site, ADMIN)?;
     let mut straddling = begin(&kafka, "straddling", "committed after the point")?;
-    let (good, at_ms) = (state(site, ADMIN)?, snapshot(site)?);
+    let at_ms = snapshot(site)?;
     kafka.block_on(straddling.commit("readers", &Offsets::new()))?;
     make_mistakes(site)?;
+    let (bad, of_neighbour) = (eventually(|| state(site, ADMIN))?, state(site, NEIGHBOUR)?);
     let _open = begin(&kafka, "open", "never committed")?;
-    let (bad, of_neighbour) = (state(site, ADMIN)?, state(site, NEIGHBOUR)?);
     let untiered = json!({ "name": "local", "configs": { "remote.storage.enable": "false" } });
     site.api(ADMIN).expect(201, "POST /v1/topics", &untiered)?;
     is_refused(site, &json!({ "at_ms": at_ms }), "not suspended")?;
