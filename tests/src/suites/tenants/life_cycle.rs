@@ -150,6 +150,7 @@ fn found_everywhere(Story { site, acme, beta, before_erasure }: &mut Story) -> R
     // Its newest records share journal files and tail objects with those of the neighbour.
     for customer in [&mut *acme, beta] {
         customer.write(&site.bootstrap(), 15)?;
+        customer.transact(site, OFFSET)?;
     }
     *before_erasure = point(site)?;
     for marker in acme.markers() {
