@@ -18,6 +18,7 @@ use self::abuse::{ABUSES, Abuse};
 use self::site::Site;
 use super::{TOPIC, grouped, share_of};
 use crate::compare::Run;
+use crate::connection::Connection;
 use crate::load::{FETCH_VERSION, FETCH_WAIT_MS, batch, fetch_request, frame};
 use crate::process::usage;
 use crate::row::{Row, Target};
@@ -49,12 +50,13 @@ fn neighbors(run: &Run, dir: &Path, time: Duration) -> Result<Vec<Row>> {
     let names: Vec<String> = (0..ABUSES.len()).map(|at| format!("noisy-{at}")).collect();
     let site = Site::start(&run.strandline, dir, names.iter().map(String::as_str).chain([QUIET]))?;
     site.create_tenant(QUIET, "medium", &json!({}), CONNECTIONS)?;
-    round(&site, RAMP_UP)?;
+    let mut quiet = (0..CONNECTIONS).map(|_| site.connect(QUIET)).collect::<Result<Vec<_>>>()?;
+    round(&mut quiet, RAMP_UP)?;
     let mut rows = Vec::new();
     for (abuse, tenant) in ABUSES.iter().zip(&names) {
         abuse.prepare(&site, tenant)?;
-        let alone = round(&site, time)?;
-        let beside = round_beside(&site, abuse, tenant, time)?;
+        let alone = round(&mut quiet, time)?;
+        let beside = round_beside(&site, &mut quiet, abuse, tenant, time)?;
         let (rate, p99) = (|of: &[f64]| of.len() as f64, |of: &[f64]| share_of(of, 0.99));
         eprintln!("  {}: p99 {:.2} ms, alone {:.2} ms", abuse.name, p99(&beside), p99(&alone));
         let row = |what: &str, unit, value, target| {
@@ -72,14 +74,20 @@ fn neighbors(run: &Run, dir: &Path, time: Duration) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-fn round_beside(site: &Site, abuse: &Abuse, tenant: &str, time: Duration) -> Result<Vec<f64>> {
+fn round_beside(
+    site: &Site,
+    quiet: &mut [Connection],
+    abuse: &Abuse,
+    tenant: &str,
+    time: Duration,
+) -> Result<Vec<f64>> {
     let (is_over, has_begun) = (AtomicBool::new(false), AtomicBool::new(false));
     let latencies = std::thread::scope(|scope| {
         for _ in 0..abuse.clients {
             scope.spawn(|| abuse.repeat(site, tenant, (&has_begun, &is_over)));
         }
         std::thread::sleep(RAMP_UP);
-        let latencies = round(site, time);
+        let latencies = round(quiet, time);
         is_over.store(true, Ordering::Relaxed);
         // Closes the connections that the clients are blocked on.
         site.administer(&format!("POST /v1/tenants/{tenant}/suspend"), "").and(latencies)
@@ -89,9 +97,8 @@ fn round_beside(site: &Site, abuse: &Abuse, tenant: &str, time: Duration) -> Res
 }
 
 /// The milliseconds from each write of the quiet tenant until it has read the records back.
-fn round(site: &Site, time: Duration) -> Result<Vec<f64>> {
-    let client = |partition: i32| {
-        let mut connection = site.connect(QUIET)?;
+fn round(quiet: &mut [Connection], time: Duration) -> Result<Vec<f64>> {
+    let client = |partition: i32, connection: &mut Connection| {
         let mut write = frame(TOPIC, partition, &batch(1024, 4)?)?;
         let (mut latencies, end) = (Vec::new(), Instant::now() + time);
         while Instant::now() < end {
@@ -111,7 +118,8 @@ fn round(site: &Site, time: Duration) -> Result<Vec<f64>> {
         Ok(latencies)
     };
     std::thread::scope(|scope| {
-        let clients: Vec<_> = (0..CONNECTIONS).map(|at| scope.spawn(move || client(at))).collect();
+        let clients = (0..CONNECTIONS).zip(quiet);
+        let clients: Vec<_> = clients.map(|(at, to)| scope.spawn(move || client(at, to))).collect();
         let ended = clients.into_iter().map(|client| client.join().expect("a client panicked"));
         Ok(ended.collect::<Result<Vec<_>>>()?.concat())
     })
