@@ -1,5 +1,7 @@
 //! Strandline's broker: everything that faces a client, and the composition of a node.
 
+// Proving that a future is `Send` descends into the deeply nested ones of the AWS libraries.
+#![recursion_limit = "256"]
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 #![cfg_attr(
     test,

@@ -14,9 +14,11 @@ pub mod cluster;
 mod console;
 mod discovery;
 mod discovery_reconciler;
+mod erasure;
 mod last_write;
 mod links;
 mod maintenance;
+mod metering;
 mod metrics;
 mod start_error;
 
@@ -99,11 +101,14 @@ pub struct Node {
 #[derive(Debug, Clone, Default)]
 struct AdminServices {
     restore_points: Arc<OnceLock<Arc<RestorePoints>>>,
+    store: Arc<OnceLock<Arc<strandline_backup::StoreService>>>,
     tier_move: Arc<OnceLock<Arc<TierMove>>>,
     stored_topics: Arc<OnceLock<StoredTopics>>,
     drills: Arc<OnceLock<Arc<Drills>>>,
     lineage: Arc<OnceLock<Arc<LineageCheck>>>,
     links: Arc<OnceLock<Links>>,
+    usage_counters: Arc<OnceLock<Arc<strandline_metering::Counters>>>,
+    usage_history: Arc<OnceLock<strandline_metering::History>>,
     console: Arc<OnceLock<strandline_console::Console>>,
 }
 
@@ -180,7 +185,8 @@ impl Node {
             HighWatermarks::new(parts.node_id, Arc::clone(&partitions), link.clone());
         let reach = (partitions, markers, high_watermarks);
         let (services, warnings) = (parts.services.clone(), parts.warnings.clone());
-        let broker = parts.broker(metadata, journal, reach, tier, (authorizer, Arc::new(audit)));
+        let access = (authorizer, Arc::new(audit));
+        let broker = parts.broker(metadata, journal, reach, (tier, link.clone()), access);
         let listeners = bound.iter().map(|b| (b.listener().name.clone(), b.listener().bound));
         let listeners = listeners.collect();
         if let Some(link) = &link {
@@ -246,6 +252,8 @@ impl Node {
             self.link_topics(host);
             self.write_dead_letters();
         }
+        self.erase();
+        self.report_usage();
         self.export_telemetry();
         let serving = self.forwarding.clone().serve();
         self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(serving));
@@ -580,6 +588,7 @@ impl Parts {
         partitions: &Arc<Partitions>,
         replication: Option<Arc<Replication>>,
     ) -> Result<Applier, StartError> {
+        self.open_usage(metadata);
         let applier = Applier::new(
             Arc::clone(&self.settings),
             self.node_id,

@@ -18,7 +18,8 @@ const SECOND: i32 = 2;
 /// leave the object store without loss.
 const THIRD: i32 = 3;
 
-/// Since this level restore points belong to a life of the cluster, and linked topics have a state.
+/// Since this level restore points belong to a life of the cluster, linked topics have a state,
+/// and tenants have plans and can be erased.
 pub const FOURTH: i32 = 4;
 
 /// The level of a cluster that this build cannot serve.
@@ -65,10 +66,23 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         | Command::EndTransaction(_)
         | Command::CompleteTransaction(_)
         | Command::ExpireTransactionalIds(_) => MIN,
+        Command::SetConfigs(c)
+            if c.resource_type == resource_type::LINK && !c.tenant.is_empty() =>
+        {
+            FOURTH
+        }
         // An older broker does not run links.
         Command::SetConfigs(c) if c.resource_type == resource_type::LINK => THIRD,
         Command::SetConfigs(_) => MIN,
-        Command::SetLinkStates(_) => FOURTH,
+        Command::SetLinkStates(_)
+        | Command::PutTenant(_)
+        | Command::PutPlan(_)
+        | Command::Erase(_)
+        | Command::NoteErasure(_) => FOURTH,
+        Command::RotatePassword(_) | Command::RestoreGroup(_) | Command::AbortTransaction(_) => {
+            FOURTH
+        }
+        Command::ReportUsage(_) | Command::ForgetUsage(_) => FOURTH,
         Command::CommitTier(c) if c.leaving == 0 => MIN,
         Command::CommitTier(_) => THIRD,
         Command::UpdateModernGroup(c) if c.group.is_streams() => THIRD,

@@ -45,11 +45,13 @@ pub use raft::probe;
 #[doc(hidden)]
 pub mod simulated;
 
+pub use apply::tenant_links::TENANT_LINKS_MAX;
 pub use command::{Command, DecodeError};
 pub use deletion_clock::{ClockProblem, describe_clock_difference};
 pub use error::{MetadataError, ProposeError};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
+pub use image::table_usage::{commit_bytes_max, tenant_of_key};
 pub use image::{
     AclRule, Acls, BrokerRegistration, Brokers, COORDINATOR_SHARDS, CommittedOffset, Credentials,
     DeletedTopic, DeletedTopics, DrillRecord, EPOCHS_PER_LIFE, FormerTopic, Listener,
@@ -58,6 +60,10 @@ pub use image::{
     ResourcePattern, ScramCredential, ShardKey, ShardOwner, ShardedMap, Tables, Topic, Topology,
     TransactionState, WILDCARD, coordinator_shard,
 };
+pub use image::{
+    ERASURES_OPEN_MAX, Erasure, Limit, Plan, StoreErasure, TenantEntry, TenantState, TopicRule,
+};
+pub use image::{MeteredUsage, UsageFigures, UsageHour, UsageKey};
 pub use metadata::{MemberStatus, Metadata, MetadataStats, Registration};
 pub use options::{ClusterOptions, MetadataOptions, RaftTimers};
 pub use outcome::{Outcome, Refusal, Reply};

@@ -2,6 +2,8 @@
 
 use strandline_protocol::{ErrorCode, TopicPartition};
 
+use crate::image::Limit;
+
 /// Result of applying a command: the same on every node, and again for a repeated proposal.
 pub type Outcome = Result<Reply, Refusal>;
 
@@ -148,11 +150,20 @@ pub enum Refusal {
     /// No replica is alive.
     #[error("no replica is alive")]
     EligibleLeadersNotAvailable,
+    /// The tenant or plan is not what the caller saw.
+    #[error("the tenant or plan was changed concurrently")]
+    TenantConflict,
+    /// The tenant was deleted, and has not been created again.
+    #[error("the tenant was deleted")]
+    TenantDeleted,
+    /// The tenant has as much of something as its plan allows.
+    #[error("the tenant has reached its limit `{0}`")]
+    TenantLimit(Limit),
 }
 
 impl Refusal {
     /// Every refusal, in the order of its stored number. New ones go to the end (lasting).
-    pub(crate) const ALL: [Self; 35] = [
+    pub(crate) const ALL: [Self; 44] = [
         Self::Malformed,
         Self::StaleIncarnation,
         Self::OutOfOrder,
@@ -188,6 +199,15 @@ impl Refusal {
         Self::ElectionNotNeeded,
         Self::PreferredLeaderNotAvailable,
         Self::EligibleLeadersNotAvailable,
+        Self::TenantConflict,
+        Self::TenantDeleted,
+        Self::TenantLimit(Limit::Topics),
+        Self::TenantLimit(Limit::Partitions),
+        Self::TenantLimit(Limit::Groups),
+        Self::TenantLimit(Limit::Offsets),
+        Self::TenantLimit(Limit::TransactionalIds),
+        Self::TenantLimit(Limit::Users),
+        Self::TenantLimit(Limit::Acls),
     ];
 
     /// Kafka's code for it.
@@ -221,7 +241,10 @@ impl Refusal {
             Self::InvalidTransactionState => ErrorCode::InvalidTxnState,
             Self::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
             Self::FencedStateEpoch => ErrorCode::FencedStateEpoch,
-            Self::LimitExceeded => ErrorCode::PolicyViolation,
+            Self::LimitExceeded | Self::TenantLimit(_) | Self::TenantDeleted => {
+                ErrorCode::PolicyViolation
+            }
+            Self::TenantConflict => ErrorCode::InvalidUpdateVersion,
             Self::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
             Self::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
             Self::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,

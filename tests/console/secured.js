@@ -122,6 +122,28 @@ module.exports = {
     assert.deepEqual(await admin.rows("Topics and groups"), [["orders", "topic", "1"]]);
   },
 
+  async "a tenant is created with a plan, sees its limits, is suspended and deleted"(admin, enter) {
+    await admin.open("/console/plans");
+    await admin.follow("Create plan");
+    await admin.submit("Save", { Name: "tiny", "Based on": "small", Limits: "topic=1" }, 400);
+    await admin.submit("Save", { Limits: "topics=1" });
+    await admin.inspectSecured("plan");
+    await admin.open("/console/tenants/new?plan=tiny");
+    await admin.submit("Create tenant", { Name: "beta", "Password of the administrator": PASSWORD });
+    await admin.inspectSecured("tenant");
+    const tenant = await loggedIn(enter, "beta/admin");
+    await tenant.follow("Limits and usage");
+    assert.ok((await tenant.rows("Limits")).some((row) => row.join(" ") === "topics 0 1"));
+    for (const page of ["plans", "tenant?tenant=beta"]) await tenant.open(`/console/${page}`, 403);
+    await tenant.leave();
+    await admin.follow("Suspend");
+    await admin.submit("Suspend tenant");
+    await admin.sees("The tenant is suspended.");
+    await admin.follow("Delete");
+    await admin.submit("Delete tenant");
+    await admin.sees("The erasure of its records has begun.");
+  },
+
   async "the audit log is live, and has what was done in the console"(admin) {
     await admin.open("/console/audit");
     strandline("topic create audited");

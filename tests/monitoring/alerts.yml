@@ -112,15 +112,19 @@ tests:
         values: 1x120
       - series: strandline_tier_drill_age_seconds{instance="a"}
         values: 0+60x120
+      - series: strandline_erasures_blocked{instance="a"}
+        values: 1x120
+      - series: strandline_erasures_overdue{instance="a"}
+        values: 1x120
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing"})
         eval_time: 100m
         exp_samples:
-          - value: 19
+          - value: 21
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 100m
         exp_samples:
-          - value: 19
+          - value: 21
 
   - name: no restore drill for three days
     interval: 1m

@@ -19,6 +19,7 @@ pub struct Budget {
 #[derive(Debug)]
 pub struct Reservation {
     _permit: OwnedSemaphorePermit,
+    _share: Option<Box<Self>>,
 }
 
 impl Budget {
@@ -35,13 +36,22 @@ impl Budget {
             .acquire_many_owned(self.units_of(bytes))
             .await
             .expect("the semaphore of a budget is never closed");
-        Reservation { _permit: permit }
+        Reservation { _permit: permit, _share: None }
     }
 
     /// Takes `bytes` if they are free now.
     pub fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
         let permit = Arc::clone(&self.units).try_acquire_many_owned(self.units_of(bytes)).ok()?;
-        Some(Reservation { _permit: permit })
+        Some(Reservation { _permit: permit, _share: None })
+    }
+
+    /// Takes `bytes` if they are free now, both here and in the caller's `share`.
+    pub(crate) fn try_reserve_in(&self, share: Option<&Self>, bytes: usize) -> Option<Reservation> {
+        let share = match share {
+            Some(share) => Some(Box::new(share.try_reserve(bytes)?)),
+            None => None,
+        };
+        Some(Reservation { _share: share, ..self.try_reserve(bytes)? })
     }
 
     /// Bytes in use.

@@ -67,6 +67,12 @@ pub fn assignment(text: &str) -> Result<(&str, &str)> {
         .with_context(|| format!("`{text}` is not NAME=VALUE, for example retention.ms=3600000"))
 }
 
+/// Splits each `NAME=VALUE`. The last value of a name counts.
+pub fn assignments(texts: &[String]) -> Result<std::collections::BTreeMap<String, String>> {
+    let owned = |(name, value): (&str, &str)| (name.trim().to_owned(), value.to_owned());
+    texts.iter().map(|text| assignment(text).map(owned)).collect()
+}
+
 /// An error if `partition` is not one of the `partitions` of `topic`.
 pub fn check_partition(topic: &str, partitions: &[i32], partition: i32) -> Result<()> {
     let missing = format!("{topic} has no partition {partition}");

@@ -15,6 +15,7 @@ pub mod json_record;
 pub mod offsets;
 mod orphans;
 pub mod partitioner;
+pub mod plans;
 pub mod quotas;
 pub mod record_filter;
 pub mod repair;

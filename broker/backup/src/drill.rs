@@ -97,6 +97,15 @@ impl Drills {
         stop.run_until_cancelled(futures::future::join(scheduled, serving)).await;
     }
 
+    /// Waits for a running drill, and removes what an interrupted one has left on the disk.
+    ///
+    /// # Errors
+    /// If the scratch directory cannot be emptied.
+    pub async fn clear_scratch(&self) -> std::io::Result<()> {
+        let dir = self.dir.lock().await;
+        strandline_tiering::cache::remove_directory(dir.clone()).await
+    }
+
     /// Drills the newest state, or the point at `at_ms`. A light drill checks that all objects
     /// exist, but reads no segments and the newest records of only some partitions.
     pub async fn drill(

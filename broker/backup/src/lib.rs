@@ -5,6 +5,7 @@
 //! running broker:  newest records ──TailUploads──> tail objects
 //!                  metadata, ends ──RestorePoints──> restore points, each written after its tails
 //!                  what no point or manifest needs ──Collection──> deleted
+//!                  records of erased topics ──StoreEraser──> gone, with their old versions
 //! empty machine:   restore point + segments + tails ──restore──> data directory of a broker
 //! another machine: the same, continuously ──ReadOnlyReplica──> logs that consumers read
 //! ```
@@ -18,6 +19,7 @@ mod collection;
 mod comparison;
 mod deleted_tails;
 mod drill;
+mod erased_topics;
 mod error;
 mod left_out;
 mod lineage;
@@ -33,10 +35,12 @@ mod restore;
 mod restore_points;
 mod roots;
 mod segments_alone;
+mod store_eraser;
 mod store_service;
 mod stored_topics;
 mod tail_index;
 mod tail_uploads;
+mod tenant_restore;
 mod tier_move;
 mod transactions;
 mod verification;
@@ -49,12 +53,14 @@ pub use point_reader::{date, point_date};
 pub use read_only::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory};
 pub use restore::{Progress, Restore, Restored, RestoredTopic, SUPERSEDED, UNFINISHED};
 pub use restore_points::{Effort, RestorePoints, Taken};
+pub use store_eraser::{StoreEraser, StoreErasure};
 pub use store_service::StoreService;
 pub use stored_topics::{
-    StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName,
+    Admission, StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName,
 };
 use strandline_metadata::EPOCHS_PER_LIFE;
 pub use tail_uploads::TailUploads;
+pub use tenant_restore::{TenantRestoration, TenantRestoreError};
 pub use tier_move::{TierMove, TierMoveError};
 pub use verification::verify;
 

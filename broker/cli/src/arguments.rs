@@ -8,19 +8,27 @@ use clap_complete::Shell;
 use strandline_protocol::compression::Codec;
 
 mod access;
+mod erasure;
 mod filter;
 mod link;
 mod operation;
 mod replay;
 mod restore;
+mod tenant;
+mod tenant_restore;
 mod tier;
+mod usage;
 
 pub(super) use self::access::*;
+pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
 pub(super) use self::replay::{Position, Replay};
 pub(super) use self::restore::Restore;
+pub(super) use self::tenant::{Plan, PlanCommand, Tenant, TenantCommand};
+pub(super) use self::tenant_restore::TenantRestore;
 pub(super) use self::tier::{Tier, TierCommand};
+pub(super) use self::usage::{TenantUsage, UsageFormat, UsageRows};
 use super::record_format::RecordFormat;
 use super::timestamp::timestamp;
 
@@ -56,6 +64,10 @@ pub(super) enum Command {
     Acl(Acl),
     /// Manage quotas for users, clients and IP addresses
     Quota(Quota),
+    /// Create, limit, bill, suspend and delete the tenants of a shared cluster
+    Tenant(Tenant),
+    /// Manage plans: the limits and the topic policy of tenants
+    Plan(Plan),
     /// Create certificates for tests and small installations
     Security(Security),
     /// Replicate topics from another cluster with the same offsets, for migration or failover
@@ -66,6 +78,8 @@ pub(super) enum Command {
     Tier(Tier),
     /// List, watch and cancel long-running work, such as a move or a verification
     Operation(Operation),
+    /// Show how far the erasure of deleted tenants and topics is
+    Erasure(Erasure),
     /// Show the disk space, upload backlog and slow requests of a running broker
     Status(Status),
     /// Create a cluster; add, drain, replace and upgrade its brokers
@@ -311,6 +325,8 @@ pub(super) enum TopicCommand {
         /// Only show what would be deleted
         #[arg(long)]
         dry_run: bool,
+        #[command(flatten)]
+        erase: Erase,
     },
     /// Create a topic with the records that another topic has now, or had at a given time
     ///

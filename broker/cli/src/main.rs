@@ -18,6 +18,7 @@ mod descriptors;
 mod dev;
 mod dev_cluster;
 mod directory_owner;
+mod erasure;
 mod group;
 mod heap;
 mod home;
@@ -28,6 +29,7 @@ mod link;
 mod operation;
 mod output;
 mod patterns;
+mod plan;
 mod produce;
 mod profile;
 mod progress;
@@ -43,6 +45,9 @@ mod serve;
 mod server;
 mod service;
 mod status;
+mod tenant;
+mod tenant_restore;
+mod tenant_usage;
 mod text_file;
 mod tier;
 mod tier_cat;
@@ -113,10 +118,13 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::User(user) => client(user::run(user)),
         Command::Acl(acl) => client(acl::run(acl)),
         Command::Quota(quota) => client(quota::run(quota)),
+        Command::Tenant(tenant) => client(tenant::run(tenant)),
+        Command::Plan(plan) => client(plan::run(plan)),
         Command::Security(security) => security::run(security).map(|()| ExitCode::SUCCESS),
         Command::Link(link) => client(link::run(link)),
         Command::Import(import) => client(link::import(import)),
         Command::Tier(tier) => client(tier::run(tier)),
+        Command::Erasure(erasure) => client(erasure::run(erasure)),
         Command::Operation(operation) => client(operation::run(operation)),
         Command::Status(status) => client(status::run(status)),
         Command::Cluster(cluster) => cluster::run(cluster),

@@ -23,7 +23,7 @@ impl NameKind {
 }
 
 /// Whether a name contains a wildcard.
-fn is_pattern(name: &str) -> bool {
+pub(super) fn is_pattern(name: &str) -> bool {
     name.contains(['*', '?'])
 }
 

@@ -23,7 +23,11 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { name: "Overview", path: "/", is_offered: |_| true },
     Section { name: "Topics", path: "/console/topics", is_offered: |_| true },
     Section { name: "Groups", path: "/console/groups", is_offered: |_| true },
-    Section { name: "Users", path: "/console/users", is_offered: is_operator },
+    Section {
+        name: "Users",
+        path: "/console/users",
+        is_offered: |cx| cx.may(Operation::Describe, Resource::CLUSTER),
+    },
     Section {
         name: "ACLs",
         path: "/console/rules",
@@ -35,9 +39,26 @@ pub(crate) const SECTIONS: &[Section] = &[
         is_offered: |cx| cx.may(Operation::DescribeConfigs, Resource::CLUSTER),
     },
     Section { name: "Tenants", path: "/console/tenants", is_offered: is_operator },
+    Section { name: "Plans", path: "/console/plans", is_offered: is_operator },
+    Section {
+        name: "Limits and usage",
+        path: "/console/limits",
+        is_offered: |cx| {
+            !cx.user.tenant.is_none() && cx.may(Operation::Describe, Resource::CLUSTER)
+        },
+    },
     Section { name: "Cluster", path: "/console/cluster", is_offered: is_operator },
     Section { name: "Tier", path: "/console/tier", is_offered: is_operator },
-    Section { name: "Links", path: "/console/links", is_offered: is_operator },
+    Section {
+        name: "Links",
+        path: "/console/links",
+        is_offered: |cx| cx.may(Operation::Describe, Resource::CLUSTER),
+    },
+    Section {
+        name: "Erasures",
+        path: "/console/erasures",
+        is_offered: |cx| cx.may(Operation::Describe, Resource::CLUSTER),
+    },
     Section {
         name: "Audit log",
         path: "/console/audit",

@@ -9,6 +9,7 @@
 
 mod declared;
 mod histogram;
+mod meter;
 mod metrics;
 mod samples;
 mod snapshot;
@@ -16,6 +17,7 @@ mod tenants;
 
 pub use declared::{DECLARED, Declared, Kind, markdown};
 pub use histogram::Distribution;
+pub use meter::{Measure, Meter, Meters};
 pub use metrics::{ApiMetrics, Metrics, TopicMetrics, topic_label};
 pub use samples::{MetricsSource, Sample};
 pub use snapshot::{Reading, Snapshot};

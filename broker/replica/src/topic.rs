@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -19,6 +20,7 @@ pub struct TopicHandle {
     pub tenant: StrBytes,
     pub metrics: TopicMetrics,
     config: ArcSwap<TopicConfig>,
+    evicts_until_ms: AtomicI64,
 }
 
 impl TopicHandle {
@@ -29,12 +31,23 @@ impl TopicHandle {
             tenant: topic.tenant.detached(),
             metrics,
             config: ArcSwap::from_pointee(config),
+            evicts_until_ms: AtomicI64::new(i64::MIN),
         })
     }
 
     /// Its name in metrics and diagnostics.
     pub fn label(&self) -> Cow<'_, str> {
         topic_label(&self.tenant, &self.name)
+    }
+
+    /// Until this time, in milliseconds since 1970, local data is deleted as soon as it is uploaded:
+    /// the topic's tenant is short of local bytes.
+    pub fn evict_until(&self, until_ms: i64) {
+        self.evicts_until_ms.store(until_ms, Ordering::Relaxed);
+    }
+
+    pub(super) fn evicts_at(&self, now_ms: i64) -> bool {
+        now_ms < self.evicts_until_ms.load(Ordering::Relaxed)
     }
 
     /// The current configuration.

@@ -28,6 +28,7 @@ mod address_range;
 pub mod broker_settings;
 pub mod change;
 pub mod describe;
+mod destinations;
 pub mod docs;
 mod file;
 pub mod group_limits;
@@ -53,6 +54,7 @@ mod validator;
 mod value;
 
 pub use address_range::AddressRange;
+pub use destinations::allows_destination;
 pub use java_regex::whole_match_regex;
 pub use kafka_only::reason_without_meaning;
 pub use listeners::{ListenerAddress, split_host_port};

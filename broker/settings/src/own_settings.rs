@@ -5,6 +5,7 @@ use std::time::Duration;
 use strandline_auth::Secret;
 
 use super::address_range::AddressRange;
+use super::destinations::DESTINATIONS;
 use super::listeners::{ADDRESS, split_host_port};
 use super::machine::Machine;
 use super::setting::{Fallback, Unit, settings};
@@ -204,6 +205,22 @@ settings! {
             default: Fallback::Text("info"),
             validator: Validator::OneOf(&["error", "warn", "info", "debug", "trace"]),
         };
+    ERASURE_DEADLINE: Duration = BrokerStatic "erasure.deadline",
+        "The time within which an erasure has to remove the records of a topic or a tenant from \
+         every disk and object. The work begins at once; after this time the erasure is reported \
+         as overdue." {
+            default: Fallback::Text("86400000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1000),
+        };
+    ERASURE_DELETED_DELAY: Option<Duration> = BrokerStatic "erasure.deleted.delay",
+        "The time after the ordinary deletion of a topic at which each broker begins to remove its \
+         records from the journal files and caches. Such a pass copies the other records in these \
+         files, and covers all topics deleted until then. If not set: tier.trash.retention, but at \
+         least 10 seconds." {
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
     JOURNAL_DIRECT_IO: bool = BrokerStatic "journal.direct.io",
         "Whether the journal bypasses the page cache (O_DIRECT). Otherwise, and where the file system does \
          not support it, each group of writes goes through the page cache and is flushed, which is as \
@@ -263,6 +280,14 @@ settings! {
             default: Fallback::Text("2000"),
             validator: Validator::AtLeast(100),
         };
+    OFFSETS_MEMORY_MAX: Option<i64> = BrokerStatic "offsets.memory.max",
+        "Maximum memory for committed offsets and stored groups, in addition to `memory`. Every \
+         broker holds all of them: about 50 bytes for an offset, and 1 KiB for a group. Beyond it \
+         new groups and offsets are rejected; existing offsets can still be committed. A tenant \
+         may use as much as remains free. If not set: a quarter of `memory`." {
+            unit: Unit::Bytes,
+            validator: Validator::AtLeast(64 << 10),
+        };
     OTLP_ENDPOINT: Option<String> = BrokerStatic "otlp.endpoint",
         "An OpenTelemetry collector that accepts OTLP over HTTP, such as http://localhost:4318. \
          It gets the metrics of the broker and its clients, and traces of slow requests." {
@@ -289,6 +314,19 @@ settings! {
         "Maximum number of series of all clients' metrics together. Further ones are counted and dropped." {
             default: Fallback::Text("10000"),
             validator: Validator::AtLeast(0),
+        };
+    TENANT_LINK_ALLOWED_ADDRESSES: Vec<String> = BrokerDynamic "tenant.link.allowed.addresses",
+        "The addresses to which the links of tenants may connect, such as 10.1.0.0/16:9092-9094. \
+         An item that begins with ! excludes addresses. Every connection is checked after name \
+         resolution. By default, tenants cannot link from anywhere." {
+            default: Fallback::Text(""),
+            validator: DESTINATIONS,
+        };
+    TENANT_USAGE_INTERVAL: Duration = BrokerStatic "tenant.usage.interval",
+        "How often a broker measures what tenants store, and reports their traffic to the cluster." {
+            default: Fallback::Text("10000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(100, 600_000),
         };
     TENANT_USERS: bool = BrokerStatic "tenant.users",
         "Whether a user with a name like TENANT/NAME belongs to that tenant: it is User:NAME \

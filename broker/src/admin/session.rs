@@ -48,7 +48,8 @@ impl Session {
     /// Checks the rights of a request, before anything shows whether its resources exist.
     pub(super) fn authorize(&self, route: &Route, request: &Value) -> Result<()> {
         let accesses = accesses(route, request);
-        let missing = accesses.iter().find(|(scope, access)| !self.allows(*scope, *access));
+        let missing =
+            accesses.iter().find(|(scope, access)| !self.allows(*scope, *access, request));
         if let Some((_, access)) = missing {
             self.record(route, request, *access, false);
             return Err(self.visitor.refusal(*access));
@@ -65,12 +66,16 @@ impl Session {
         Ok(())
     }
 
-    fn allows(&self, scope: Scope, (operation, resource): Access<'_>) -> bool {
+    fn allows(&self, scope: Scope, (operation, resource): Access<'_>, request: &Value) -> bool {
         let visitor = &self.visitor;
         let on_cluster = || visitor.may(operation, Resource::CLUSTER);
         match scope {
             Scope::Cluster => visitor.tenant().is_none() && on_cluster(),
             Scope::Namespace => on_cluster(),
+            Scope::Tenant(field) => {
+                let own = visitor.tenant();
+                (own.is_none() || request[field] == own.name()) && on_cluster()
+            }
             // As in Kafka, these rights on the cluster count for every topic.
             Scope::Topic(_) if matches!(operation, Operation::Create | Operation::Delete) => {
                 on_cluster() || visitor.may(operation, resource)
@@ -113,10 +118,19 @@ impl Session {
         joined(&self.state.metadata)
     }
 
-    /// Whether the visitor may read text that can name any topic.
+    /// Whether the visitor may read text that can name any topic, or any of its tenant.
     pub(super) fn sees_all_topics(&self) -> bool {
         let topology = self.state.metadata.get().map(Metadata::topology);
-        topology.is_none_or(|of| of.topics().all(|topic| self.visitor.sees_topic(topic)))
+        let tenant = self.visitor.tenant();
+        topology.is_none_or(|of| {
+            let mut topics = of.topics();
+            match tenant.is_none() {
+                true => topics.all(|topic| self.visitor.sees_topic(topic)),
+                false => {
+                    topics.all(|it| *it.tenant != *tenant.name() || self.visitor.sees(&it.name))
+                }
+            }
+        })
     }
 
     /// Sends Kafka's requests in the visitor's name, so that their own checks and quotas apply too.
@@ -139,7 +153,7 @@ impl Session {
 fn accesses<'a>(route: &Route, request: &'a Value) -> Vec<(Scope, Access<'a>)> {
     let access = |&Right(permission, scope): &Right| {
         let resource = match scope {
-            Scope::Cluster | Scope::Namespace => Resource::CLUSTER,
+            Scope::Cluster | Scope::Namespace | Scope::Tenant(_) => Resource::CLUSTER,
             // An optional field that is missing names nothing.
             Scope::Topic(field) => Resource::topic(request[field].as_str()?),
             Scope::Group(field) => Resource::group(request[field].as_str()?),

@@ -9,11 +9,12 @@ use strandline_backup::{Drills, LineageCheck, RestorePoints, StoredTopics, TierM
 use strandline_console::Console;
 use strandline_link::Links;
 use strandline_metadata::Metadata;
+use strandline_metering::{Counters, History};
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_replica::BrokerLoads;
 use strandline_replica::tier::TierInventory;
-use strandline_resources::Blocking;
+use strandline_security::TenantTurns;
 use strandline_settings::Settings;
 
 use super::guard::Access;
@@ -69,8 +70,8 @@ pub struct AdminState {
     /// On the monotonic clock.
     pub started: Duration,
     pub operations: Operations,
-    /// Hashes new passwords.
-    pub blocking: Blocking,
+    /// The clones and undeletes of tenants.
+    pub stored_topic_turns: TenantTurns,
     /// These are empty until the broker has joined its cluster.
     pub metadata: Arc<OnceLock<Metadata>>,
     pub loads: Arc<OnceLock<BrokerLoads>>,
@@ -85,6 +86,9 @@ pub struct AdminState {
     /// These are empty until the broker serves clients.
     pub forwarding: OnceLock<Forwarding>,
     pub links: Arc<OnceLock<Links>>,
+    pub usage_history: Arc<OnceLock<History>>,
+    /// Stays empty on a read-only replica.
+    pub usage_counters: Arc<OnceLock<Arc<Counters>>>,
     /// `None` without `console.enable`.
     pub console: Option<Arc<OnceLock<Console>>>,
 }

@@ -103,7 +103,7 @@ fn page(
         if left == 0 {
             return (topics, next(name, 0));
         }
-        let Some(topic) = Namespace.topic(topology, tenant, name) else {
+        let Some(topic) = Namespace.administered_topic(topology, tenant, name) else {
             let code = match check_topic_name(name) {
                 Ok(()) => ErrorCode::UnknownTopicOrPartition,
                 Err(_) => ErrorCode::InvalidTopicException,
@@ -115,7 +115,9 @@ fn page(
         let first =
             at_cursor.map_or(0, |cursor| usize::try_from(cursor.partition_index).unwrap_or(0));
         let end = topic.partitions.len().min(first.saturating_add(left));
-        topics.push(described(topology, topic, first..end));
+        // Kafka's tool for reassignments describes a tenant's topic by the name `TENANT/NAME`.
+        let (name_asked, described) = (Some(name.clone()), described(topology, topic, first..end));
+        topics.push(DescribeTopicPartitionsResponseTopic { name: name_asked, ..described });
         left -= end.saturating_sub(first);
         if end < topic.partitions.len() {
             return (topics, next(name, end));

@@ -392,10 +392,11 @@ impl Asked<'_> {
             left -= 1;
             let header = *batch.header();
             let compressed = !matches!(header.attributes.codec(), Ok(Codec::None));
-            let max = self.broker.decompression.batch_max();
+            let decompression = &self.broker.shares_of(self.context).decompression;
+            let max = decompression.batch_max();
             let search = move || batch.first_since(timestamp, from, max);
             let found = if compressed {
-                let found = self.broker.decompression.run(search).await;
+                let found = decompression.run(search).await;
                 let found = found.map_err(|_| ErrorCode::RequestTimedOut)?;
                 found.ok_or(ErrorCode::KafkaStorageError)?
             } else {
@@ -418,7 +419,7 @@ impl Asked<'_> {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, ErrorCode> {
-        let done = self.broker.blocking.run(work).await;
+        let done = self.broker.shares_of(self.context).blocking.run(work).await;
         done.ok_or(ErrorCode::KafkaStorageError)
     }
 }

@@ -86,6 +86,7 @@ pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
+mod partition_budget;
 pub mod produce;
 mod quota_entity;
 pub mod renew_delegation_token;

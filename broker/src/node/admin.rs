@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
-use strandline_resources::Blocking;
 use strandline_settings::broker_settings::BROKER_SESSION_TIMEOUT_MS;
 use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_ENABLE};
 use tokio::net::TcpListener;
@@ -75,7 +74,7 @@ impl Parts {
             clock: Arc::clone(&self.clock),
             started: self.clock.monotonic(),
             operations: Operations::new(stop.clone()),
-            blocking: Blocking::new(1),
+            stored_topic_turns: strandline_security::TenantTurns::new(4),
             metadata: Arc::clone(&self.admin_metadata),
             loads: Arc::clone(&self.admin_loads),
             access: Arc::clone(&self.admin_access),
@@ -87,6 +86,8 @@ impl Parts {
             lineage: services.lineage,
             forwarding: OnceLock::new(),
             links: services.links,
+            usage_history: services.usage_history,
+            usage_counters: services.usage_counters,
             console: self.settings.get(&CONSOLE_ENABLE).then_some(services.console),
         }
     }

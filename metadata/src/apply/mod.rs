@@ -21,6 +21,8 @@
 //! | `CreatePartitions` | the number of partitions is what the caller saw |
 //! | `AllocateProducerIds` | count in range |
 //! | `AlterScramCredentials` | number and length |
+//! | `RotatePassword` | the password is the one that the caller saw |
+//! | `RestoreGroup` | the group has no members, and is of the same kind |
 //! | `SetLogStart` | leader epoch; never backwards |
 //! | `CommitTier` | leader epoch, tiered end, version; no gap, no overlap, nothing lost (I18, I19) |
 //! | `SetTierStore` | the store that the caller saw is the remembered one |
@@ -36,8 +38,10 @@
 //! | `CompleteTransaction` | the transaction was decided by that entry |
 //! | `AddAcls`, `SetQuotas` | number and length |
 //! | `SetLinkStates` | link and version of each state; an open topic stays open |
+//! | `PutTenant`, `PutPlan` | the version that the caller saw; a tenant's plan exists; a deleted tenant is erased |
 //! | `AlterPartition` | leader, leader epoch and partition epoch; every member is alive and the one that the leader knows |
 //! | `ReassignPartition` | partition epoch; replicas registered and distinct; to cancel: one is under way |
+//! | `ForgetUsage` | the hour is as it was written to the store |
 //! | `HandOver` | leader and leader epoch; the successor is alive and in sync (I9) |
 //! | `NoteProgress` | each incarnation is the registered one; nothing goes back |
 //! | `DisputeLeader` | leader epoch; the proposer is alive and has a replica |
@@ -47,6 +51,7 @@ mod access;
 mod brokers;
 mod cluster;
 mod credentials;
+mod erasures;
 mod groups;
 mod limits;
 mod links;
@@ -55,16 +60,22 @@ mod model_test;
 #[cfg(test)]
 mod offset_order_test;
 mod offsets;
+mod password_rotation;
 #[cfg(test)]
 mod producer_ids_test;
 mod proposers;
 mod replicas;
 mod share_groups;
+mod tenant_limits;
+pub(crate) mod tenant_links;
+mod tenant_restore;
+mod tenants;
 mod tier;
 mod topics;
 mod transactions;
 #[cfg(test)]
 mod transactions_test;
+mod usage;
 
 pub(crate) use proposers::{Proposer, Proposers};
 pub(crate) use transactions::LAST_EPOCH;
@@ -191,6 +202,9 @@ impl Image {
             Command::CreatePartitions(c) => self.create_partitions(c),
             Command::SetConfigs(c) => self.set_configs(c),
             Command::AlterScramCredentials(c) => self.alter_scram_credentials(&c),
+            Command::RotatePassword(c) => self.rotate_password(&c),
+            Command::RestoreGroup(c) => self.restore_group(index, c),
+            Command::AbortTransaction(c) => self.abort_transaction(index, &c),
             Command::AllocateProducerIds(c) => self.allocate_producer_ids(&c),
             Command::CommitOffsets(c) => self.commit_offsets(c),
             Command::DeleteOffsets(c) => self.delete_offsets(&c),
@@ -227,7 +241,13 @@ impl Image {
             Command::AddAcls(c) => self.add_acls(&c),
             Command::RemoveAcls(c) => self.remove_acls(&c),
             Command::SetQuotas(c) => self.set_quotas(&c),
+            Command::ReportUsage(c) => self.report_usage(&c),
+            Command::ForgetUsage(c) => self.forget_usage(&c),
             Command::SetLinkStates(c) => self.set_link_states(&c),
+            Command::PutTenant(c) => self.put_tenant(&c),
+            Command::PutPlan(c) => self.put_plan(&c),
+            Command::Erase(c) => self.erase(index, &c),
+            Command::NoteErasure(c) => self.note_erasure(&c),
         }
     }
 

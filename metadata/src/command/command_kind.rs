@@ -63,6 +63,12 @@ commands! {
     SetConfigs,
     /// Sets or removes what proves the passwords of users.
     AlterScramCredentials,
+    /// Gives a user a new password, and keeps the former one for some time.
+    RotatePassword,
+    /// Sets the offsets of a group that has no members.
+    RestoreGroup,
+    /// Aborts a transaction without its coordinator.
+    AbortTransaction,
     /// Hands out producer ids that were never handed out before.
     AllocateProducerIds,
     /// Commits offsets of a group.
@@ -137,6 +143,18 @@ commands! {
     SetQuotas,
     /// Changes the states of linked topics.
     SetLinkStates,
+    /// Raises figures of the usage of tenants.
+    ReportUsage,
+    /// Drops an hour of usage that is in the object store.
+    ForgetUsage,
+    /// Creates or changes a tenant.
+    PutTenant,
+    /// Creates, changes or removes a plan.
+    PutPlan,
+    /// Deletes a topic or a tenant, and begins to erase its records.
+    Erase,
+    /// Records the progress of an erasure.
+    NoteErasure,
 }
 
 /// Whether commands of a kind make the metadata larger, so that they wait while the disk is full. What
@@ -151,6 +169,7 @@ pub(crate) fn grows(kind: u16) -> bool {
             | SetConfigs::KIND
             | AlterScramCredentials::KIND
             | CommitOffsets::KIND
+            | RestoreGroup::KIND
             | PutGroup::KIND
             | InitTransactionalId::KIND
             | AddToTransaction::KIND
@@ -159,6 +178,7 @@ pub(crate) fn grows(kind: u16) -> bool {
             | PutSharePartition::KIND
             | SetShareOffsets::KIND
             | AddAcls::KIND
+            | ReportUsage::KIND
             | SetQuotas::KIND
     )
 }

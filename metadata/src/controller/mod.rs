@@ -16,7 +16,7 @@ mod voters;
 
 pub use balancer::{Disk, Load, Move, balance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks};
-pub use following::follow;
+pub use following::{follow, restore_access};
 pub(crate) use leadership::{
     allows_unclean, appoint, assign_shards, depose, elect, has_leader, leave_isr, lose_records,
 };

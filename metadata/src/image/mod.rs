@@ -3,23 +3,31 @@
 pub(crate) mod acls;
 mod backup_state;
 pub(crate) mod credentials;
+mod erasures;
 pub(crate) mod group_offsets;
 pub(crate) mod link_state;
 pub(crate) mod modern_group;
 pub(crate) mod offset_expiration;
 pub(crate) mod pending_offsets;
+mod plans;
 pub(crate) mod quotas;
 pub(crate) mod reassignment;
 pub(crate) mod sharded;
+pub(crate) mod table_usage;
 pub(crate) mod tables;
+pub(crate) mod tenant_counts;
+mod tenants;
 mod tier_location;
 pub(crate) mod topology;
 pub(crate) mod transaction;
+mod usage;
 
 pub use acls::{AclRule, Acls, PatternType, ResourcePattern, WILDCARD};
 pub use backup_state::DrillRecord;
 pub use credentials::{Credentials, ScramCredential};
+pub use erasures::{ERASURES_OPEN_MAX, Erasure, StoreErasure};
 pub use modern_group::ModernGroup;
+pub use plans::{Limit, Plan, TopicRule};
 pub use quotas::{QuotaEntity, QuotaLimits, Quotas};
 pub use reassignment::{MoveReason, Reassignment};
 pub use sharded::{ShardKey, ShardedMap};
@@ -27,9 +35,11 @@ pub use tables::{
     CommittedOffset, DeletedTopic, DeletedTopics, FormerTopic, ManifestEntry, ManifestRoot,
     PartitionState, Tables,
 };
+pub use tenants::{TenantEntry, TenantState};
 pub(crate) use topology::live_broker;
 pub use topology::{
     BrokerRegistration, Brokers, COORDINATOR_SHARDS, EPOCHS_PER_LIFE, Listener, NO_BROKER,
     PartitionRegistration, Progress, ShardOwner, Topic, Topology, coordinator_shard,
 };
 pub use transaction::TransactionState;
+pub use usage::{MeteredUsage, UsageFigures, UsageHour, UsageKey};

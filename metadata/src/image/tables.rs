@@ -150,7 +150,8 @@ impl Default for Tables {
     fn default() -> Self {
         Self {
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
-            deleted: Arc::default(), metered: Arc::default(),
+            deleted: Arc::default(),
+            metered: Arc::default(),
             usage: Arc::default(),
         }
     }

@@ -8,10 +8,14 @@ use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::acls::Acls;
 use super::credentials::Credentials;
+use super::erasures::Erasure;
 use super::link_state::LinkState;
+use super::plans::Plan;
 use super::quotas::Quotas;
 use super::reassignment::Reassignment;
 use super::sharded::{ShardKey, ShardedMap, stable_hash};
+use super::tenant_counts::TenantCounts;
+use super::tenants::TenantEntry;
 use crate::level;
 
 /// Coordinator shards: groups, later transactional ids and share partitions, hash into them.
@@ -61,8 +65,14 @@ pub struct Topology {
     pub(crate) names: ShardedMap<TopicKey, Uuid>,
     pub(crate) configs: BTreeMap<ResourceKey, Arc<BTreeMap<String, String>>>,
     pub(crate) partitions: usize,
+    pub(crate) tenant_topics: TenantCounts,
+    pub(crate) tenant_partitions: TenantCounts,
     /// Pairs of a topic and a topic that refers to its objects, in that order.
     pub(crate) clones: BTreeSet<(Uuid, Uuid)>,
+    pub(crate) tenants: Arc<BTreeMap<String, Arc<TenantEntry>>>,
+    /// The plans that the operator has created or changed.
+    pub(crate) plans: Arc<BTreeMap<String, Arc<Plan>>>,
+    pub(crate) erasures: Arc<BTreeMap<Uuid, Arc<Erasure>>>,
 }
 
 /// A registered broker.
@@ -214,7 +224,12 @@ impl Default for Topology {
             names: ShardedMap::new(),
             configs: BTreeMap::new(),
             partitions: 0,
+            tenant_topics: TenantCounts::default(),
+            tenant_partitions: TenantCounts::default(),
             clones: BTreeSet::new(),
+            tenants: Arc::default(),
+            plans: Arc::default(),
+            erasures: Arc::default(),
         }
     }
 }

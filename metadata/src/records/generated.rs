@@ -2960,6 +2960,9 @@ pub struct ScramCredentialRecord {
     pub salt: Bytes,
     pub stored_key: Bytes,
     pub server_key: Bytes,
+    pub former_stored_key: Bytes,
+    pub former_server_key: Bytes,
+    pub former_until_ms: i64,
 }
 
 impl ScramCredentialRecord {
@@ -2972,7 +2975,17 @@ impl ScramCredentialRecord {
         s.salt = r.bytes(f, "salt")?;
         s.stored_key = r.bytes(f, "stored_key")?;
         s.server_key = r.bytes(f, "server_key")?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.former_stored_key = r.bytes(f, "former_stored_key")?,
+                    1 => s.former_server_key = r.bytes(f, "former_server_key")?,
+                    2 => s.former_until_ms = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -2985,7 +2998,12 @@ impl ScramCredentialRecord {
         w.bytes(f, &s.salt)?;
         w.bytes(f, &s.stored_key)?;
         w.bytes(f, &s.server_key)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(!s.former_stored_key.is_empty()) + u32::from(!s.former_server_key.is_empty()) + u32::from(s.former_until_ms != 0));
+            if !s.former_stored_key.is_empty() { w.tagged_field(0, |w| { w.bytes(f, &s.former_stored_key)?; Ok(()) })?; }
+            if !s.former_server_key.is_empty() { w.tagged_field(1, |w| { w.bytes(f, &s.former_server_key)?; Ok(()) })?; }
+            if s.former_until_ms != 0 { w.tagged_field(2, |w| { w.i64(s.former_until_ms); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -3000,6 +3018,9 @@ impl ScramCredentialRecord {
         s.salt = g.bytes();
         s.stored_key = g.bytes();
         s.server_key = g.bytes();
+        s.former_stored_key = g.bytes();
+        s.former_server_key = g.bytes();
+        s.former_until_ms = g.i64();
         let _ = (g, v);
         s
     }
@@ -3920,6 +3941,241 @@ impl Message for SetLinkStates {
 impl SetLinkStates {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 80;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct RotatePassword {
+    pub user: StrBytes,
+    pub until_ms: i64,
+    pub keys: Vec<RotatedKeys>,
+}
+
+impl RotatePassword {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.user = r.string(f, "user")?;
+        s.until_ms = r.i64()?;
+        s.keys = r.array(f, "keys", |r| Ok(RotatedKeys::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.user)?;
+        w.i64(s.until_ms);
+        w.array(f, &s.keys, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RotatePassword {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.user = g.string();
+        s.until_ms = g.i64();
+        s.keys = (0..g.count()).map(|_| RotatedKeys::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct RotatedKeys {
+    pub mechanism: i8,
+    pub replaced_key: Bytes,
+    pub stored_key: Bytes,
+    pub server_key: Bytes,
+}
+
+impl RotatedKeys {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.mechanism = r.i8()?;
+        s.replaced_key = r.bytes(f, "replaced_key")?;
+        s.stored_key = r.bytes(f, "stored_key")?;
+        s.server_key = r.bytes(f, "server_key")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i8(s.mechanism);
+        w.bytes(f, &s.replaced_key)?;
+        w.bytes(f, &s.stored_key)?;
+        w.bytes(f, &s.server_key)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RotatedKeys {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.mechanism = g.i8();
+        s.replaced_key = g.bytes();
+        s.stored_key = g.bytes();
+        s.server_key = g.bytes();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for RotatePassword {
+    const NAME: &'static str = "RotatePassword";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl RotatePassword {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 105;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct RestoreGroup {
+    pub group_id: StrBytes,
+    pub topics: Vec<OffsetCommitTopic>,
+    pub shares: Vec<ShareOffset>,
+}
+
+impl RestoreGroup {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.group_id = r.string(f, "group_id")?;
+        s.topics = r.array(f, "topics", |r| Ok(OffsetCommitTopic::read(r, v)?))?;
+        s.shares = r.array(f, "shares", |r| Ok(ShareOffset::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.group_id)?;
+        w.array(f, &s.topics, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.shares, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RestoreGroup {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.group_id = g.string();
+        s.topics = (0..g.count()).map(|_| OffsetCommitTopic::sample(g, v)).collect();
+        s.shares = (0..g.count()).map(|_| ShareOffset::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for RestoreGroup {
+    const NAME: &'static str = "RestoreGroup";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl RestoreGroup {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 106;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct AbortTransaction {
+    pub transactional_id: StrBytes,
+}
+
+impl AbortTransaction {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.transactional_id = r.string(f, "transactional_id")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.transactional_id)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl AbortTransaction {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.transactional_id = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for AbortTransaction {
+    const NAME: &'static str = "AbortTransaction";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl AbortTransaction {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 107;
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -7640,4 +7896,784 @@ impl Message for SnapshotSharePartition {
 impl SnapshotSharePartition {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 127;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct PutTenant {
+    pub name: StrBytes,
+    pub version: i64,
+    pub plan: StrBytes,
+    pub state: i8,
+    pub administrators: Vec<StrBytes>,
+    pub limits: Vec<LimitRecord>,
+    pub created_timestamp: i64,
+}
+
+impl PutTenant {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.name = r.string(f, "name")?;
+        s.version = r.i64()?;
+        s.plan = r.string(f, "plan")?;
+        s.state = r.i8()?;
+        s.administrators = r.array(f, "administrators", |r| Ok(r.string(f, "administrators")?))?;
+        s.limits = r.array(f, "limits", |r| Ok(LimitRecord::read(r, v)?))?;
+        s.created_timestamp = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.name)?;
+        w.i64(s.version);
+        w.string(f, &s.plan)?;
+        w.i8(s.state);
+        w.array(f, &s.administrators, |w, x| { w.string(f, x)?; Ok(()) })?;
+        w.array(f, &s.limits, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.i64(s.created_timestamp);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl PutTenant {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.name = g.string();
+        s.version = g.i64();
+        s.plan = g.string();
+        s.state = g.i8();
+        s.administrators = (0..g.count()).map(|_| g.string()).collect();
+        s.limits = (0..g.count()).map(|_| LimitRecord::sample(g, v)).collect();
+        s.created_timestamp = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct LimitRecord {
+    pub kind: i8,
+    pub value: i64,
+}
+
+impl LimitRecord {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.kind = r.i8()?;
+        s.value = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i8(s.kind);
+        w.i64(s.value);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl LimitRecord {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.kind = g.i8();
+        s.value = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for PutTenant {
+    const NAME: &'static str = "PutTenant";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl PutTenant {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 90;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct PutPlan {
+    pub name: StrBytes,
+    pub version: i64,
+    pub remove: bool,
+    pub limits: Vec<LimitRecord>,
+    pub policy: Vec<TopicRuleRecord>,
+}
+
+impl PutPlan {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.name = r.string(f, "name")?;
+        s.version = r.i64()?;
+        s.remove = r.bool()?;
+        s.limits = r.array(f, "limits", |r| Ok(LimitRecord::read(r, v)?))?;
+        s.policy = r.array(f, "policy", |r| Ok(TopicRuleRecord::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.name)?;
+        w.i64(s.version);
+        w.bool(s.remove);
+        w.array(f, &s.limits, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.policy, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl PutPlan {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.name = g.string();
+        s.version = g.i64();
+        s.remove = g.bool();
+        s.limits = (0..g.count()).map(|_| LimitRecord::sample(g, v)).collect();
+        s.policy = (0..g.count()).map(|_| TopicRuleRecord::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TopicRuleRecord {
+    pub config: StrBytes,
+    pub default_value: Option<StrBytes>,
+    pub min: i64,
+    pub max: i64,
+    pub allowed: Vec<StrBytes>,
+    pub forbidden: bool,
+}
+
+impl TopicRuleRecord {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.config = r.string(f, "config")?;
+        s.default_value = r.nullable_string(f)?;
+        s.min = r.i64()?;
+        s.max = r.i64()?;
+        s.allowed = r.array(f, "allowed", |r| Ok(r.string(f, "allowed")?))?;
+        s.forbidden = r.bool()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.config)?;
+        w.nullable_string(f, s.default_value.as_deref())?;
+        w.i64(s.min);
+        w.i64(s.max);
+        w.array(f, &s.allowed, |w, x| { w.string(f, x)?; Ok(()) })?;
+        w.bool(s.forbidden);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl TopicRuleRecord {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.config = g.string();
+        s.default_value = if g.null() { None } else { Some(g.string()) };
+        s.min = g.i64();
+        s.max = g.i64();
+        s.allowed = (0..g.count()).map(|_| g.string()).collect();
+        s.forbidden = g.bool();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for PutPlan {
+    const NAME: &'static str = "PutPlan";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl PutPlan {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 91;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Erase {
+    pub id: Uuid,
+    pub tenant: StrBytes,
+    pub topic: Option<StrBytes>,
+    pub deadline_ms: i64,
+    pub requested_by: StrBytes,
+}
+
+impl Erase {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.id = r.uuid()?;
+        s.tenant = r.string(f, "tenant")?;
+        s.topic = r.nullable_string(f)?;
+        s.deadline_ms = r.i64()?;
+        s.requested_by = r.string(f, "requested_by")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.id);
+        w.string(f, &s.tenant)?;
+        w.nullable_string(f, s.topic.as_deref())?;
+        w.i64(s.deadline_ms);
+        w.string(f, &s.requested_by)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl Erase {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.id = g.uuid();
+        s.tenant = g.string();
+        s.topic = if g.null() { None } else { Some(g.string()) };
+        s.deadline_ms = g.i64();
+        s.requested_by = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for Erase {
+    const NAME: &'static str = "Erase";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl Erase {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 92;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct NoteErasure {
+    pub id: Uuid,
+    pub broker_id: i32,
+    pub blocked: Option<StrBytes>,
+}
+
+impl NoteErasure {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.id = r.uuid()?;
+        s.broker_id = r.i32()?;
+        s.blocked = r.nullable_string(f)?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.id);
+        w.i32(s.broker_id);
+        w.nullable_string(f, s.blocked.as_deref())?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl NoteErasure {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.id = g.uuid();
+        s.broker_id = g.i32();
+        s.blocked = if g.null() { None } else { Some(g.string()) };
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for NoteErasure {
+    const NAME: &'static str = "NoteErasure";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl NoteErasure {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 93;
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct ErasureRecord {
+    pub id: Uuid,
+    pub tenant: StrBytes,
+    pub topic: Option<StrBytes>,
+    pub topic_ids: Vec<Uuid>,
+    pub index: i64,
+    pub requested_timestamp: i64,
+    pub deadline_timestamp: i64,
+    pub requested_by: StrBytes,
+    pub brokers_left: Vec<i32>,
+    pub blocked_brokers: Vec<BlockedBroker>,
+    pub store_done: bool,
+    pub store_blocked: Option<StrBytes>,
+    pub completed_timestamp: i64,
+}
+
+impl Default for ErasureRecord {
+    fn default() -> Self {
+        Self {
+            id: Default::default(),
+            tenant: Default::default(),
+            topic: None,
+            topic_ids: Default::default(),
+            index: Default::default(),
+            requested_timestamp: Default::default(),
+            deadline_timestamp: Default::default(),
+            requested_by: Default::default(),
+            brokers_left: Default::default(),
+            blocked_brokers: Default::default(),
+            store_done: Default::default(),
+            store_blocked: None,
+            completed_timestamp: -1,
+        }
+    }
+}
+
+impl ErasureRecord {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.id = r.uuid()?;
+        s.tenant = r.string(f, "tenant")?;
+        s.topic = r.nullable_string(f)?;
+        s.topic_ids = r.array(f, "topic_ids", |r| Ok(r.uuid()?))?;
+        s.index = r.i64()?;
+        s.requested_timestamp = r.i64()?;
+        s.deadline_timestamp = r.i64()?;
+        s.requested_by = r.string(f, "requested_by")?;
+        s.brokers_left = r.array(f, "brokers_left", |r| Ok(r.i32()?))?;
+        s.blocked_brokers = r.array(f, "blocked_brokers", |r| Ok(BlockedBroker::read(r, v)?))?;
+        s.store_done = r.bool()?;
+        s.store_blocked = r.nullable_string(f)?;
+        s.completed_timestamp = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.id);
+        w.string(f, &s.tenant)?;
+        w.nullable_string(f, s.topic.as_deref())?;
+        w.array(f, &s.topic_ids, |w, x| { w.uuid(*x); Ok(()) })?;
+        w.i64(s.index);
+        w.i64(s.requested_timestamp);
+        w.i64(s.deadline_timestamp);
+        w.string(f, &s.requested_by)?;
+        w.array(f, &s.brokers_left, |w, x| { w.i32(*x); Ok(()) })?;
+        w.array(f, &s.blocked_brokers, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.bool(s.store_done);
+        w.nullable_string(f, s.store_blocked.as_deref())?;
+        w.i64(s.completed_timestamp);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ErasureRecord {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.id = g.uuid();
+        s.tenant = g.string();
+        s.topic = if g.null() { None } else { Some(g.string()) };
+        s.topic_ids = (0..g.count()).map(|_| g.uuid()).collect();
+        s.index = g.i64();
+        s.requested_timestamp = g.i64();
+        s.deadline_timestamp = g.i64();
+        s.requested_by = g.string();
+        s.brokers_left = (0..g.count()).map(|_| g.i32()).collect();
+        s.blocked_brokers = (0..g.count()).map(|_| BlockedBroker::sample(g, v)).collect();
+        s.store_done = g.bool();
+        s.store_blocked = if g.null() { None } else { Some(g.string()) };
+        s.completed_timestamp = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct BlockedBroker {
+    pub broker_id: i32,
+    pub reason: StrBytes,
+}
+
+impl BlockedBroker {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.broker_id = r.i32()?;
+        s.reason = r.string(f, "reason")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.broker_id);
+        w.string(f, &s.reason)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl BlockedBroker {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.broker_id = g.i32();
+        s.reason = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ErasureRecord {
+    const NAME: &'static str = "ErasureRecord";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ErasureRecord {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 94;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ReportUsage {
+    pub rows: Vec<UsageRow>,
+}
+
+impl ReportUsage {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.rows = r.array(f, "rows", |r| Ok(UsageRow::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.array(f, &s.rows, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ReportUsage {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.rows = (0..g.count()).map(|_| UsageRow::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct UsageRow {
+    pub hour: i64,
+    pub broker_id: i32,
+    pub tenant: StrBytes,
+    pub topic: StrBytes,
+    pub figures: Vec<i64>,
+}
+
+impl UsageRow {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.hour = r.i64()?;
+        s.broker_id = r.i32()?;
+        s.tenant = r.string(f, "tenant")?;
+        s.topic = r.string(f, "topic")?;
+        s.figures = r.array(f, "figures", |r| Ok(r.i64()?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.hour);
+        w.i32(s.broker_id);
+        w.string(f, &s.tenant)?;
+        w.string(f, &s.topic)?;
+        w.array(f, &s.figures, |w, x| { w.i64(*x); Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl UsageRow {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.hour = g.i64();
+        s.broker_id = g.i32();
+        s.tenant = g.string();
+        s.topic = g.string();
+        s.figures = (0..g.count()).map(|_| g.i64()).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ReportUsage {
+    const NAME: &'static str = "ReportUsage";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ReportUsage {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 100;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ForgetUsage {
+    pub hour: i64,
+    pub sum: i64,
+}
+
+impl ForgetUsage {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.hour = r.i64()?;
+        s.sum = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.hour);
+        w.i64(s.sum);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ForgetUsage {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.hour = g.i64();
+        s.sum = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ForgetUsage {
+    const NAME: &'static str = "ForgetUsage";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ForgetUsage {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 101;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SnapshotDiscardedUsage {
+    pub start_hour: i64,
+    pub end_hour: i64,
+}
+
+impl SnapshotDiscardedUsage {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.start_hour = r.i64()?;
+        s.end_hour = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.start_hour);
+        w.i64(s.end_hour);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SnapshotDiscardedUsage {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.start_hour = g.i64();
+        s.end_hour = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for SnapshotDiscardedUsage {
+    const NAME: &'static str = "SnapshotDiscardedUsage";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl SnapshotDiscardedUsage {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 102;
 }

@@ -7,7 +7,7 @@ use strandline_protocol::codec::Uuid;
 
 use crate::apply::{Image, Proposers};
 use crate::image::tables::TableShard;
-use crate::image::{DeletedTopic, Topology};
+use crate::image::{DeletedTopic, MeteredUsage, Topology};
 use crate::records::RaftMembership;
 
 /// Term, node and index of an entry.
@@ -27,6 +27,7 @@ pub(crate) struct Capture {
     pub(crate) topology: Topology,
     pub(crate) tables: Vec<Arc<TableShard>>,
     pub(crate) deleted: Arc<BTreeMap<Uuid, Arc<DeletedTopic>>>,
+    pub(crate) metered: Arc<MeteredUsage>,
     pub(crate) proposers: Proposers,
     pub(crate) timestamp: i64,
     pub(crate) next_producer_id: i64,
@@ -47,6 +48,7 @@ impl Capture {
             topology: image.topology.clone(),
             tables: image.tables.capture(),
             deleted: image.tables.deleted_topics(),
+            metered: image.tables.metered(),
             proposers: image.proposers.clone(),
             timestamp: image.timestamp,
             next_producer_id: image.next_producer_id,

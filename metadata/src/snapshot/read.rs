@@ -20,9 +20,9 @@ use crate::image::sharded::SHARDS;
 use crate::image::tables::{TableShard, group_shard, partition_shard};
 use crate::image::topology::{ResourceKey, TopicKey};
 use crate::image::{
-    AclRule, BrokerRegistration, COORDINATOR_SHARDS, DeletedTopic, FormerTopic, Listener,
+    AclRule, BrokerRegistration, COORDINATOR_SHARDS, DeletedTopic, Erasure, FormerTopic, Listener,
     ManifestEntry, ManifestRoot, ModernGroup, MoveReason, PartitionRegistration, PartitionState,
-    Progress, QuotaEntity, Reassignment, ResourcePattern, ShardOwner, Topic,
+    Plan, Progress, QuotaEntity, Reassignment, ResourcePattern, ShardOwner, TenantEntry, Topic,
 };
 use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
@@ -218,9 +218,25 @@ impl Builder {
             record_kind::DELETED_TOPIC => self.deleted_topic(get(bytes)?),
             record_kind::PROPOSER => self.proposer(get(bytes)?),
             record_kind::ACLS => self.acls(&get(bytes)?),
+            record_kind::USAGE => self.usage(&get(bytes)?),
+            record_kind::DISCARDED_USAGE => self.discarded_usage(&get(bytes)?),
             record_kind::QUOTAS => self.quotas(&get(bytes)?),
+            record_kind::PLAN => self.plan(&get(bytes)?),
+            record_kind::TENANT => self.tenant(&get(bytes)?),
+            record_kind::ERASURE => self.erasure(&get(bytes)?),
             _ => Err(invalid(format!("a record of the unknown kind {kind}"))),
         }
+    }
+
+    fn usage(&mut self, record: &ReportUsage) -> io::Result<()> {
+        self.image.tables.change_metered(|usage| record.rows.iter().for_each(|of| usage.merge(of)));
+        Ok(())
+    }
+
+    fn discarded_usage(&mut self, hours: &SnapshotDiscardedUsage) -> io::Result<()> {
+        let hours = hours.start_hour..hours.end_hour;
+        self.image.tables.change_metered(|usage| usage.discarded = hours);
+        Ok(())
     }
 
     fn cluster(&mut self, cluster: SnapshotCluster) -> io::Result<()> {
@@ -298,6 +314,23 @@ impl Builder {
         Ok(())
     }
 
+    fn plan(&mut self, record: &PutPlan) -> io::Result<()> {
+        let plan = Plan::of(record).ok_or_else(|| invalid("a plan"))?;
+        Arc::make_mut(&mut self.image.topology.plans).insert(plan.name.clone(), Arc::new(plan));
+        Ok(())
+    }
+
+    fn tenant(&mut self, record: &PutTenant) -> io::Result<()> {
+        self.image.set_tenant(TenantEntry::of(record).ok_or_else(|| invalid("a tenant"))?);
+        Ok(())
+    }
+
+    fn erasure(&mut self, record: &ErasureRecord) -> io::Result<()> {
+        let erasures = Arc::make_mut(&mut self.image.topology.erasures);
+        erasures.insert(record.id, Arc::new(Erasure::of(record)));
+        Ok(())
+    }
+
     fn topic(&mut self, record: SnapshotTopic) -> io::Result<()> {
         let lists = record.replica_lists.into_iter();
         let lists: Vec<Arc<[i32]>> = lists.map(|list| Arc::from(list.replicas)).collect();
@@ -332,7 +365,7 @@ impl Builder {
             });
         }
         let topology = &mut self.image.topology;
-        topology.partitions += partitions.len();
+        topology.count_added(&record.tenant, 1, partitions.len());
         topology.names.insert(TopicKey::new(&record.tenant, &record.name), record.topic_id);
         let topic = Topic {
             id: record.topic_id,

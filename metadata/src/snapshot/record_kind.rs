@@ -28,7 +28,17 @@ pub(super) const PROPOSER: u8 = 9;
 pub(super) const ACLS: u8 = 32;
 /// `SetQuotas` of one entity.
 pub(super) const QUOTAS: u8 = 33;
+/// `ReportUsage`, up to 1,000 rows.
+pub(super) const USAGE: u8 = 100;
+/// `SnapshotDiscardedUsage`.
+pub(super) const DISCARDED_USAGE: u8 = 101;
 /// `ModernGroupRecord`.
 pub(super) const MODERN_GROUP: u8 = 20;
 /// `SnapshotSharePartition`.
 pub(super) const SHARE_PARTITION: u8 = 21;
+/// `PutPlan`.
+pub(super) const PLAN: u8 = 40;
+/// `PutTenant`.
+pub(super) const TENANT: u8 = 41;
+/// `ErasureRecord`.
+pub(super) const ERASURE: u8 = 42;

@@ -25,6 +25,9 @@ const CREDENTIALS_PER_RECORD: usize = 1000;
 /// Offsets of one group go into records of this many.
 const OFFSETS_PER_RECORD: usize = 1000;
 
+/// Number of rows of usage per record.
+const USAGE_ROWS_PER_RECORD: usize = 1000;
+
 /// Number of ACLs per record.
 const ACLS_PER_RECORD: usize = 1000;
 
@@ -91,6 +94,7 @@ fn write_body(capture: &Capture, out: &mut impl Write) -> io::Result<()> {
         record(out, record_kind::CONFIGS, &configs)?;
     }
     write_access(topology, out)?;
+    write_tenants(topology, out)?;
     for topic in topology.topics() {
         record(out, record_kind::TOPIC, &topic_record(topic))?;
     }
@@ -108,10 +112,25 @@ fn write_body(capture: &Capture, out: &mut impl Write) -> io::Result<()> {
     for topic in capture.deleted.values() {
         record(out, record_kind::DELETED_TOPIC, &deleted_record(topic))?;
     }
+    write_usage(capture, out)?;
     for (id, proposer) in &capture.proposers.by_id {
         record(out, record_kind::PROPOSER, &proposer_record(*id, proposer))?;
     }
     out.write_all(&[record_kind::END])
+}
+
+fn write_usage(capture: &Capture, out: &mut impl Write) -> io::Result<()> {
+    let mut rows = capture.metered.records().peekable();
+    while rows.peek().is_some() {
+        let rows = rows.by_ref().take(USAGE_ROWS_PER_RECORD).collect();
+        record(out, record_kind::USAGE, &ReportUsage { rows })?;
+    }
+    let hours = capture.metered.discarded();
+    if hours.is_empty() {
+        return Ok(());
+    }
+    let discarded = SnapshotDiscardedUsage { start_hour: hours.start, end_hour: hours.end };
+    record(out, record_kind::DISCARDED_USAGE, &discarded)
 }
 
 /// ACLs and quotas, as the commands that make them.
@@ -136,6 +155,19 @@ fn write_access(topology: &Topology, out: &mut impl Write) -> io::Result<()> {
             let quotas = SetQuotas { tenant: tenant.clone(), user, client_id, ip, changes };
             record(out, record_kind::QUOTAS, &quotas)?;
         }
+    }
+    Ok(())
+}
+
+fn write_tenants(topology: &Topology, out: &mut impl Write) -> io::Result<()> {
+    for plan in topology.plans.values() {
+        record(out, record_kind::PLAN, &plan.record())?;
+    }
+    for tenant in topology.tenants() {
+        record(out, record_kind::TENANT, &tenant.record())?;
+    }
+    for erasure in topology.erasures() {
+        record(out, record_kind::ERASURE, &erasure.record())?;
     }
     Ok(())
 }

@@ -91,7 +91,13 @@ impl Minio {
     ///
     /// # Errors
     /// When it refuses the request.
-    pub fn request(&self, method: &str, path: &str, headers: &[&str], body: &str) -> Result<String> {
+    pub fn request(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[&str],
+        body: &str,
+    ) -> Result<String> {
         let request = Cmd::new(tools::curl()?)
             .args(["--silent", "--show-error", "--fail-with-body", "--request", method])
             .args(["--aws-sigv4", "aws:amz:us-east-1:s3", "--user"])

@@ -208,7 +208,11 @@ impl ChunkReader {
     }
 
     /// Takes memory for what a reader keeps for its next read, if it is free now.
-    pub(crate) fn reserve_ahead(&self, share: Option<&Budget>, bytes: usize) -> Option<Reservation> {
+    pub(crate) fn reserve_ahead(
+        &self,
+        share: Option<&Budget>,
+        bytes: usize,
+    ) -> Option<Reservation> {
         self.inner.ahead.try_reserve_in(share, bytes)
     }
 

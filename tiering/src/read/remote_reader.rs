@@ -303,8 +303,11 @@ impl RemoteReader {
             let get_chunks = inner.get_chunks(options).min(most.max(1));
             let get_chunks = u32::try_from(get_chunks).unwrap_or(u32::MAX);
             let end = frontier.chunk.saturating_add(get_chunks).min(chunks);
-            let (groups, complete) =
-                self.inner.chunks.prefetch(&frontier.object, frontier.chunk..end, self.share.as_ref());
+            let (groups, complete) = self.inner.chunks.prefetch(
+                &frontier.object,
+                frontier.chunk..end,
+                self.share.as_ref(),
+            );
             let reached = groups.last().map_or(frontier.chunk, |group| group.range.end);
             inner.push(groups);
             inner.frontier =

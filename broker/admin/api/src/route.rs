@@ -56,6 +56,9 @@ pub enum Scope {
     Cluster,
     /// The cluster resource, for the part that belongs to the user's tenant.
     Namespace,
+    /// The cluster, for the operator's users. For the users of the tenant that this field of the
+    /// request names, their part of it.
+    Tenant(&'static str),
     /// The topic that this field of the request names.
     Topic(&'static str),
     /// The group that this field of the request names.
@@ -77,6 +80,9 @@ impl fmt::Display for Right {
         match self.1 {
             Scope::Cluster => f.write_str("the cluster (not for tenants)"),
             Scope::Namespace => f.write_str("the cluster"),
+            Scope::Tenant(field) => {
+                write!(f, "the cluster (not for tenants other than `{field}`)")
+            }
             Scope::Topic(field) => write!(f, "the topic `{field}`"),
             Scope::Group(field) => write!(f, "the group `{field}`"),
             Scope::EveryTopic => f.write_str("every topic"),

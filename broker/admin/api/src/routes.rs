@@ -30,10 +30,10 @@ routes! {
         AlterTopicConfigs: Patch "/v1/topics/{name}/configs" => 204 (),
             needs [AlterConfigs Topic(name)], audit [name], errors [NotFound, Conflict];
         CloneTopic: Post "/v1/topics/{source}/clone" => 201 StoredTopic,
-            needs [Alter Cluster, Read Topic(source), Create Topic(name)], audit [source, name],
+            needs [Alter Namespace, Read Topic(source), Create Topic(name)], audit [source, name],
             errors [NotFound, Conflict, NoStore], seconds 600;
         UndeleteTopic: Post "/v1/topics/{name}/undelete" => 201 StoredTopic,
-            needs [Alter Cluster, Read Topic(name), Create Topic(name)], audit [name],
+            needs [Alter Namespace, Read Topic(name), Create Topic(name)], audit [name],
             errors [NotFound, Conflict, NoStore], seconds 600;
         RepairPartition: Post "/v1/topics/{name}/partitions/{partition}/repair" => 202 Operation,
             needs [Describe Cluster, Read Topic(name), Delete Topic(name)],
@@ -56,9 +56,11 @@ routes! {
         ListUsers: Get "/v1/users" => 200 Page<User>,
             needs [Describe Namespace], audit [];
         SetUser: Put "/v1/users/{name}" => 204 (),
-            needs [Alter Cluster], audit [name], errors [NotFound, Conflict];
+            needs [Alter Namespace], audit [name], errors [NotFound, Conflict];
+        RotatePassword: Post "/v1/users/{name}/rotate" => 200 RotatedPassword,
+            needs [Alter Namespace], audit [name, overlap_ms], errors [NotFound, Conflict];
         DeleteUser: Delete "/v1/users/{name}" => 204 (),
-            needs [Alter Cluster], audit [name], errors [NotFound, Conflict];
+            needs [Alter Namespace], audit [name], errors [NotFound, Conflict];
         ListAcls: Get "/v1/acls" => 200 Page<Acl>,
             needs [Describe Namespace], audit [], errors [Conflict];
         CreateAcl: Post "/v1/acls" => 204 (),
@@ -75,8 +77,47 @@ routes! {
     "Tenants" {
         ListTenants: Get "/v1/tenants" => 200 Page<TenantUsage>,
             needs [Describe Cluster], audit [], errors [NotFound];
+        RestoreTenant: Post "/v1/tenants/{tenant}/restore" => 202 Operation,
+            needs [Alter Cluster, Describe EveryTopic], audit [tenant, at_ms, keep],
+            errors [Conflict, NoStore];
+        CreateTenant: Post "/v1/tenants" => 201 CreatedTenant,
+            needs [Alter Cluster], audit [name, plan, limits], errors [NotFound, Conflict];
+        GetTenant: Get "/v1/tenants/{tenant}" => 200 Tenant,
+            needs [Describe Tenant(tenant)], audit [tenant], errors [NotFound];
+        AlterTenant: Patch "/v1/tenants/{tenant}" => 204 (),
+            needs [Alter Cluster], audit [tenant, plan, limits, administrators],
+            errors [NotFound, Conflict];
+        SuspendTenant: Post "/v1/tenants/{tenant}/suspend" => 204 (),
+            needs [Alter Cluster], audit [tenant], errors [NotFound, Conflict];
+        ResumeTenant: Post "/v1/tenants/{tenant}/resume" => 204 (),
+            needs [Alter Cluster], audit [tenant], errors [NotFound, Conflict];
+        DeleteTenant: Delete "/v1/tenants/{tenant}" => 202 Erasure,
+            needs [Alter Cluster], audit [tenant], errors [NotFound, Conflict];
+        ListUsage: Get "/v1/usage" => 200 Page<Usage>,
+            needs [Describe Cluster], audit [], errors [Conflict], seconds 600;
+        ListTenantUsage: Get "/v1/tenants/{tenant}/usage" => 200 Page<Usage>,
+            needs [Describe Tenant(tenant)], audit [tenant], errors [Conflict], seconds 600;
         ListTenantResources: Get "/v1/tenants/{tenant}/resources" => 200 Page<TenantResource>,
             needs [Describe Cluster], audit [tenant], errors [NotFound];
+    }
+    "Plans" {
+        ListPlans: Get "/v1/plans" => 200 Page<Plan>,
+            needs [Describe Cluster], audit [];
+        GetPlan: Get "/v1/plans/{name}" => 200 Plan,
+            needs [Describe Cluster], audit [name], errors [NotFound];
+        SetPlan: Patch "/v1/plans/{name}" => 200 Plan,
+            needs [Alter Cluster], audit [name, based_on, limits, policy],
+            errors [NotFound, Conflict];
+        DeletePlan: Delete "/v1/plans/{name}" => 204 (),
+            needs [Alter Cluster], audit [name], errors [NotFound, Conflict];
+    }
+    "Erasures" {
+        EraseTopic: Post "/v1/topics/{name}/erase" => 202 Erasure,
+            needs [Delete Topic(name)], audit [name, clones], errors [NotFound, Conflict];
+        ListErasures: Get "/v1/erasures" => 200 Page<Erasure>,
+            needs [Describe AnyTopic], audit [];
+        GetErasure: Get "/v1/erasures/{id}" => 200 Erasure,
+            needs [Describe AnyTopic], audit [id], errors [NotFound];
     }
     "Cluster" {
         GetStatus: Get "/v1/status" => 200 BrokerStatus,
@@ -127,39 +168,41 @@ routes! {
     }
     "Links" {
         ListLinks: Get "/v1/links" => 200 Page<LinkStatus>,
-            needs [Describe Cluster], audit [];
+            needs [Describe Namespace], audit [];
         GetLink: Get "/v1/links/{name}" => 200 LinkStatus,
-            needs [Describe Cluster], audit [name], errors [NotFound];
+            needs [Describe Namespace], audit [name, tenant], errors [NotFound];
         SetLink: Put "/v1/links/{name}" => 204 (),
-            needs [Alter Cluster], audit [name, bootstrap, topics],
+            needs [Alter Namespace], audit [name, bootstrap, topics, tenant],
             errors [Conflict, SourceUnavailable];
         DeleteLink: Delete "/v1/links/{name}" => 204 (),
-            needs [Alter Cluster], audit [name], errors [NotFound, Conflict];
+            needs [Alter Namespace], audit [name, tenant], errors [NotFound, Conflict];
         ImportTopics: Post "/v1/links/{name}/import" => 202 Operation,
-            needs [Alter Cluster, Describe EveryTopic], audit [name, bootstrap, topics],
+            needs [Alter Namespace, Describe EveryTopic], audit [name, bootstrap, topics, tenant],
             errors [Conflict];
         FailBack: Post "/v1/links/{name}/failback" => 204 (),
-            needs [Alter Cluster, Delete Topic(topic)], audit [name, topic, offsets, can_keep],
+            needs [Alter Namespace, Delete Topic(topic)], audit [name, topic, offsets, can_keep],
             errors [NotFound, Conflict, SourceUnavailable];
         ListLinkedTopics: Get "/v1/linked-topics" => 200 Page<TopicState>,
-            needs [Describe Cluster], audit [];
+            needs [Describe Namespace], audit [];
         VerifyLinks: Post "/v1/linked-topics/verify" => 202 Operation,
-            needs [Describe Cluster, Describe EveryTopic], audit [topics], errors [Conflict];
+            needs [Describe Namespace, Describe EveryTopic], audit [topics, tenant],
+            errors [Conflict];
         CutOver: Post "/v1/linked-topics/cutover" => 202 Operation,
-            needs [Alter Cluster, Describe EveryTopic], audit [topics, accept], errors [Conflict];
+            needs [Alter Namespace, Describe EveryTopic], audit [topics, accept, tenant],
+            errors [Conflict];
         CancelCutover: Post "/v1/linked-topics/cutover/cancel" => 200 CancelledCutover,
-            needs [Alter Cluster, Describe EveryTopic], audit [topics], errors [Conflict];
+            needs [Alter Namespace, Describe EveryTopic], audit [topics, tenant], errors [Conflict];
         OpenTopic: Post "/v1/linked-topics/{topic}/open" => 204 (),
-            needs [Alter Cluster, Describe Topic(topic)], audit [topic, force],
+            needs [Alter Namespace, Describe Topic(topic)], audit [topic, force, tenant],
             errors [NotFound, Conflict, Behind, SourceUnavailable];
     }
     "Operations" {
         ListOperations: Get "/v1/operations" => 200 Page<Operation>,
-            needs [Describe Cluster], audit [], errors [NotFound];
+            needs [Describe Namespace], audit [], errors [NotFound];
         GetOperation: Get "/v1/operations/{id}" => 200 Operation,
-            needs [Describe Cluster], audit [id], errors [NotFound], seconds 90;
+            needs [Describe Namespace], audit [id], errors [NotFound], seconds 90;
         CancelOperation: Post "/v1/operations/{id}/cancel" => 200 Operation,
-            needs [Describe Cluster], audit [id], errors [NotFound];
+            needs [Describe Namespace], audit [id], errors [NotFound];
     }
 }
 

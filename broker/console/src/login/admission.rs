@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use strandline_security::Principal;
+use strandline_security::{Principal, refusal_of_tenant};
 use strandline_settings::listeners::ADMIN;
 use strandline_settings::own_settings::{CONSOLE_HOSTS, CONSOLE_TRUSTED_PROXIES, TENANT_USERS};
 
@@ -66,6 +66,10 @@ pub(crate) async fn admit(incoming: &mut Incoming<'_>) -> Result<Admission> {
 pub(super) fn user(incoming: &Incoming<'_>, principal: Principal) -> Result<User> {
     let placed = principal.resolve_tenant(incoming.console.options.settings.get(&TENANT_USERS));
     let (tenant, principal) = placed.map_err(|error| Error::forbidden(error.to_string()))?;
+    let topology = incoming.console.options.usages.metadata.topology();
+    if let Some(reason) = refusal_of_tenant(&topology, tenant.name()) {
+        return Err(Error::forbidden(format!("Access is refused: {reason}.")));
+    }
     Ok(User { tenant, principal, host: incoming.peer.host })
 }
 
@@ -74,7 +78,7 @@ pub(super) fn user(incoming: &Incoming<'_>, principal: Principal) -> Result<User
 async fn session_user(incoming: &Incoming<'_>, login: &Login) -> Result<Option<String>> {
     let (options, sessions) = (&incoming.console.options, &incoming.console.sessions);
     let Some(user) = sessions.user(&incoming.browser) else { return Ok(None) };
-    if user.password_keys != options.users.password_keys(&user.name) {
+    if !options.users.has_password_keys(&user.name, &user.password_keys) {
         sessions.end(&incoming.browser);
         return Ok(None);
     }

@@ -77,9 +77,10 @@ async fn with_password(incoming: &Incoming<'_>, login: &Login) -> Result<Respons
     let (options, name) = (&incoming.console.options, incoming.parameters.text("user"));
     let password = Secret::new(incoming.parameters.text("password"));
     options.users.catch_up().await;
-    let password_keys = options.users.password_keys(name);
     let message = PlainMessage { user: name.to_owned(), password };
-    if takes_passwords(login) && login.authenticator.is_valid(&options.users, message).await {
+    if takes_passwords(login)
+        && let Some(password_keys) = login.authenticator.verify(&options.users, message).await
+    {
         let session = SessionUser { name: name.to_owned(), password_keys, renewal: None };
         return begin(incoming, login, session, None);
     }

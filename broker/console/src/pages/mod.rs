@@ -4,15 +4,19 @@
 mod audit;
 mod cluster;
 mod configs;
+mod erasures;
 mod groups;
 mod links;
 mod overview;
+mod plans;
 mod produce;
 mod quotas;
 mod record;
 mod records;
 mod reset;
 mod rules;
+mod tenant;
+mod tenant_usage;
 mod tenants;
 mod tier;
 mod topic;
@@ -46,6 +50,7 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/group/reset" => reset::page(cx).boxed(),
         "/console/users" => users::list(cx).boxed(),
         "/console/users/new" => return users::new(cx),
+        "/console/users/rotate" => return users::rotate_form(cx),
         "/console/users/delete" => return users::delete_form(cx),
         "/console/rules" => rules::list(cx).boxed(),
         "/console/rules/new" => return rules::new(cx),
@@ -54,7 +59,18 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/quotas/new" => return quotas::new(cx),
         "/console/quotas/delete" => return quotas::delete_form(cx),
         "/console/tenants" => tenants::list(cx).boxed(),
-        "/console/tenant" => tenants::contents(cx).boxed(),
+        "/console/tenants/new" => tenant::new(cx).boxed(),
+        "/console/tenant" => tenant::describe(cx).boxed(),
+        "/console/tenant/usage" => tenant_usage::page(cx).boxed(),
+        "/console/tenant/alter" => tenant::alter_form(cx).boxed(),
+        "/console/tenant/suspend" => return tenant::suspend_form(cx),
+        "/console/tenant/resume" => return tenant::resume_form(cx),
+        "/console/tenant/delete" => return tenant::delete_form(cx),
+        "/console/limits" => tenant::own(cx).boxed(),
+        "/console/plans" => plans::list(cx).boxed(),
+        "/console/plan" => plans::describe(cx).boxed(),
+        "/console/plan/set" => return plans::set_form(cx),
+        "/console/plan/delete" => return plans::delete_form(cx),
         "/console/cluster" => cluster::page(cx).boxed(),
         "/console/cluster/drain" => return cluster::drain_form(cx),
         "/console/cluster/upgrade" => cluster::upgrade_form(cx).boxed(),
@@ -65,6 +81,7 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/links/new" => return links::new(cx),
         "/console/links/delete" => return links::delete_form(cx),
         "/console/links/open" => return links::open_form(cx),
+        "/console/erasures" => erasures::list(cx).boxed(),
         "/console/audit" => audit::page(cx).boxed(),
         _ => return Err(Error::not_found("There is no such page.")),
     };
@@ -82,11 +99,19 @@ pub(crate) async fn change(cx: &Context<'_>) -> Result<Done> {
         "/console/group/delete" => groups::delete(cx).boxed(),
         "/console/group/reset" => reset::execute(cx).boxed(),
         "/console/users/new" => users::create(cx).boxed(),
+        "/console/users/rotate" => users::rotate(cx).boxed(),
         "/console/users/delete" => users::delete(cx).boxed(),
         "/console/rules/new" => rules::create(cx).boxed(),
         "/console/rules/delete" => rules::delete(cx).boxed(),
         "/console/quotas/new" => quotas::set(cx).boxed(),
         "/console/quotas/delete" => quotas::delete(cx).boxed(),
+        "/console/tenants/new" => tenant::create(cx).boxed(),
+        "/console/tenant/alter" => tenant::alter(cx).boxed(),
+        "/console/tenant/suspend" => tenant::suspend(cx).boxed(),
+        "/console/tenant/resume" => tenant::resume(cx).boxed(),
+        "/console/tenant/delete" => tenant::delete(cx).boxed(),
+        "/console/plan/set" => plans::set(cx).boxed(),
+        "/console/plan/delete" => plans::delete(cx).boxed(),
         "/console/cluster/drain" => cluster::drain(cx).boxed(),
         "/console/cluster/upgrade" => cluster::upgrade(cx).boxed(),
         "/console/tier/restore-points" => tier::take_restore_point(cx).boxed(),

@@ -2,6 +2,7 @@
 
 mod following;
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 use strandline_log::{
     AppendError, AppendOrigin, Appended, DurableObserver, PartitionLog, TransactionEnd,
 };
+use strandline_metrics::Measure;
 use strandline_protocol::record_batch::BatchHeader;
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 
@@ -65,6 +67,9 @@ struct State {
     durable: ProducePurgatory,
     /// acks=all: waits until the batch is below the high watermark.
     committed: ProducePurgatory,
+    /// The end offsets and bytes of a tenant's linked batches. They are metered when they are
+    /// committed, because the next leader would copy truncated ones again.
+    unmetered: VecDeque<(i64, u64)>,
     rejected_batches: RejectedBatches,
     followers: Vec<Weak<FollowerSession>>,
     /// A change of the in-sync replicas waits to be proposed.
@@ -287,7 +292,28 @@ impl Partition {
         if self.topic.config().active_link() != Some(link) {
             return Err(AppendError::Closed);
         }
-        self.log.append(batch, epoch, AppendOrigin::Linked, None)
+        let bytes = batch.len() as u64;
+        let appended = self.log.append(batch, epoch, AppendOrigin::Linked, None)?;
+        if self.topic.metrics.meter().is_some() {
+            let mut state = self.state.lock();
+            if state.replica.leader().is_some_and(|leader| leader.leader_epoch() == epoch) {
+                state.unmetered.push_back((appended.end_offset, bytes));
+                self.meter_committed(&mut state);
+            }
+        }
+        Ok(appended)
+    }
+
+    fn meter_committed(&self, state: &mut State) {
+        let committed = state.replica.high_watermark();
+        while let Some((_, bytes)) = state.unmetered.pop_front_if(|(end, _)| *end <= committed) {
+            self.topic.metrics.meter().inspect(|meter| meter.add(Measure::InBytes, bytes));
+        }
+    }
+
+    /// Whether this broker leads, and the log reached `end_offset` before its leader epoch began.
+    pub fn is_from_former_epoch(&self, end_offset: i64) -> bool {
+        self.with_leader(|leader| end_offset <= leader.epoch_start_offset())
     }
 
     /// The error with which a batch is refused because of `error`: the one of the batch before it if that is the cause.
@@ -526,6 +552,7 @@ impl Partition {
             self.wakers.leadership_transfers.push(self.topic_partition);
         }
         let before = self.high_watermark.swap(high_watermark, Ordering::AcqRel);
+        self.meter_committed(&mut state);
         state.durable.complete_up_to(durable, ErrorCode::None);
         state.committed.complete_up_to(high_watermark, ErrorCode::None);
         if !enough {
@@ -665,6 +692,7 @@ fn end_role(state: &mut State) {
     state.leader_stream = None;
     state.leadership_refused = false;
     state.rejected_batches.clear();
+    state.unmetered.clear();
     let error = ErrorCode::NotLeaderOrFollower;
     state.durable.complete_up_to(i64::MAX, error);
     state.committed.complete_up_to(i64::MAX, error);

@@ -164,6 +164,10 @@ impl BrokerTier {
         let config = partition.topic().config();
         let segments = log.sealed_segments();
         let active = log.segments().into_iter().rfind(|segment| segment.active);
+        let mut retention = retention(&config);
+        if partition.topic().evicts_at(self.clock.unix_millis()) {
+            retention.local_retention_bytes = Some(0);
+        }
         Some(LedPartition {
             tp: partition.topic_partition(),
             // Nothing is committed for a partition that is followed.
@@ -181,7 +185,7 @@ impl BrokerTier {
                 || config.cleanup_compact && mode == TierMode::Leave,
             backfill_bytes_max: Backfill::bytes_max(log),
             replicas: Self::others(partition, log.log_start_offset()),
-            retention: retention(&config),
+            retention,
             segments: segments
                 .into_iter()
                 .map(|segment| Arc::new(segment) as Arc<dyn SegmentSource>)

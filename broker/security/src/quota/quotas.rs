@@ -163,6 +163,14 @@ impl Quotas {
         ControllerMutationQuota::new(self, self.charge(CONTROLLER_MUTATION_RATE, client), is_strict)
     }
 
+    /// The partitions that a full budget of `charge` holds; at least one.
+    pub(super) fn mutation_burst(&self, charge: Charge) -> usize {
+        let seconds = self.mutation_windows.span().as_secs_f64();
+        // Saturates.
+        let bursts = charge.shares().map(|share| (share.limit * seconds) as usize);
+        bursts.min().unwrap_or(usize::MAX).max(1)
+    }
+
     /// Takes partitions from the budget of `charge`. `Err` holds the time until there is one.
     pub(super) fn take(
         &self,

@@ -93,7 +93,7 @@ impl Visitor {
         self.asked.as_deref()
     }
 
-    pub(super) fn caller(&self) -> Caller<'_> {
+    pub(in crate::admin) fn caller(&self) -> Caller<'_> {
         Caller { principal: &self.user.1, tenant: &self.user.0, host: self.host }
     }
 

@@ -4,18 +4,24 @@
 mod access;
 mod backup;
 mod brokers;
+mod client_properties;
 mod clocks;
 mod cluster;
 mod cutover;
+mod erasures;
 mod groups;
 mod links;
 mod moves;
 mod operations;
+mod plans;
 mod status;
 mod stored_topics;
+mod tenant_lists;
+mod tenant_restore;
 mod tenants;
 mod tier;
 mod topics;
+mod usage;
 
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -57,14 +63,31 @@ handlers! {
     ResetGroupOffsets => groups::reset,
     ListUsers => access::users,
     SetUser => access::set_user,
+    RotatePassword => access::rotate_password,
     DeleteUser => access::delete_user,
     ListAcls => access::acls,
     CreateAcl => access::create_acl,
     DeleteAcl => access::delete_acl,
     ListQuotas => access::quotas,
     AlterQuota => access::alter_quota,
-    ListTenants => tenants::list,
-    ListTenantResources => tenants::resources,
+    ListTenants => tenant_lists::list,
+    CreateTenant => tenants::create,
+    GetTenant => tenants::get,
+    AlterTenant => tenants::alter,
+    SuspendTenant => tenants::suspend,
+    ResumeTenant => tenants::resume,
+    DeleteTenant => tenants::delete,
+    RestoreTenant => tenant_restore::restore,
+    ListUsage => usage::list,
+    ListTenantUsage => usage::of_tenant,
+    ListTenantResources => tenant_lists::resources,
+    ListPlans => plans::list,
+    GetPlan => plans::get,
+    SetPlan => plans::set,
+    DeletePlan => plans::delete,
+    EraseTopic => erasures::erase_topic,
+    ListErasures => erasures::list,
+    GetErasure => erasures::get,
     GetStatus => status::get,
     GetCluster => cluster::get,
     GetLevel => cluster::level,

@@ -63,7 +63,7 @@ impl Api {
     }
 
     /// One field of each item on the first page of a list.
-    pub(super) fn column(&self, path: &str, field: &str) -> Result<Vec<Value>> {
+    pub(crate) fn column(&self, path: &str, field: &str) -> Result<Vec<Value>> {
         let page = self.get(path)?;
         let items = page["items"].as_array().with_context(|| format!("{path}: {page}"))?;
         Ok(items.iter().map(|item| item[field].clone()).collect())
@@ -80,7 +80,7 @@ impl Api {
         waited.with_context(|| operation.to_string()).map(|()| operation)
     }
 
-    pub(super) fn ended(&self, started: &Value) -> Result<Value> {
+    pub(crate) fn ended(&self, started: &Value) -> Result<Value> {
         self.wait_for(started, |operation| operation["state"] != "running")
     }
 

@@ -41,6 +41,8 @@ objects! {
         tier_problem: Option<String>,
         /// What is wrong with the clocks of the brokers.
         clock_problems: Vec<String>,
+        /// The erasures that are blocked, overdue, or wait for a broker that is down.
+        erasure_problems: Vec<String> = default,
         /// The number of connected clients.
         connections: Option<u64>,
         /// The number of connections that it has refused since the start.
