@@ -116,7 +116,7 @@ fn limited(Story { site, acme, .. }: &mut Story) -> Result<()> {
         let refused =
             site.api_at(id, &acme.admin()).send("POST /v1/topics", &fourth.to_string())?;
         ensure!((400..500).contains(&refused.status), "{refused:?}");
-        ensure!(refused.body.contains("`topics`"), "the limit is not named: {refused:?}");
+        ensure!(refused.body.contains("topics=3"), "the limit is not named: {refused:?}");
     }
     set_topics_max(site, json!({}), TOPICS_MAX + 1)?;
     api.expect(201, "POST /v1/topics", &fourth).map(drop)
