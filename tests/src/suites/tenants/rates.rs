@@ -89,7 +89,7 @@ impl<'a> Customer<'a> {
 /// Sets limits, and waits until all brokers know them.
 fn limit(site: &Site, tenant: &str, limits: &Value) -> Result<()> {
     let path = format!("/v1/tenants/{tenant}");
-    site.api(OPERATOR).expect(200, &format!("PATCH {path}"), &json!({ "limits": limits }))?;
+    site.api(OPERATOR).expect(204, &format!("PATCH {path}"), &json!({ "limits": limits }))?;
     let limits_at = |id| -> Result<Vec<Value>> {
         let tenant = site.api_at(id, OPERATOR).get(&path)?;
         let limits = tenant["limits"].as_array().context("no limits")?;
