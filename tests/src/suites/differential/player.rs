@@ -71,6 +71,9 @@ const ENDS_TRANSACTIONS: [&str; 2] = ["EndTxn", "InitProducerId"];
 /// The request by which a member joins a consumer group.
 const JOINS: &str = "ConsumerGroupHeartbeat";
 
+/// Requests whose answers depend on the topics that the coordinator knows.
+const ASSIGNS: [&str; 3] = [JOINS, "ShareGroupHeartbeat", "StreamsGroupHeartbeat"];
+
 /// Requests after which both show the same topics.
 const CHANGES_TOPICS: [&str; 3] = ["CreateTopics", "DeleteTopics", "CreatePartitions"];
 
@@ -98,8 +101,8 @@ pub(super) struct Player<'a> {
     waiting: BTreeMap<u8, Step>,
     /// Whether markers, or records without an acknowledgement, may still be written.
     is_writing: bool,
-    /// Whether the sequence has consumer groups, whose coordinator has to know the topics.
-    has_consumer_groups: bool,
+    /// Whether the sequence has groups whose coordinator has to know the topics.
+    has_assignments: bool,
     /// Whether a known difference means that only one of them did something.
     has_diverged: bool,
     /// Random requests may have several mistakes, and end when the brokers diverge: what follows would differ too.
@@ -171,7 +174,7 @@ impl<'a> Player<'a> {
             strandline,
             waiting: BTreeMap::new(),
             is_writing: false,
-            has_consumer_groups: false,
+            has_assignments: false,
             has_diverged: false,
             is_random: false,
             reached: BTreeMap::new(),
@@ -234,7 +237,7 @@ impl<'a> Player<'a> {
         self.waiting.clear();
         self.is_writing = false;
         self.has_diverged = false;
-        self.has_consumer_groups = steps.iter().any(|step| step.api == JOINS);
+        self.has_assignments = steps.iter().any(|step| ASSIGNS.contains(&&*step.api));
         self.kafka.begin(&scope, self.now);
         self.strandline.begin(&scope, self.now);
         let mut found = None;
@@ -274,7 +277,7 @@ impl<'a> Player<'a> {
         }
         if differences.is_empty() && CHANGES_TOPICS.contains(&&*step.api) {
             differences = self.settle()?;
-            if self.has_consumer_groups {
+            if self.has_assignments {
                 self.scout(&step.body)?;
             }
         }
