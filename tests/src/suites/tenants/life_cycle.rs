@@ -222,6 +222,7 @@ fn inherits_nothing(Story { site, acme, .. }: &mut Story) -> Result<()> {
 
 fn cluster_restored(Story { site, acme, beta, before_erasure }: &mut Story) -> Result<()> {
     site.check_logs(&[])?;
+    site.set("default.replication.factor", "1");
     site.found(1, &["cluster", "restore", "--yes", "--at", &before_erasure.to_string()])?;
     beta.check_whole(site, OFFSET)?;
     let left = site.api(OPERATOR).get("/v1/tenants/acme/resources")?;

@@ -126,7 +126,9 @@ impl Site {
 
     /// Destroys all brokers and starts new ones. The command with `words` prepares the first.
     pub(super) fn found(&mut self, brokers: usize, words: &[&str]) -> Result<()> {
-        for id in 1..=std::mem::take(&mut self.nodes).len() {
+        // They end before their directories are removed.
+        let ended = std::mem::take(&mut self.nodes).len();
+        for id in 1..=ended {
             std::fs::remove_dir_all(self.data(id))?;
         }
         for _ in 0..brokers {
