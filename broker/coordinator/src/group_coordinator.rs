@@ -361,7 +361,7 @@ impl GroupCoordinator {
     }
 
     pub(super) fn wake(&self, group_id: &StrBytes) {
-        let Ok(mut owned) = self.owned(group_id) else {
+        let Some(mut owned) = self.assigned(coordinator_shard(group_id)) else {
             return;
         };
         if let Some(slot) = owned.shard.groups.get_mut(group_id) {
@@ -419,12 +419,20 @@ impl GroupCoordinator {
     /// NOT_COORDINATOR when another broker owns it.
     pub(super) fn owned_number(&self, number: i32) -> Result<OwnedShard<'_>, ErrorCode> {
         // A broker that is cut off does not know whether another one has taken over.
-        if self.inner.stopping.is_cancelled() || !self.inner.metadata.may_coordinate() {
+        if !self.inner.metadata.may_coordinate() {
             return Err(ErrorCode::NotCoordinator);
         }
-        let shard = self.current(number)?;
-        let epoch = shard.epoch.ok_or(ErrorCode::NotCoordinator)?;
-        Ok(OwnedShard { number, epoch, shard })
+        self.assigned(number).ok_or(ErrorCode::NotCoordinator)
+    }
+
+    /// Locks a shard that the image assigns to this broker, even if its heartbeat is late. This is
+    /// for work that has begun and that nobody would begin again.
+    pub(super) fn assigned(&self, number: i32) -> Option<OwnedShard<'_>> {
+        if self.inner.stopping.is_cancelled() {
+            return None;
+        }
+        let shard = self.current(number).ok()?;
+        Some(OwnedShard { number, epoch: shard.epoch?, shard })
     }
 
     /// Locks a shard and applies the owner in the image.

@@ -5,12 +5,15 @@ use strandline_metadata::{ProposeError, Refusal};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 
-use super::group_coordinator::{GroupCoordinator, OwnedShard};
+use super::group_coordinator::GroupCoordinator;
 
 /// Proposes until the metadata has the current record.
 ///
 /// A failed proposal drops the group from memory: waiting requests get an error, and the next request
 /// restores the last durable state. Acknowledged changes are not lost.
+///
+/// It continues while this broker's heartbeat is late, because nothing else would release the waiting
+/// requests. The metadata refuses a record of a former shard epoch (I13).
 pub(super) async fn run(
     coordinator: GroupCoordinator,
     shard: i32,
@@ -18,18 +21,19 @@ pub(super) async fn run(
     key: StrBytes,
     slot_id: u64,
 ) {
+    let lock = || coordinator.assigned(shard).filter(|owned| owned.epoch == shard_epoch);
     loop {
-        let taken = coordinator.in_epoch(&key, shard_epoch, |owned| {
+        let taken = lock().and_then(|mut owned| {
             let slot = owned.shard.groups.get_mut(&key).filter(|slot| slot.id == slot_id)?;
             slot.persisting = slot.has_change();
             slot.take_change(coordinator.inner().clock.unix_millis())
         });
-        let Some((change, wish)) = taken.flatten() else {
+        let Some((change, wish)) = taken else {
             return;
         };
         let command = change.into_command(shard, shard_epoch);
         let result = coordinator.inner().metadata.propose(command).await;
-        let more = coordinator.in_epoch(&key, shard_epoch, |owned| {
+        let more = lock().and_then(|mut owned| {
             let slot = owned.shard.groups.get_mut(&key).filter(|slot| slot.id == slot_id)?;
             if let Err(error) = &result {
                 tracing::warn!(group = %key, %error, "failed to store a group");
@@ -41,25 +45,12 @@ pub(super) async fn run(
                 return Some(());
             }
             slot.persisting = false;
-            coordinator.settle(owned, &key);
+            coordinator.settle(&mut owned, &key);
             None
         });
-        if more.flatten().is_none() {
+        if more.is_none() {
             return;
         }
-    }
-}
-
-impl GroupCoordinator {
-    /// Runs `work` on the group's shard if its epoch is still `epoch`.
-    fn in_epoch<T>(
-        &self,
-        key: &str,
-        epoch: i32,
-        work: impl FnOnce(&mut OwnedShard<'_>) -> T,
-    ) -> Option<T> {
-        let mut owned = self.owned(key).ok()?;
-        (owned.epoch == epoch).then(|| work(&mut owned))
     }
 }
 
