@@ -64,6 +64,9 @@ pub trait TierHost: Send + Sync {
         offset: i64,
     ) -> Result<(), TierError>;
 
+    /// Seals the active segment of a local log.
+    fn seal(&self, tp: TopicPartition);
+
     /// Deletes local data below an offset. The committed manifest covers it.
     ///
     /// # Errors
@@ -403,6 +406,15 @@ impl TierDriver {
                 self.plan.succeeded(&tp);
                 continue;
             };
+            // A former leader may have uploaded records that are still in this log's active
+            // segment. They can be uploaded again only once it is sealed and durable.
+            let tiered_end = self.tier.tiered_end_offset(tp);
+            if partition.active.is_some_and(|active| active.base_offset < tiered_end) {
+                self.host.seal(tp);
+                self.unverified.insert(tp);
+                self.plan.failed(tp, now);
+                continue;
+            }
             let tier = Arc::clone(&self.tier);
             self.work.spawn(async move {
                 let epoch = partition.leader_epoch;

@@ -218,6 +218,10 @@ impl TierHost for Host {
         Ok(())
     }
 
+    fn seal(&self, tp: TopicPartition) {
+        self.cluster.lock().partitions.get_mut(&tp).unwrap().roll();
+    }
+
     async fn delete_local_below(&self, tp: TopicPartition, below: i64) -> Result<(), TierError> {
         let mut cluster = self.cluster.lock();
         let partition = cluster.partitions.get_mut(&tp).unwrap();

@@ -161,6 +161,10 @@ impl TierHost for Host {
         Ok(())
     }
 
+    fn seal(&self, tp: TopicPartition) {
+        self.logs.lock().get_mut(&tp).unwrap().roll();
+    }
+
     async fn delete_local_below(&self, tp: TopicPartition, below: i64) -> Result<(), TierError> {
         let mut logs = self.logs.lock();
         let log = logs.get_mut(&tp).unwrap();

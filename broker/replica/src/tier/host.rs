@@ -299,6 +299,12 @@ impl TierHost for BrokerTier {
             .map_err(|reason| TierError::CommitUnknown { tp, reason })
     }
 
+    fn seal(&self, tp: TopicPartition) {
+        if let Some(log) = self.journal.log(&tp) {
+            log.roll();
+        }
+    }
+
     async fn delete_local_below(&self, tp: TopicPartition, below: i64) -> Result<(), TierError> {
         let Some(log) = self.journal.log(&tp) else {
             return Ok(());
