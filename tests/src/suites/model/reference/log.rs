@@ -90,12 +90,18 @@ impl Log {
 
     /// Where a restored log ends without the markers that abort the open transactions of this one.
     /// The original log may have records at their offsets.
-    pub(crate) fn end_before_markers(&self, read: &Read) -> i64 {
+    ///
+    /// A partition joins a transaction before it gets its first record. If the log continued with
+    /// a transaction `later`, that one may have a marker too.
+    pub(crate) fn end_before_markers(&self, later: &Self, read: &Read) -> i64 {
         let open = self.entries.values().filter_map(|(_, outcome)| match outcome {
             Outcome::Open(producer) => Some(producer),
             _ => None,
         });
-        let markers = i64::try_from(open.collect::<BTreeSet<_>>().len()).unwrap_or(i64::MAX);
+        let next = later.entries.range(self.end()..).next();
+        let joining = next.is_some_and(|(_, (_, outcome))| *outcome != Outcome::Plain);
+        let markers = open.collect::<BTreeSet<_>>().len() + usize::from(joining);
+        let markers = i64::try_from(markers).unwrap_or(i64::MAX);
         let after_records = read.records.last().map_or(read.start, |(offset, _)| offset + 1);
         (read.end - markers).max(after_records)
     }

@@ -136,7 +136,7 @@ impl Window<'_> {
     fn restore_topic(&self, topic: &mut Topic, later: &Topic, seen: &SeenTopic) {
         let is_tiered = topic.is_tiered();
         for ((log, later), seen) in topic.logs.iter_mut().zip(&later.logs).zip(&seen.logs) {
-            let end = log.end_before_markers(&seen.uncommitted);
+            let end = log.end_before_markers(later, &seen.uncommitted);
             *log = match (is_tiered, self.has_all_records) {
                 (true, true) => log.restored(later, end.max(later.end())),
                 (true, false) => log.restored(later, end),
