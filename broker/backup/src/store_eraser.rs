@@ -202,7 +202,7 @@ impl StoreEraser {
     /// A clone may have been made from an old point just before the erasure was listed.
     fn check_unused(&self, erasure: &Erasure, topics: &HashSet<Uuid>) -> Result<(), Stop> {
         let (topology, tables) = (self.service.metadata.topology(), self.service.metadata.tables());
-        let search = TopicSearch::new(erasure, &topology, &tables);
+        let search = TopicSearch::new(erasure, &topology, tables);
         let Some(used) = topics.iter().find(|id| search.is_in_use(id)) else {
             return Ok(());
         };
@@ -239,7 +239,7 @@ impl StoreEraser {
             let others = catalog.store_ids().iter().filter(|id| **id != backup.store_id());
             new_entry(erasure, backup.store_id(), others.copied().collect())
         });
-        let mut search = TopicSearch::new(erasure, &metadata.topology(), &metadata.tables());
+        let mut search = TopicSearch::new(erasure, &metadata.topology(), metadata.tables());
         for object in catalog.points().iter().chain(deleted_points) {
             let point = match Point::read(&backup, object).await {
                 Err(error) if is_damage(&error) => continue,

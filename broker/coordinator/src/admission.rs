@@ -37,7 +37,7 @@ pub struct OffsetMemory {
 
 impl OffsetMemory {
     pub fn from_settings(settings: &Settings) -> Self {
-        let bytes = settings.get(&OFFSETS_MEMORY_MAX).unwrap_or(settings.get(&MEMORY) / 4);
+        let bytes = settings.get(&OFFSETS_MEMORY_MAX).unwrap_or_else(|| settings.get(&MEMORY) / 4);
         Self { bytes_max: u64::try_from(bytes).unwrap_or_default() }
     }
 

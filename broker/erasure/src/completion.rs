@@ -173,7 +173,8 @@ impl Completion {
             }
             Ok(Erased::Blocked(reason)) => self.block(erasure, &reason).await,
             Err(reason) => {
-                let since = *progress.failing_since.insert(failing_since.unwrap_or(Instant::now()));
+                let since =
+                    *progress.failing_since.insert(failing_since.unwrap_or_else(Instant::now));
                 if since.elapsed() >= OUTAGE_MAX {
                     self.block(erasure, &reason).await;
                 } else if failing_since.is_none() {

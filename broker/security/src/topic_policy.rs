@@ -84,7 +84,8 @@ impl TopicPolicy {
         let mut usual = Configs::new();
         rules::tier_by_default(settings, &mut usual);
         let rule = |(name, stored): (String, TopicRule)| {
-            let usual = usual.get(&name).or(inherited.get(&name)).cloned().unwrap_or_default();
+            let usual =
+                usual.get(&name).or_else(|| inherited.get(&name)).cloned().unwrap_or_default();
             let mut rule = Rule::new(name, plan, &stored, usual);
             if rule.name == REPLICATION_FACTOR {
                 rule.require_at_most(brokers.max(1));
@@ -222,7 +223,8 @@ impl TopicPolicy {
 
     /// The value that a topic with these configs has in effect.
     fn value<'a>(&'a self, name: &str, configs: &'a Configs) -> &'a str {
-        let value = configs.get(name).or(self.inherited.get(name)).map_or("", |value| value.trim());
+        let value =
+            configs.get(name).or_else(|| self.inherited.get(name)).map_or("", |value| value.trim());
         match name.strip_prefix("local.") {
             Some(whole) if value == SAME_AS_RETENTION => self.value(whole, configs),
             _ => value,

@@ -208,9 +208,9 @@ fn automatic_assignment(
     budget: usize,
 ) -> Result<Vec<PartitionAssignment>, ApiError> {
     let factor = match topic.replication_factor {
-        -1 => {
-            policy.default_replication_factor().unwrap_or(settings.get(&DEFAULT_REPLICATION_FACTOR))
-        }
+        -1 => policy
+            .default_replication_factor()
+            .unwrap_or_else(|| settings.get(&DEFAULT_REPLICATION_FACTOR)),
         factor => i32::from(factor),
     };
     if factor <= 0 {
@@ -219,7 +219,7 @@ fn automatic_assignment(
         return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, text));
     }
     let count = match topic.num_partitions {
-        -1 => policy.default_partitions().unwrap_or(settings.get(&NUM_PARTITIONS)),
+        -1 => policy.default_partitions().unwrap_or_else(|| settings.get(&NUM_PARTITIONS)),
         count => count,
     };
     if count <= 0 {

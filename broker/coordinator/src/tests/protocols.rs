@@ -192,7 +192,7 @@ impl World {
             let machine =
                 AnyGroup::restore(&self.metadata.tables(), GROUP, context).unwrap_or_else(new);
             let pool = self.memory.pool(PoolName::Coordinators).clone();
-            Slot::new(1, machine, crate::group_memory::GroupMemory::new(pool).reservation("g"))
+            Slot::new(1, machine, group_memory::GroupMemory::new(pool).reservation("g"))
         });
         slot.handle(context, 0, input);
     }

@@ -98,7 +98,8 @@ impl Housekeeper {
     /// Does one piece of the purge; false if there is none, or it has to wait.
     pub(super) fn purge(&mut self) -> Result<bool, LogError> {
         let requested = self.logs.purge.lock().take().map(PurgePass::new);
-        let Some(mut pass) = requested.or(self.pass.take()) else {
+        let running = self.pass.take();
+        let Some(mut pass) = requested.or(running) else {
             return Ok(false);
         };
         let done = self.advance(&mut pass);

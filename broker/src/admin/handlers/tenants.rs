@@ -100,7 +100,9 @@ pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result
     let plan = plan_of(&topology, &tenant);
     let limit = |limit: Limit| TenantLimit {
         name: limit.to_string(),
-        limit: plan.and(topology.limit(&tenant, limit)).or_else(|| *entry.limits.get(&limit)?),
+        limit: plan
+            .and_then(|_| topology.limit(&tenant, limit))
+            .or_else(|| *entry.limits.get(&limit)?),
         is_own: entry.limits.contains_key(&limit),
         used: used(limit),
     };

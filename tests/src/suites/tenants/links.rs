@@ -57,7 +57,8 @@ fn relay(target: String) -> Result<String> {
             for (mut from, mut to) in [(client.try_clone()?, server.try_clone()?), (server, client)]
             {
                 std::thread::spawn(move || {
-                    std::io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Write))
+                    drop(std::io::copy(&mut from, &mut to));
+                    to.shutdown(Shutdown::Write)
                 });
             }
         }
