@@ -12,12 +12,12 @@ use strandline_metrics::Metrics;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::{HighWatermarks, Partition, Partitions};
-use strandline_resources::{Blocking, Gate, MemoryBudget};
+use strandline_resources::{Blocking, Gate, MemoryBudget, MemoryError};
 use strandline_security::quota::Quotas;
 use strandline_security::{Audit, Authorizer, Namespace, Users};
 use strandline_settings::Settings;
 use strandline_telemetry::{ClientMetrics, Exporter};
-use strandline_tenancy::{Shares, Tenancy};
+use strandline_tenancy::{Shares, Tenancy, Work};
 use strandline_tiering::Tier;
 use tokio_util::sync::CancellationToken;
 
@@ -72,6 +72,28 @@ impl Broker {
     /// The memory and threads that a client may use: its tenant's share, or all of them.
     pub fn shares_of<'a>(&'a self, context: &'a RequestContext) -> &'a Shares {
         self.tenancy.shares(context.account.as_deref())
+    }
+
+    /// Runs [`strandline_resources::Decompression::run`] in the client's share, and counts the time
+    /// towards its tenant's request rate.
+    ///
+    /// # Errors
+    /// No memory was free in time.
+    pub async fn decompress<T: Send + 'static>(
+        &self,
+        context: &RequestContext,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<Option<T>, MemoryError> {
+        let clock = Arc::clone(&self.clock);
+        let timed = move || {
+            let began = clock.monotonic();
+            (work(), clock.monotonic().saturating_sub(began))
+        };
+        let Some((done, took)) = self.shares_of(context).decompression.run(timed).await? else {
+            return Ok(None);
+        };
+        context.charge(Work::Decompression(took));
+        Ok(Some(done))
     }
 
     /// The partition `tp`, if this broker leads it.

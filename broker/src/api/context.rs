@@ -11,7 +11,7 @@ use strandline_security::quota;
 use strandline_security::{Caller, InvalidTenant, Principal, SaslSession, Tenant};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TENANT_USERS;
-use strandline_tenancy::Account;
+use strandline_tenancy::{Account, Work};
 
 use super::listener::Listener;
 use super::metadata_freshness::MetadataFreshness;
@@ -106,6 +106,11 @@ impl RequestContext {
     /// The account whose rates apply to the client.
     pub fn rated_account(&self) -> Option<&Arc<Account>> {
         self.account.as_ref().filter(|_| !self.is_broker)
+    }
+
+    /// Counts work towards the request rate of the client's tenant.
+    pub fn charge(&self, work: Work) {
+        self.rated_account().into_iter().for_each(|account| account.charge(work));
     }
 
     /// The client as quotas see it.

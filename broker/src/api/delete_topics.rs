@@ -17,6 +17,7 @@ use strandline_protocol::{ErrorCode, Uuid};
 use strandline_resources::TimeSlice;
 use strandline_security::{Namespace, Operation, Resource};
 use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
+use strandline_tenancy::Work;
 
 use super::api_error::{ApiError, charge_mutations, proposed, wait_until_applied, with_timeout};
 use super::authorization::{self, is_allowed};
@@ -67,6 +68,7 @@ pub async fn handle(
             *times += 1;
             if *times == 1 {
                 charge_mutations(&mut mutations, topic.partitions.len())?;
+                context.charge(Work::Partitions(topic.partitions.len()));
             }
             Ok(topic)
         });

@@ -16,7 +16,7 @@ use strandline_security::quota::{
     CONSUMER_BYTE_RATE, Charge, PRODUCER_BYTE_RATE, REQUEST_PERCENTAGE,
 };
 use strandline_telemetry::RequestTrace;
-use strandline_tenancy::{Account, Rate};
+use strandline_tenancy::{Account, Rate, Work};
 
 use super::broker::Broker;
 use super::context::RequestContext;
@@ -99,8 +99,10 @@ pub async fn begin(
     }
     if let Some(account) = context.rated_account() {
         account.pass(Rate::Requests, 1).await;
-        if incoming.api == ApiKey::Produce {
-            account.pass(Rate::BytesIn, incoming.bytes).await;
+        match incoming.api {
+            ApiKey::Produce => account.pass(Rate::BytesIn, incoming.bytes).await,
+            ApiKey::Fetch | ApiKey::ShareFetch => {}
+            _ => account.charge(Work::RequestBytes(incoming.bytes)),
         }
     }
     context.freshness.begin(broker.metadata.is_single_node());

@@ -392,11 +392,10 @@ impl Asked<'_> {
             left -= 1;
             let header = *batch.header();
             let compressed = !matches!(header.attributes.codec(), Ok(Codec::None));
-            let decompression = &self.broker.shares_of(self.context).decompression;
-            let max = decompression.batch_max();
+            let max = self.broker.shares_of(self.context).decompression.batch_max();
             let search = move || batch.first_since(timestamp, from, max);
             let found = if compressed {
-                let found = decompression.run(search).await;
+                let found = self.broker.decompress(self.context, search).await;
                 let found = found.map_err(|_| ErrorCode::RequestTimedOut)?;
                 found.ok_or(ErrorCode::KafkaStorageError)?
             } else {

@@ -4,6 +4,7 @@ use strandline_metadata::{Limit, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_security::explain_refusal;
 use strandline_security::quota::ControllerMutationQuota;
+use strandline_tenancy::Work;
 
 use super::api_error::{ApiError, charge_mutations};
 use super::{Broker, RequestContext};
@@ -12,8 +13,7 @@ use super::{Broker, RequestContext};
 /// again; checking here serves `validate_only`, and charges no quota for what would be refused.
 pub(super) struct PartitionBudget<'a> {
     mutations: ControllerMutationQuota<'a>,
-    /// The client's tenant.
-    tenant: &'a str,
+    context: &'a RequestContext,
     validate_only: bool,
     topics: usize,
     partitions: usize,
@@ -30,7 +30,7 @@ impl<'a> PartitionBudget<'a> {
     ) -> Self {
         let is_strict = knows_quota || !context.tenant.is_none();
         let mutations = broker.quotas.controller_mutations(context.quota_client(), is_strict);
-        Self { mutations, tenant: context.tenant.name(), validate_only, topics: 0, partitions: 0 }
+        Self { mutations, context, validate_only, topics: 0, partitions: 0 }
     }
 
     /// Grants new topics and partitions.
@@ -43,7 +43,7 @@ impl<'a> PartitionBudget<'a> {
         topics: usize,
         partitions: usize,
     ) -> Result<(), ApiError> {
-        let (tenant, all_topics) = (self.tenant, self.topics + topics);
+        let (tenant, all_topics) = (self.context.tenant.name(), self.topics + topics);
         topology
             .check_room(tenant, Limit::Topics, all_topics)
             .and_then(|()| {
@@ -67,6 +67,7 @@ impl<'a> PartitionBudget<'a> {
         }
         if !self.validate_only {
             charge_mutations(&mut self.mutations, partitions)?;
+            self.context.charge(Work::Partitions(partitions));
         }
         (self.topics, self.partitions) = (all_topics, self.partitions + partitions);
         Ok(())

@@ -215,7 +215,7 @@ impl<'a> Append<'a> {
             batch_validation::validate(records.as_ref(), rules)
         };
         let valid = if decompresses {
-            let validated = self.broker.shares_of(self.context).decompression.run(validate).await;
+            let validated = self.broker.decompress(self.context, validate).await;
             let validated = validated.map_err(|error| {
                 let code = partition.rejection_error(&refusable, ErrorCode::KafkaStorageError);
                 Rejected::new(code, error.to_string())

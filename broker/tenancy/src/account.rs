@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::allowance::{AMOUNTS, Allowance, CONNECTIONS, LOCAL, STORED, Verdict};
 use crate::messages::Report;
 use crate::throttle::Throttle;
+use crate::work::Work;
 
 /// How long a login or a batch waits for its part of what is left under a limit.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -194,6 +195,15 @@ impl Account {
         if cost > 0 && throttle.is_limited() {
             self.touch();
             throttle.pass(cost as u64).await;
+        }
+    }
+
+    /// Counts work towards the request rate. The tenant's next requests wait for it.
+    pub fn charge(&self, work: Work) {
+        let (throttle, cost) = (&self.throttles[Rate::Requests as usize], work.requests());
+        if cost > 0 && throttle.is_limited() {
+            self.touch();
+            throttle.charge(cost);
         }
     }
 

@@ -27,6 +27,8 @@ mod messages;
 mod storage;
 mod tenancy;
 mod throttle;
+mod work;
 
 pub use account::{Account, Admitted, Rate, Refused, Seat, Shares};
 pub use tenancy::{Tenancy, TenancyOptions, Totals};
+pub use work::Work;

@@ -17,6 +17,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The head of the queue checks this often whether the share has changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The most debt that [`Throttle::charge`] causes, in seconds. Heartbeats wait for it too, and must
+/// arrive within their session timeout.
+const CHARGED_SECONDS_MAX: f64 = 2.0;
+
 /// A broker asks for this multiple of what it has used, so that the use can grow.
 const HEADROOM: f64 = 1.1;
 
@@ -140,6 +144,16 @@ impl Throttle {
         }
     }
 
+    /// Takes `cost` without waiting, for work that has begun.
+    pub(crate) fn charge(&self, cost: u64) {
+        let mut bucket = self.bucket.lock();
+        bucket.refill();
+        let lowest = bucket.tokens.min(-CHARGED_SECONDS_MAX * bucket.attainable());
+        bucket.tokens = (bucket.tokens - cost as f64).max(lowest);
+        bucket.taken += cost;
+        bucket.was_in_debt |= bucket.tokens < 0.0;
+    }
+
     /// The time until the debt and the queue are paid for.
     pub(crate) fn pause(&self) -> Duration {
         if !self.is_limited() {
@@ -208,5 +222,15 @@ mod tests {
         assert!(throttle.pause() > Duration::from_millis(400));
         throttle.set_limit(None, 1);
         assert_eq!(throttle.pause(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn charged_work_delays_the_next_request_by_two_seconds_at_most() {
+        let throttle = Throttle::new();
+        throttle.set_limit(Some(1_000), 1);
+        throttle.charge(1_500);
+        assert_eq!(throttle.pause(), Duration::from_millis(500));
+        throttle.charge(1_000_000);
+        assert_eq!(throttle.pause(), Duration::from_secs(2));
     }
 }

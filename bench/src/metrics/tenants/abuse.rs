@@ -9,11 +9,15 @@ use bytes::Bytes;
 use serde_json::json;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 use strandline_protocol::compression::Codec;
+use strandline_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_protocol::messages::{
-    DeleteTopicsRequest, FetchRequest, MetadataRequest, OffsetCommitRequest, ProduceRequest,
+    DeleteTopicsRequest, FetchRequest, IncrementalAlterConfigsRequest, MetadataRequest,
+    OffsetCommitRequest, ProduceRequest,
 };
 use strandline_protocol::record_batch::RecordBatchBuilder;
 
@@ -23,6 +27,8 @@ use crate::load::{FETCH_VERSION, batch, check, fetch_request, frame};
 use crate::metrics::TOPIC;
 
 const PARTITIONS: i32 = 4;
+
+const TOPIC_RESOURCE: i8 = 2;
 
 /// How long a client waits after a refused login or a closed connection.
 const BACKOFF: Duration = Duration::from_millis(50);
@@ -45,6 +51,8 @@ pub(super) struct Abuse {
     pub(super) clients: usize,
     /// The limit `stored.bytes`.
     stored: &'static str,
+    /// The `compression.type` of its topic.
+    compression: &'static str,
     /// What each client does again and again.
     step: fn(&mut Connection) -> Result<()>,
 }
@@ -54,12 +62,15 @@ const fn abuse(
     clients: usize,
     step: fn(&mut Connection) -> Result<()>,
 ) -> Abuse {
-    Abuse { name, clients, stored: "100GiB", step }
+    Abuse { name, clients, stored: "100GiB", compression: "producer", step }
 }
 
 pub(super) const ABUSES: [Abuse; 10] = [
     abuse("writes", 32, |connection| write(connection, LARGE.as_ref())),
-    abuse("writes compressed zeros", 32, |connection| write(connection, COMPRESSED.as_ref())),
+    Abuse {
+        compression: "lz4",
+        ..abuse("has zeros recompressed", 32, |to| write(to, COMPRESSED.as_ref()))
+    },
     Abuse { stored: "1MiB", ..abuse("is full and writes", 32, |to| write(to, LARGE.as_ref())) },
     abuse("reads", 32, |connection| connection.call(&everything(), FETCH_VERSION).map(drop)),
     abuse("does not read its responses", 190, |connection| {
@@ -92,7 +103,7 @@ impl Abuse {
                 written?;
             }
         }
-        Ok(())
+        set_compression(&mut connection, self.compression)
     }
 
     /// One client.
@@ -110,6 +121,23 @@ impl Abuse {
             std::thread::sleep(BACKOFF);
         }
     }
+}
+
+fn set_compression(connection: &mut Connection, codec: &str) -> Result<()> {
+    let config = AlterableConfig {
+        name: "compression.type".into(),
+        config_operation: 0,
+        value: Some(codec.into()),
+    };
+    let topic = AlterConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: TOPIC.into(),
+        configs: vec![config],
+    };
+    let request = IncrementalAlterConfigsRequest { resources: vec![topic], validate_only: false };
+    let answer = connection.call(&request, 1)?;
+    anyhow::ensure!(answer.responses[0].error_code == 0, "compression.type: {answer:?}");
+    Ok(())
 }
 
 fn write(connection: &mut Connection, batch: Option<&Bytes>) -> Result<()> {
