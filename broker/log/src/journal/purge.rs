@@ -42,8 +42,7 @@ pub enum PurgeError {
     /// The live records of a file cannot be read.
     #[error(
         "the journal file {} is damaged, so the records of other topics cannot be copied out of \
-         it; restart the broker, and then repair the damaged partitions with `strandline topic \
-         repair`",
+         it; repair the damaged partitions with `strandline topic repair`",
         .0.display()
     )]
     Damaged(PathBuf),
