@@ -62,6 +62,7 @@ pub use image::{
 };
 pub use image::{
     ERASURES_OPEN_MAX, Erasure, Limit, Plan, StoreErasure, TenantEntry, TenantState, TopicRule,
+    UnfinishedRestore,
 };
 pub use image::{MeteredUsage, UsageFigures, UsageHour, UsageKey};
 pub use metadata::{MemberStatus, Metadata, MetadataStats, Registration};

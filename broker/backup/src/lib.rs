@@ -14,6 +14,7 @@
 //! every record that was acknowledged before the brokers applied that entry. [`Drills`] check that
 //! it can be restored, and [`LineageCheck`] that the cluster is not older than it.
 
+mod admission;
 mod cluster_copy;
 mod collection;
 mod comparison;
@@ -45,6 +46,7 @@ mod tier_move;
 mod transactions;
 mod verification;
 
+pub use admission::Admission;
 pub use collection::Collection;
 pub use drill::{DrillWatch, Drills};
 pub use error::{RestoreError, RestorePointError};
@@ -56,7 +58,7 @@ pub use restore_points::{Effort, RestorePoints, Taken};
 pub use store_eraser::{StoreEraser, StoreErasure};
 pub use store_service::StoreService;
 pub use stored_topics::{
-    Admission, StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName,
+    StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName,
 };
 use strandline_metadata::EPOCHS_PER_LIFE;
 pub use tail_uploads::TailUploads;

@@ -30,6 +30,7 @@ use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
+use crate::admission::Admission;
 use crate::error::{RestoreError, RestorePointError};
 use crate::log_restore::{LogRestore, RestoredLog, Scratch, WantedLog};
 use crate::point_reader::{Point, point_date};
@@ -64,11 +65,6 @@ pub enum StoredTopicError {
     #[error("{0}")]
     Refused(#[from] ProposeError),
 }
-
-/// Decides whether a topic with this number of partitions and this replication factor may be
-/// created, before any work is done for it. It can change the configs.
-pub type Admission<'a> =
-    &'a (dyn Fn(&mut BTreeMap<String, String>, usize, usize) -> Result<(), String> + Sync);
 
 /// The name of a topic, and its tenant.
 #[derive(Debug, Clone, Copy)]
@@ -153,9 +149,9 @@ impl Target {
     fn admitted(
         mut self,
         partitions: usize,
-        admission: Admission<'_>,
+        admission: &dyn Admission,
     ) -> Result<Self, StoredTopicError> {
-        let admitted = admission(&mut self.configs, partitions, self.replication_factor);
+        let admitted = admission.admit(&mut self.configs, partitions, self.replication_factor);
         admitted.map(|()| self).map_err(StoredTopicError::NotAdmitted)
     }
 }
@@ -167,6 +163,8 @@ pub(crate) struct WrittenTopic {
     histories: Vec<StoredHistory>,
     /// By partition.
     pub(crate) logs: Vec<RestoredLog>,
+    /// The size of its records.
+    bytes: u64,
 }
 
 impl WrittenTopic {
@@ -224,7 +222,7 @@ impl StoredTopics {
         source: TopicName<'_>,
         name: &str,
         at_ms: Option<i64>,
-        admission: Admission<'_>,
+        admission: &dyn Admission,
     ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
         let _running = self.points.service.operations.begin();
@@ -244,6 +242,7 @@ impl StoredTopics {
         let cloned = async {
             logs.index(&point, &catalog, false).await.map_err(RestoreError::from)?;
             let written = self.write_clone(&point, &logs, topic, target, at_ms.is_some()).await?;
+            admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             self.create(&written).await?;
             Ok(written.summary(point.object.created_ms))
         };
@@ -314,7 +313,7 @@ impl StoredTopics {
         &self,
         topic: TopicName<'_>,
         at_ms: Option<i64>,
-        admission: Admission<'_>,
+        admission: &dyn Admission,
     ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
         let _running = self.points.service.operations.begin();
@@ -379,6 +378,7 @@ impl StoredTopics {
                 return Err(not_stored(topic.name));
             }
             let written = self.write(&logs, &sources, target).await?;
+            admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             self.create(&written).await?;
             Ok(written.summary(note.deleted_timestamp))
         };
@@ -479,8 +479,8 @@ impl StoredTopics {
         let partitions: Vec<_> = sources.iter().map(write).collect();
         let written: Vec<_> =
             stream::iter(partitions).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
-        let (histories, logs) = written.into_iter().unzip();
-        Ok(WrittenTopic { target, histories, logs })
+        let (histories, logs, sizes): (_, _, Vec<u64>) = written.into_iter().collect();
+        Ok(WrittenTopic { target, histories, logs, bytes: sizes.iter().sum() })
     }
 
     async fn write_partition(
@@ -488,7 +488,7 @@ impl StoredTopics {
         logs: &LogRestore,
         source: &Source,
         id: Uuid,
-    ) -> Result<(StoredHistory, RestoredLog), RestoreError> {
+    ) -> Result<(StoredHistory, RestoredLog, u64), RestoreError> {
         let from = source.wanted.tp;
         let to = TopicPartition { topic_id: id, ..from };
         let mut restored = logs.restore(source.wanted.clone()).await?;
@@ -504,6 +504,8 @@ impl StoredTopics {
             segments.map(|segment| Arc::new(segment) as Arc<dyn SegmentSource>).collect();
         let start = restored.offsets.start;
         let mut entries = logs.tier.segments(from, start, usize::MAX).await?;
+        let stored = entries.iter().map(|entry| entry.data_bytes.unsigned_abs());
+        let bytes = stored.chain(segments.iter().map(|segment| segment.size_bytes())).sum();
         if from != to {
             for entry in entries.iter_mut().filter(|entry| entry.topic_id == Uuid::ZERO) {
                 entry.topic_id = from.topic_id;
@@ -524,7 +526,7 @@ impl StoredTopics {
             root_end_offset: root.as_ref().map_or(0, |root| root.end_offset),
             root: root.map(|root| root.root),
         };
-        Ok((history, restored))
+        Ok((history, restored, bytes))
     }
 }
 

@@ -83,6 +83,10 @@ pub(super) fn selected(name: Option<&str>) -> Result<Option<Profile>> {
 pub(super) fn run(command: ProfileCommand) -> Result<()> {
     let path = Profiles::path()
         .context("cannot locate the profiles in ~/.config/strandline: HOME is not set")?;
+    let _lock = match command {
+        ProfileCommand::List => None,
+        _ => Some(lock(&path).with_context(|| format!("cannot write {}", path.display()))?),
+    };
     let mut profiles = Profiles::read(&path)?;
     let known = |profiles: &Profiles, name: &str| -> Result<()> {
         ensure!(profiles.profiles.contains_key(name), "there is no profile `{name}`");
@@ -118,6 +122,15 @@ pub(super) fn run(command: ProfileCommand) -> Result<()> {
         ProfileCommand::List => return list(&profiles),
     }
     profiles.write(&path)
+}
+
+/// Keeps two commands from overwriting each other's changes. The file itself is replaced, so the
+/// lock is on its directory.
+fn lock(path: &Path) -> std::io::Result<fs::File> {
+    let dir = path.parent().unwrap_or(path);
+    fs::create_dir_all(dir)?;
+    let file = fs::File::open(dir)?;
+    file.lock().map(|()| file)
 }
 
 fn list(profiles: &Profiles) -> Result<()> {

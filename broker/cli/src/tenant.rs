@@ -1,14 +1,14 @@
 //! `strandline tenant`: the customers of a shared cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
 use serde_json::json;
 use strandline_admin::answer::assignments;
 use strandline_admin::plans::limit_text;
 use strandline_admin_api::types::{
-    AlterTenant, CreateTenant, DeleteTenant, GetTenant, ListTenants, ResumeTenant, SuspendTenant,
-    TenantLimit, TenantUsage,
+    AlterTenant, CreateTenant, DeleteTenant, GetTenant, ListTenants, ListUsers, ResumeTenant,
+    SuspendTenant, TenantLimit, TenantUsage,
 };
 
 use super::admin::AdminPort;
@@ -27,9 +27,11 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
         TenantCommand::Describe { name, output } => describe(&admin, name, output.output).await,
         TenantCommand::Alter { name, plan, limit, administrators, output } => {
             let (tenant, limits) = (name.clone(), assignments(&limit)?);
-            let administrators = administrators
+            let administrators: Option<BTreeSet<String>> = administrators
                 .map(|users| users.into_iter().filter(|user| !user.is_empty()).collect());
+            let named = administrators.clone().unwrap_or_default();
             admin.call(AlterTenant { tenant, plan, limits, administrators }).await?;
+            note_unknown_users(&admin, &name, named).await;
             Ok(changed(output.output, format!("changed {name}"))?)
         }
         TenantCommand::Suspend { name, output } => {
@@ -74,6 +76,21 @@ async fn create(admin: &AdminPort, request: CreateTenant, format: DataFormat) ->
     Ok(())
 }
 
+/// Only a warning, because users with a token or a certificate are not stored.
+async fn note_unknown_users(admin: &AdminPort, tenant: &str, users: BTreeSet<String>) {
+    if users.is_empty() {
+        return;
+    }
+    let Ok(known) = admin.all(ListUsers::default()).await else { return };
+    for user in users.iter().map(|user| format!("{tenant}/{user}")) {
+        if known.iter().all(|of| of.name != user) {
+            note(format!(
+                "warning: {user} has no password; set one with `strandline user create {user}`"
+            ));
+        }
+    }
+}
+
 async fn list(admin: &AdminPort, format: DataFormat) -> Result<()> {
     let row = |of: TenantUsage| {
         let bytes = [of.in_bytes, of.out_bytes, of.local_bytes, of.tiered_bytes];
@@ -94,6 +111,11 @@ async fn describe(admin: &AdminPort, tenant: String, format: DataFormat) -> Resu
     let administrators = Vec::from_iter(tenant.administrators).join(", ");
     line(format!("tenant          {}", tenant.name))?;
     line(format!("state           {}", tenant.state.word()))?;
+    if let Some((at, undo)) = tenant.restore_at_ms.zip(tenant.restore_undo_at_ms) {
+        line(format!(
+            "restore         unfinished; repeat it with --at {at}, or undo it with --at {undo}"
+        ))?;
+    }
     line(format!("plan            {}", tenant.plan.as_deref().unwrap_or("-")))?;
     line(format!("administrators  {administrators}\n"))?;
     let row = |of: &TenantLimit| {

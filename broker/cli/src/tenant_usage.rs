@@ -4,11 +4,16 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use strandline_admin_api::types::{ListTenantUsage, ListUsage, Usage, UsageGrouping};
+use strandline_admin_api::types::{
+    GetTenant, ListErasures, ListTenantUsage, ListUsage, TenantState, Usage, UsageGrouping,
+};
+use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, TenantUsage, UsageFormat, UsageRows};
 use super::output::{line, note, table};
+
+const HOUR_MS: i64 = 3_600_000;
 
 const FIGURES: [&str; 9] = [
     "IN-BYTES",
@@ -36,6 +41,7 @@ pub(super) async fn run(admin: &AdminPort, arguments: TenantUsage) -> Result<()>
         }
         None => admin.all(ListUsage { from_ms, to_ms, by, ..Default::default() }).await?,
     };
+    note_former_tenants(admin, &items, from_ms).await;
     let names =
         [by.has_hours().then_some("HOUR"), Some("TENANT"), by.has_topics().then_some("TOPIC")];
     let columns: Vec<_> = names.into_iter().flatten().chain(FIGURES).collect();
@@ -55,9 +61,33 @@ pub(super) async fn run(admin: &AdminPort, arguments: TenantUsage) -> Result<()>
     Ok(())
 }
 
+/// Figures are kept by name, so those of two customers could be taken for one bill.
+async fn note_former_tenants(admin: &AdminPort, items: &[Usage], from_ms: Option<i64>) {
+    let from_ms = from_ms.unwrap_or_else(|| SystemClock::default().unix_millis() - 24 * HOUR_MS);
+    // The bill is right without the note.
+    for erasure in admin.all(ListErasures::default()).await.unwrap_or_default() {
+        let is_in_range =
+            erasure.topic.is_none() && erasure.requested_ms >= from_ms / HOUR_MS * HOUR_MS;
+        let is_billed = |name: &String| is_in_range && items.iter().any(|of| of.tenant == *name);
+        let Some(tenant) = erasure.tenant.filter(is_billed) else { continue };
+        let present = admin.call(GetTenant { tenant: tenant.clone() }).await;
+        if present.is_ok_and(|of| of.state != TenantState::Deleted) {
+            note(format!(
+                "warning: the figures of {tenant} include a former tenant of that name, which was \
+                 deleted at {}; separate them with --from and --to",
+                date(erasure.requested_ms)
+            ));
+        }
+    }
+}
+
+fn date(ms: i64) -> String {
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs()))
+        .to_string()
+}
+
 fn row(of: &Usage, by: UsageGrouping, name: fn(&str) -> String) -> Vec<Value> {
-    let date = |ms: i64| UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs());
-    let hour = of.hour_ms.map(|ms| json!(humantime::format_rfc3339_seconds(date(ms)).to_string()));
+    let hour = of.hour_ms.map(|ms| json!(date(ms)));
     let topic = by.has_topics().then(|| json!(of.topic.as_deref().map(name)));
     let figures = [
         json!(of.in_bytes),

@@ -101,6 +101,15 @@ impl Links {
         owners.filter(|(of, _)| !of.is_empty()).map(|(of, _)| Tenant::new(of)).collect()
     }
 
+    /// The link that would copy the topic `local` from its source if it was deleted here.
+    #[must_use]
+    pub fn selecting(&self, local: &str) -> Option<String> {
+        let selects = |link: &Definition| {
+            link.local_name(link.source_name(local)).is_some_and(|name| name == local)
+        };
+        self.inner.definitions().into_values().find(selects).map(|link| link.name)
+    }
+
     /// Checks a link without asking its source.
     ///
     /// # Errors

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::allowance::{AMOUNTS, Allowance, CONNECTIONS, LOCAL, STORED, Verdict};
+use crate::allowance::{AMOUNTS, Allowance, CONNECTIONS, LOCAL, STORED, Verdict, take_all};
 use crate::messages::Report;
 use crate::throttle::Throttle;
 use crate::work::Work;
@@ -292,21 +292,14 @@ impl Account {
         if allowances[kinds.clone()].iter().any(|of| of.limit().is_some()) {
             self.touch();
         }
-        let mut unknown = None;
-        for kind in kinds.clone() {
-            let name = AMOUNTS[kind];
-            match allowances[kind].check(now, since) {
-                Verdict::Granted => {}
-                Verdict::Unknown => unknown = unknown.or(Some(name)),
-                Verdict::Full { used, limit } => {
-                    return Err(Refused::Full { tenant: self.tenant.clone(), name, limit, used });
-                }
+        let names = &AMOUNTS[kinds.clone()];
+        match take_all(&mut allowances[kinds], amount, (now, since)) {
+            Ok(()) => Ok(None),
+            Err((at, Verdict::Full { used, limit })) => {
+                Err(Refused::Full { tenant: self.tenant.clone(), name: names[at], limit, used })
             }
+            Err((at, _)) => Ok(Some(names[at])),
         }
-        if unknown.is_none() {
-            allowances[kinds].iter_mut().for_each(|of| of.take(amount));
-        }
-        Ok(unknown)
     }
 
     fn touch(&self) {

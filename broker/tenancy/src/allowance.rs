@@ -61,7 +61,7 @@ impl Allowance {
 
     /// Whether a request may add something. Only an exchange that began at `since` or later can
     /// refuse it.
-    pub(crate) fn check(&mut self, now: Instant, since: Instant) -> Verdict {
+    fn check(&mut self, now: Instant, since: Instant) -> Verdict {
         let Some(limit) = self.limit else { return Verdict::Granted };
         match self.seen {
             Some((began, _)) if self.left > 0 && now < began + LIFETIME => Verdict::Granted,
@@ -76,7 +76,7 @@ impl Allowance {
         }
     }
 
-    pub(crate) fn take(&mut self, amount: u64) {
+    fn take(&mut self, amount: u64) {
         self.left = self.left.saturating_sub(amount);
         self.taken += amount;
         self.is_used = true;
@@ -122,9 +122,47 @@ impl Allowance {
     }
 }
 
+/// Takes `amount` of all `allowances` or of none. The error is the position of the one that prevents
+/// it, with its verdict.
+pub(crate) fn take_all(
+    allowances: &mut [Allowance],
+    amount: u64,
+    (now, since): (Instant, Instant),
+) -> Result<(), (usize, Verdict)> {
+    let mut unknown = None;
+    for (position, allowance) in allowances.iter_mut().enumerate() {
+        match allowance.check(now, since) {
+            Verdict::Granted => {}
+            Verdict::Unknown => unknown = unknown.or(Some(position)),
+            full @ Verdict::Full { .. } => return Err((position, full)),
+        }
+    }
+    let Some(position) = unknown else {
+        allowances.iter_mut().for_each(|of| of.take(amount));
+        return Ok(());
+    };
+    // The exchange would otherwise give up the parts of the others, which are needed too.
+    allowances.iter_mut().for_each(|of| of.is_awaited = true);
+    Err((position, Verdict::Unknown))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_exchange_decides_about_all_allowances_of_a_request() {
+        let now = Instant::now();
+        let renew = |of: &mut Allowance| of.renew((now, 0), Amount::default(), 1);
+        let mut allowances: [Allowance; 2] = Default::default();
+        allowances.iter_mut().for_each(|of| of.set_limit(Some(100)));
+        // Only the first has a part, as after it has refused a request.
+        assert_eq!(allowances[0].check(now, now), Verdict::Unknown);
+        allowances.iter_mut().for_each(renew);
+        assert_eq!(take_all(&mut allowances, 1, (now, now)), Err((1, Verdict::Unknown)));
+        allowances.iter_mut().for_each(renew);
+        assert_eq!(take_all(&mut allowances, 1, (now, now)), Ok(()));
+    }
 
     /// Goal: the bound holds for any speed. Method: three brokers write whenever they may, at
     /// different paces, and exchange when they must.

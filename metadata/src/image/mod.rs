@@ -35,7 +35,7 @@ pub use tables::{
     CommittedOffset, DeletedTopic, DeletedTopics, FormerTopic, ManifestEntry, ManifestRoot,
     PartitionState, Tables,
 };
-pub use tenants::{TenantEntry, TenantState};
+pub use tenants::{TenantEntry, TenantState, UnfinishedRestore};
 pub(crate) use topology::live_broker;
 pub use topology::{
     BrokerRegistration, Brokers, COORDINATOR_SHARDS, EPOCHS_PER_LIFE, Listener, NO_BROKER,

@@ -25,6 +25,17 @@ pub struct TenantEntry {
     pub limits: BTreeMap<Limit, Option<u64>>,
     /// When the entry was created, in milliseconds since 1970.
     pub created_ms: i64,
+    /// Set while its state may be partly restored. It cannot be resumed then.
+    pub restore: Option<UnfinishedRestore>,
+}
+
+/// A restore that has begun to change a tenant and is not verified yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UnfinishedRestore {
+    /// The time that was requested.
+    pub at_ms: i64,
+    /// The time of the last whole state before it.
+    pub undo_at_ms: i64,
 }
 
 /// The stage of a tenant's life. The numbers are stored.
@@ -52,6 +63,8 @@ impl TenantEntry {
             administrators: self.administrators.iter().map(|user| user.as_str().into()).collect(),
             limits: self.limits.iter().map(|(limit, value)| limit.record(*value)).collect(),
             created_timestamp: self.created_ms,
+            restore_timestamp: self.restore.map_or(0, |restore| restore.at_ms),
+            undo_timestamp: self.restore.map_or(0, |restore| restore.undo_at_ms),
         }
     }
 
@@ -66,6 +79,10 @@ impl TenantEntry {
             administrators: record.administrators.iter().map(ToString::to_string).collect(),
             limits: record.limits.iter().map(Limit::of).collect::<Option<_>>()?,
             created_ms: record.created_timestamp,
+            restore: (record.undo_timestamp != 0).then_some(UnfinishedRestore {
+                at_ms: record.restore_timestamp,
+                undo_at_ms: record.undo_timestamp,
+            }),
         })
     }
 }

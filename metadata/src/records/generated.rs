@@ -7907,6 +7907,8 @@ pub struct PutTenant {
     pub administrators: Vec<StrBytes>,
     pub limits: Vec<LimitRecord>,
     pub created_timestamp: i64,
+    pub restore_timestamp: i64,
+    pub undo_timestamp: i64,
 }
 
 impl PutTenant {
@@ -7920,6 +7922,8 @@ impl PutTenant {
         s.administrators = r.array(f, "administrators", |r| Ok(r.string(f, "administrators")?))?;
         s.limits = r.array(f, "limits", |r| Ok(LimitRecord::read(r, v)?))?;
         s.created_timestamp = r.i64()?;
+        s.restore_timestamp = r.i64()?;
+        s.undo_timestamp = r.i64()?;
         if f { r.skip_tagged_fields()?; }
         Ok(s)
     }
@@ -7934,6 +7938,8 @@ impl PutTenant {
         w.array(f, &s.administrators, |w, x| { w.string(f, x)?; Ok(()) })?;
         w.array(f, &s.limits, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.i64(s.created_timestamp);
+        w.i64(s.restore_timestamp);
+        w.i64(s.undo_timestamp);
         if f { w.unsigned_varint(0); }
         Ok(())
     }
@@ -7950,6 +7956,8 @@ impl PutTenant {
         s.administrators = (0..g.count()).map(|_| g.string()).collect();
         s.limits = (0..g.count()).map(|_| LimitRecord::sample(g, v)).collect();
         s.created_timestamp = g.i64();
+        s.restore_timestamp = g.i64();
+        s.undo_timestamp = g.i64();
         let _ = (g, v);
         s
     }

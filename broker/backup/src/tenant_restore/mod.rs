@@ -6,9 +6,11 @@
 //!          set offsets, users, ACLs and quotas ──> verify with another restore point
 //! ```
 //!
-//! No progress is stored. The goal depends only on the point, so a second run finishes the work of
-//! an interrupted one, from whatever state that has left.
+//! The tenant's entry records only that a restore is unfinished, and how to undo it. The goal depends
+//! only on the point, so a second run finishes the work of an interrupted one, from whatever state
+//! that has left.
 
+mod marker;
 mod offsets;
 mod plan;
 
@@ -123,22 +125,25 @@ impl TenantRestoration<'_> {
             return self.plan(&point, &self.newest_point().boxed().await?, &[]).map(drop);
         }
         self.unless_cancelled(self.wait_for_members()).await??;
-        let Taken { created_ms: undo_at_ms, incomplete, .. } =
-            points.take(Effort::Verified).boxed().await?;
+        let Taken { created_ms, incomplete, .. } = points.take(Effort::Verified).boxed().await?;
         let plan = self.plan(&point, &self.newest_point().boxed().await?, &incomplete)?;
         let written = self.write_topics(&point, &catalog, &plan).boxed().await?;
         points.store_before_deletion(UPLOAD_TIMEOUT).await;
         self.check_unchanged(&plan, &written)?;
         let RestoreTenant { tenant, at_ms, .. } = self.request;
+        let unfinished = self.mark_unfinished(created_ms).await?;
+        let undo_at_ms = unfinished.undo_at_ms;
         let undo = format!("strandline tenant restore {tenant} --at {undo_at_ms}");
         tracing::info!("restoring the tenant {tenant} to {}; undo with `{undo}`", plan.report.time);
-        self.reporter.note(format!("The present state is saved. To return to it: {undo}"));
+        self.reporter
+            .note(format!("The state before the restore is saved. To return to it: {undo}"));
         self.reporter.update(|operation| {
             operation.tenant_restore.iter_mut().for_each(|of| of.undo_at_ms = Some(undo_at_ms));
         });
-        let replaced = self.replace(&point, &plan, &written).boxed().await;
-        let at_ms = *at_ms;
-        replaced.map_err(|reason| TenantRestoreError::Incomplete { reason, at_ms, undo_at_ms })
+        let incomplete =
+            |reason| TenantRestoreError::Incomplete { reason, at_ms: *at_ms, undo_at_ms };
+        self.replace(&point, &plan, &written).boxed().await.map_err(incomplete)?;
+        self.mark_finished(unfinished).await.map_err(incomplete)
     }
 
     async fn unless_cancelled<T>(&self, work: impl Future<Output = T>) -> Result<T> {

@@ -84,7 +84,10 @@ pub(super) async fn own(cx: &Context<'_>) -> Result<Page> {
 fn summary(tenant: &Tenant) -> Markup {
     let administrators = Vec::from_iter(tenant.administrators.iter().cloned()).join(", ");
     figures([
-        ("State", state(tenant.state)),
+        (
+            "State",
+            html! { (state(tenant.state)) @if tenant.restore_at_ms.is_some() { " " (badge("warn", "restore unfinished")) } },
+        ),
         ("Plan", html! { (tenant.plan.as_deref().unwrap_or("none")) }),
         (
             "Administrators",

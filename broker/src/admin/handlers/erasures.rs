@@ -13,6 +13,7 @@ use strandline_settings::own_settings::ERASURE_DEADLINE;
 
 use super::not_committed;
 use crate::admin::session::Session;
+use crate::admin::state::serving;
 
 /// What a tenant's user sees instead of a reason, which names files and buckets.
 const HIDDEN_REASON: &str = "the operator has to remove an obstacle";
@@ -50,6 +51,16 @@ pub(super) async fn erase_topic(cx: &Session, request: EraseTopic) -> Result<Era
     if ids.is_empty() {
         let text = format!("there is no topic {}, and none was deleted recently", request.name);
         return Err(Code::NotFound.because(text));
+    }
+    let is_copy = topology.topic_by_name(tenant, name).is_some_and(|of| of.link_state().is_some());
+    if is_copy
+        && let Some(link) = serving(&cx.state.links)?.of(&Tenant::new(tenant)).selecting(name)
+    {
+        return Err(Code::Conflict.because(format!(
+            "the link `{link}` would copy {} again; delete the link first, or cut the topic over \
+             and remove it from the link's topics",
+            request.name
+        )));
     }
     let live = ids.iter().filter_map(|id| topology.topic(id)).filter(|of| *of.name != *name);
     let mut clones: Vec<String> = live.map(|of| label(cx, &of.tenant, &of.name)).collect();

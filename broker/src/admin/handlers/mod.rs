@@ -13,6 +13,7 @@ mod groups;
 mod links;
 mod moves;
 mod operations;
+mod plan_admission;
 mod plans;
 mod status;
 mod stored_topics;

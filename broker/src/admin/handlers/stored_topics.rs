@@ -1,15 +1,14 @@
 //! Topics that are created from the object store: clones and undeleted topics.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strandline_admin_api::types::{CloneTopic, StoredTopic, UndeleteTopic};
 use strandline_admin_api::{Code, Problem, Result};
 use strandline_backup::{RestoreError, StoredTopicError, TopicName};
-use strandline_metadata::{Limit, ProposeError, Refusal};
-use strandline_security::{Tenant, TopicPolicy, check_topic_name, explain_refusal};
+use strandline_security::{Tenant, check_topic_name};
 
 use super::not_committed;
+use super::plan_admission::PlanAdmission;
 use crate::admin::session::Session;
 use crate::admin::state::stored;
 
@@ -26,14 +25,14 @@ pub(super) async fn clone(cx: &Session, request: CloneTopic) -> Result<StoredTop
         return Err(Code::Invalid.because("a clone must belong to the tenant of its source"));
     }
     check_free(cx, copy, "choose another name")?;
-    let admission = |configs: &mut _, partitions, factor| admit(cx, configs, partitions, factor);
+    let admission = PlanAdmission::of(cx).await?;
     let cloning = topics.clone_topic(source, copy.name, request.at_ms, &admission);
     made(cx, &request.name, in_turn(cx, Box::pin(cloning)).await?)
 }
 
 pub(super) async fn undelete(cx: &Session, request: UndeleteTopic) -> Result<StoredTopic> {
     let (topics, topic) = (stored(&cx.state.stored_topics)?, topic_name(cx, &request.name)?);
-    let admission = |configs: &mut _, partitions, factor| admit(cx, configs, partitions, factor);
+    let admission = PlanAdmission::of(cx).await?;
     let undeleting = topics.undelete(topic, request.at_ms, &admission);
     let undeleted = made(cx, &request.name, in_turn(cx, Box::pin(undeleting)).await?);
     undeleted.map_err(|problem| match check_free(cx, topic, "") {
@@ -56,33 +55,6 @@ async fn in_turn(cx: &Session, work: impl Future<Output = Made>) -> Result<Made>
         });
     }
     Ok(made)
-}
-
-/// Applies the plan to what a tenant creates. The operator gets topics as they were.
-fn admit(
-    cx: &Session,
-    configs: &mut BTreeMap<String, String>,
-    partitions: usize,
-    replication_factor: usize,
-) -> Result<(), String> {
-    let tenant = cx.visitor.tenant().name();
-    if tenant.is_empty() {
-        return Ok(());
-    }
-    let topology = cx.metadata().map_err(|problem| problem.to_string())?.topology();
-    // `apply` checks these too, but only after the history is written.
-    for (limit, added) in [(Limit::Topics, 1), (Limit::Partitions, partitions as u64)] {
-        let needed = topology.count(tenant, limit).unwrap_or(0) + added;
-        if topology.limit(tenant, limit).is_some_and(|most| needed > most) {
-            let refusal = ProposeError::Refused(Refusal::TenantLimit(limit));
-            return Err(explain_refusal(&topology, tenant, &refusal));
-        }
-    }
-    let policy = TopicPolicy::of(&topology, &cx.state.settings, tenant);
-    policy.check_partitions(partitions).map_err(|error| error.to_string())?;
-    policy.check_replication_factor(replication_factor).map_err(|error| error.to_string())?;
-    policy.conform(configs);
-    Ok(())
 }
 
 /// `NAME`, or for the operator `TENANT/NAME`. A topic has no other spelling, which its ACLs would

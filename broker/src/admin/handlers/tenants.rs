@@ -11,7 +11,9 @@ use strandline_admin_api::types::{
     SuspendTenant, TenantLimit,
 };
 use strandline_admin_api::{Code, Problem, Result, Secret};
-use strandline_metadata::{Limit, Metadata, Plan, TenantEntry, TenantState, Topology};
+use strandline_metadata::{
+    Limit, Metadata, Plan, TenantEntry, TenantState, Topology, UnfinishedRestore,
+};
 use strandline_resources::random_bytes;
 use strandline_security::{Namespace, Tenant};
 use strandline_settings::own_settings::TENANT_USERS;
@@ -112,6 +114,8 @@ pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result
         limits: Limit::ALL.map(limit).into(),
         policy: plan.map(|plan| plans::policy_texts(&plan.policy)).unwrap_or_default(),
         created_ms: (entry.version > 0).then_some(entry.created_ms),
+        restore_at_ms: entry.restore.map(|restore| restore.at_ms),
+        restore_undo_at_ms: entry.restore.map(|restore| restore.undo_at_ms),
         administrators: entry.administrators,
         name: tenant,
     })
@@ -132,6 +136,13 @@ pub(super) async fn suspend(cx: &Session, SuspendTenant { tenant }: SuspendTenan
 
 pub(super) async fn resume(cx: &Session, ResumeTenant { tenant }: ResumeTenant) -> Result<()> {
     let entry = living(cx, &*current(cx).await?, &tenant)?;
+    if let Some(UnfinishedRestore { at_ms, undo_at_ms }) = entry.restore {
+        return Err(Code::Conflict.because(format!(
+            "a restore of `{tenant}` is running or was interrupted, so its state may be incomplete; \
+             finish it with `strandline tenant restore {tenant} --at {at_ms}`, or undo it with \
+             `--at {undo_at_ms}`"
+        )));
+    }
     put(cx, TenantEntry { state: TenantState::Active, ..entry }).await
 }
 
@@ -176,7 +187,7 @@ pub(super) fn state(state: TenantState) -> types::TenantState {
 }
 
 /// A tenant that exists only by name has an empty entry.
-fn find(metadata: &Metadata, topology: &Topology, name: &str) -> Result<TenantEntry> {
+pub(super) fn find(metadata: &Metadata, topology: &Topology, name: &str) -> Result<TenantEntry> {
     match topology.tenant(name) {
         Some(entry) => Ok(TenantEntry::clone(entry)),
         None if names(metadata, topology).contains(name) => {

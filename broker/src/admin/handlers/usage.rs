@@ -25,7 +25,13 @@ pub(super) async fn of_tenant(cx: &Session, request: ListTenantUsage) -> Result<
     };
     let is_wanted =
         |tenant: &str, topic: &str| tenant == name && is_seen(cx, &request, tenant, topic);
-    serving(&cx.state.usage_history)?.list(&request, since_ms, &is_wanted).await
+    let page = serving(&cx.state.usage_history)?.list(&request, since_ms, &is_wanted).await?;
+    // An empty bill must not hide a misspelt name.
+    if page.items.is_empty() && request.after.is_none() && cx.visitor.tenant().is_none() {
+        let metadata = cx.metadata()?;
+        super::tenants::find(metadata, &metadata.topology(), &name)?;
+    }
+    Ok(page)
 }
 
 /// The time from which whole hours belong to the present tenant of a name.

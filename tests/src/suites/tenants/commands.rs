@@ -64,6 +64,9 @@ fn by_name(site: &Site) -> Result<()> {
     api.expect(204, "PUT /v1/users/old%2Fbob", &json!({"password": PASSWORD}))?;
     ensure!(api.column("/v1/tenants", "tenant")?.contains(&json!("old")), "it is not listed");
     api.expect(409, "POST /v1/tenants", &json!({"name": "old"}))?;
+    let misspelt =
+        site.admin(OPERATOR, "tenant alter old --administrators bbo,bob")?.finish()?.all();
+    ensure!(misspelt.contains("old/bbo has no") && !misspelt.contains("old/bob"), "{misspelt}");
     operator(site, "tenant alter old --plan small --administrators bob")?;
     let bob = site.api("old/bob");
     ensure!(bob.get("/v1/tenants/old")?["plan"] == "small", "it does not see its plan");
@@ -79,6 +82,7 @@ fn mistakes(site: &Site) -> Result<()> {
         ("tenant create new --limit topic=1", "there is no limit `topic`"),
         ("tenant create new --limit produce.rate=fast", "a size such as"),
         ("tenant describe new", "there is no tenant `new`"),
+        ("tenant usage amce", "there is no tenant `amce`"),
         ("tenant suspend amce", "there is no tenant `amce`"),
         ("tenant delete amce --yes", "there is no tenant `amce`"),
         ("tenant delete acme", "nothing was deleted"),

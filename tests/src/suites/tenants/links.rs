@@ -258,6 +258,8 @@ impl Sites {
         let cut_over = |request: Value| {
             acme.ended(&acme.expect(202, "POST /v1/linked-topics/cutover", &request)?)
         };
+        let erased = self.new.admin(ACME, "topic delete orders --erase --yes")?.finish()?;
+        ensure!(erased.all().contains("would copy orders again"), "{}", erased.all());
         let ended = cut_over(json!({ "topics": ["*"] }))?;
         ensure!(ended["cutover"]["writable"] == json!(["orders"]), "{ended}");
         let ended = cut_over(json!({ "topics": ["quick"], "accept": ["configs"] }))?;

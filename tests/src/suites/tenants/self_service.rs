@@ -143,7 +143,14 @@ fn clones(site: &Site) -> Result<()> {
     change("tenants/acme", json!({ "plan": "tight" }))?;
     let refused = api.expect(409, "POST /v1/topics/copy/undelete", &json!({}))?;
     ensure!(refused.to_string().contains("topics=1"), "{refused}");
-    change("tenants/acme", json!({ "limits": { "topics": "10" } }))?;
+    // There is room for what the tenant has, but not for the copy.
+    let limits = operator.get("/v1/tenants/acme")?["limits"].take();
+    let stored = limits.as_array().into_iter().flatten().find(|of| of["name"] == "stored.bytes");
+    let stored = stored.context("no stored bytes")?["used"].to_string();
+    change("tenants/acme", json!({ "limits": { "topics": "10", "stored.bytes": stored } }))?;
+    let refused = api.expect(409, "POST /v1/topics/copy/undelete", &json!({}))?;
+    ensure!(refused.to_string().contains("stored.bytes"), "{refused}");
+    change("tenants/acme", json!({ "limits": { "stored.bytes": "plan" } }))?;
     site.admin(ADMIN, "topic undelete copy")?.output()?;
     ensure!(site.kafka(ADMIN)?.configs("copy")?["retention.ms"] == "7200000");
     has(site, ADMIN, "copy", &["acme"])
@@ -260,7 +267,17 @@ fn interrupted_restore(site: &mut Site, at_ms: i64) -> Result<i64> {
         ensure!(is_running && std::time::Instant::now() < deadline, "{operation}");
     };
     site.kill(1)?;
-    site.start_again(&[1]).map(|()| undo_at_ms)
+    site.start_again(&[1])?;
+    // The restore may have ended just before the kill.
+    let tenant = site.api(OPERATOR).get("/v1/tenants/acme")?;
+    if !tenant["restore_at_ms"].is_null() {
+        ensure!(tenant["restore_undo_at_ms"] == undo_at_ms, "{tenant}");
+        site.api(OPERATOR).expect(409, "POST /v1/tenants/acme/resume", &Value::Null)?;
+        let repeated =
+            site.api(OPERATOR).ended(&start_restore(site, &json!({ "at_ms": at_ms }))?)?;
+        ensure!(repeated["tenant_restore"]["undo_at_ms"] == undo_at_ms, "{repeated}");
+    }
+    Ok(undo_at_ms)
 }
 
 fn erased(site: &Site) -> Result<()> {
@@ -268,6 +285,11 @@ fn erased(site: &Site) -> Result<()> {
     site.admin(OPERATOR, "tenant delete acme --yes")?.output()?;
     is_refused(site, &json!({ "at_ms": at_ms, "dry_run": true }), "deleted")?;
     eventually(|| site.create_tenant("acme", None))?;
+    eventually(|| {
+        let usage = site.admin(OPERATOR, "tenant usage acme")?.finish()?.all();
+        ensure!(usage.contains("include a former tenant"), "{usage}");
+        Ok(())
+    })?;
     let clone = json!({ "name": "copy", "at_ms": at_ms });
     let cloned = site.api(ADMIN).send("POST /v1/topics/orders/clone", &clone.to_string())?;
     ensure!(matches!(cloned.status, 404 | 409), "{cloned:?}");

@@ -117,6 +117,11 @@ objects! {
         policy: BTreeMap<String, String>,
         /// When it was created, unless it exists only through the names of its users.
         created_ms: Option<i64>,
+        /// The time that an unfinished restore leads to. The tenant cannot be resumed until a
+        /// restore succeeds.
+        restore_at_ms: Option<i64>,
+        /// The time of the state before that restore.
+        restore_undo_at_ms: Option<i64>,
     }
 
     /// A limit of a tenant, for the whole cluster.
