@@ -70,7 +70,9 @@ impl Browser {
         let written = site.complete_audit()?.len();
         let submit = |name| {
             let (source, fields) = (site.source.bootstrap(), FIELDS.replace("NAME", name));
-            let fields = format!("csrf={}&source={source}&{fields}", self.csrf);
+            // For the forms of links, a tenant means another request.
+            let tenant = if form.starts_with("/console/tenant") { name } else { "" };
+            let fields = format!("csrf={}&source={source}&tenant={tenant}&{fields}", self.csrf);
             // A form can cause several refusals.
             std::thread::sleep(std::time::Duration::from_millis(30));
             site.attempt(&self.api, &format!("POST {form}"), &fields)
