@@ -132,7 +132,7 @@ impl SimFile {
     fn forget_cached(&mut self) {
         let len = self.current.len();
         self.current.clone_from(&self.medium);
-        resize(&mut self.current, len);
+        self.current.resize(len, 0);
         for (at, bytes) in &self.volatile {
             self.current[*at..at + bytes.len()].copy_from_slice(bytes);
         }
@@ -140,7 +140,7 @@ impl SimFile {
 
     fn sync(&mut self) {
         if self.length_volatile {
-            resize(&mut self.medium, self.current.len());
+            self.medium.resize(self.current.len(), 0);
             self.length_volatile = false;
         }
         for (at, bytes) in std::mem::take(&mut self.volatile) {
@@ -214,7 +214,7 @@ impl SimState {
         for file in self.files.values_mut() {
             if file.length_volatile {
                 let len = if rng.one_in(2) { file.current.len() } else { file.medium.len() };
-                resize(&mut file.medium, len);
+                file.medium.resize(len, 0);
                 file.length_volatile = false;
             }
             let mut writes = std::mem::take(&mut file.failed_writes);
@@ -625,7 +625,7 @@ impl DiskFile for SimHandle {
         let file = state.files.get_mut(&self.id).ok_or(io::ErrorKind::NotFound)?;
         let at = usize::try_from(position).map_err(|_| io::ErrorKind::InvalidInput)?;
         if at + n > file.current.len() {
-            resize(&mut file.current, at + n);
+            file.current.resize(at + n, 0);
             file.length_volatile = true;
         }
         file.current[at..at + n].copy_from_slice(&buf[..n]);
@@ -680,13 +680,6 @@ impl DiskFile for SimHandle {
             }
         }
     }
-}
-
-/// `Vec::resize` with zeros. That writes them one by one unless it is fully optimized, which made the
-/// simulations ten times slower.
-fn resize(bytes: &mut Vec<u8>, len: usize) {
-    bytes.truncate(len);
-    bytes.extend_from_slice(&vec![0; len - bytes.len()]);
 }
 
 #[cfg(test)]
