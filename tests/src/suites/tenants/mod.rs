@@ -1,0 +1,77 @@
+//! `tenants` and `plans`: a cluster that is run as a service for customers.
+//!
+//! `STRANDLINE_TEST_PARTS=NAME,NAME tests/run plans` runs only these of its [`PARTS`].
+
+mod bucket;
+mod commands;
+mod customer;
+mod erasure;
+mod kafka;
+mod life_cycle;
+mod limits;
+mod links;
+mod manual;
+mod metering;
+mod rates;
+mod search;
+mod self_service;
+mod site;
+
+use anyhow::{Result, ensure};
+
+pub(super) use self::search::search;
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "tenants",
+    about: "a customer from creation to erasure through the admin API, on three brokers with kills",
+    when: When::Always,
+    class: Class::Waiting,
+    budget_seconds: 120,
+    needs: &[Need::Minio],
+    inputs: &[],
+    run: life_cycle::run,
+};
+
+pub(crate) const PLANS_SUITE: Suite = Suite {
+    name: "plans",
+    about: "limits, rates, bills, self-service and erasure of tenants, one by one; their manual",
+    when: When::Changed(&["broker", "docs/operations/tenants.md", "tests/src/suites/tenants"]),
+    class: Class::Waiting,
+    budget_seconds: 300,
+    needs: &[Need::Minio, Need::Faketime],
+    inputs: &["docs/operations/tenants.md"],
+    run: run_parts,
+};
+
+const SELECTED: &str = "STRANDLINE_TEST_PARTS";
+
+/// A name, and checks that start their own brokers.
+type Part = (&'static str, fn(&mut Run) -> Result<()>);
+
+const PARTS: &[Part] = &[
+    ("manual", manual::run),
+    ("bucket", bucket::run),
+    ("links", links::run),
+    ("rates", rates::run),
+    ("metering", metering::run),
+    ("erasure", erasure::run),
+    ("commands", commands::run),
+    ("self_service", self_service::run),
+    ("limits", limits::run),
+];
+
+fn run_parts(run: &mut Run) -> Result<()> {
+    let selected = std::env::var(SELECTED).unwrap_or_default();
+    let selected: Vec<&str> = selected.split_terminator(',').collect();
+    for name in &selected {
+        ensure!(PARTS.iter().any(|part| part.0 == *name), "{SELECTED}: there is no part `{name}`");
+    }
+    for (name, part) in PARTS {
+        if selected.is_empty() || selected.contains(name) {
+            let outcome = part(run);
+            run.check(name, outcome);
+        }
+    }
+    Ok(())
+}
