@@ -34,6 +34,16 @@ pub(crate) async fn read(
     partition: i32,
     isolation: Isolation,
 ) -> Result<Vec<Record>> {
+    read_counting(client, (topic, partition), isolation, &mut 0).await
+}
+
+/// The same, and adds the size of all batches that arrive to `received`, also before an error.
+pub(crate) async fn read_counting(
+    client: &Client,
+    (topic, partition): (&str, i32),
+    isolation: Isolation,
+    received: &mut u64,
+) -> Result<Vec<Record>> {
     let offset_at =
         async |time| client.offset_at(topic, partition, time).await?.context("no offset");
     let (mut next, end) = (offset_at(EARLIEST).await?, offset_at(LATEST).await?);
@@ -48,6 +58,7 @@ pub(crate) async fn read(
                 client.fetch(topic, partition, next, Duration::from_secs(1), FETCH_BYTES).await?
             }
         };
+        *received += fetched.records.len() as u64;
         let (mut coming, mut aborting) = (fetched.aborted, BTreeSet::new());
         for batch in fetched.records.batches() {
             let batch = batch?;

@@ -30,6 +30,8 @@ pub(super) struct Customer {
     pub(super) values: BTreeSet<String>,
     /// The size of their batches.
     pub(super) sent_bytes: u64,
+    /// The size of the batches that it has read, with markers and with batches that a retry repeated.
+    pub(super) received_bytes: u64,
     random: SmallRng,
 }
 
@@ -42,7 +44,8 @@ impl Customer {
         random: SmallRng,
     ) -> Result<Self> {
         site.create_tenant(name, Some(plan))?;
-        let customer = Self { name, values: BTreeSet::new(), sent_bytes: 0, random };
+        let customer =
+            Self { name, values: BTreeSet::new(), sent_bytes: 0, received_bytes: 0, random };
         let api = site.api(&customer.admin());
         api.expect(201, "POST /v1/topics", &json!({ "name": TOPIC, "partitions": PARTITIONS }))?;
         api.expect(204, "PUT /v1/users/reader", &json!({ "password": PASSWORD }))?;
@@ -105,11 +108,12 @@ impl Customer {
     }
 
     /// Fails unless `user` reads exactly its records from a topic. A retry may have repeated some.
-    pub(super) fn check_records(&self, site: &Site, user: &str, topic: &str) -> Result<()> {
+    pub(super) fn check_records(&mut self, site: &Site, user: &str, topic: &str) -> Result<()> {
         let session = eventually(|| site.kafka(user))?;
         let mut found = BTreeSet::new();
         for partition in 0..PARTITIONS {
-            found.extend(eventually(|| session.values(topic, partition))?);
+            let received = &mut self.received_bytes;
+            found.extend(eventually(|| session.values_counting((topic, partition), received))?);
         }
         let (missing, extra) = (self.values.difference(&found), found.difference(&self.values));
         let (missing, extra) = (missing.count(), extra.count());
@@ -118,7 +122,7 @@ impl Customer {
     }
 
     /// Fails unless it has its records, its user with its right, and this offset.
-    pub(super) fn check_whole(&self, site: &Site, offset: i64) -> Result<()> {
+    pub(super) fn check_whole(&mut self, site: &Site, offset: i64) -> Result<()> {
         self.check_records(site, &self.reader(), TOPIC)?;
         let path = format!("/v1/groups/{GROUP}/offsets");
         let offsets = eventually(|| site.api(&self.admin()).column(&path, "offset"))?;

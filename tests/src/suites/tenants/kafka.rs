@@ -25,7 +25,16 @@ impl Session {
 
     /// The values of all committed records of a partition.
     pub(super) fn values(&self, topic: &str, partition: i32) -> Result<Vec<String>> {
-        let read = records::read(self.client(), topic, partition, Isolation::ReadCommitted);
+        self.values_counting((topic, partition), &mut 0)
+    }
+
+    /// The same, and adds the size of the batches that arrive to `received`.
+    pub(super) fn values_counting(
+        &self,
+        of: (&str, i32),
+        received: &mut u64,
+    ) -> Result<Vec<String>> {
+        let read = records::read_counting(self.client(), of, Isolation::ReadCommitted, received);
         Ok(self.block_on(read)?.into_iter().filter_map(|record| record.value).collect())
     }
 }

@@ -12,7 +12,7 @@ use crate::suites::model::now;
 const BROKERS: [usize; 3] = [1, 2, 3];
 
 /// So many that one batch, repeated after each kill, stays within the tolerance of the bill.
-const BATCHES_PER_KILL: usize = 150;
+const BATCHES_PER_KILL: usize = 200;
 
 const TOPICS_MAX: usize = 3;
 const CLONE: &str = "orders-test";
@@ -84,7 +84,7 @@ fn write_through_kills(Story { site, acme, beta, .. }: &mut Story) -> Result<()>
     beta.check_whole(site, OFFSET)
 }
 
-/// Each customer has read all of its records once by now.
+/// Each customer has written and read records by now.
 fn metered(Story { site, acme, beta, .. }: &mut Story) -> Result<()> {
     BROKERS.into_iter().try_for_each(|id| site.kill(id))?;
     site.start_again(&BROKERS)?;
@@ -93,13 +93,12 @@ fn metered(Story { site, acme, beta, .. }: &mut Story) -> Result<()> {
         eventually(|| {
             let path = format!("/v1/tenants/{}/usage", customer.name);
             let usage = site.api_at(id, &customer.admin()).get(&path)?["items"][0].take();
-            let sent = customer.sent_bytes;
-            let is_close =
-                |it: &Value| it.as_u64().is_some_and(|it| it.abs_diff(sent) * 100 <= sent);
-            ensure!(
-                is_close(&usage["in_bytes"]) && is_close(&usage["out_bytes"]),
-                "{sent}: {usage}"
-            );
+            let counted =
+                [("in_bytes", customer.sent_bytes), ("out_bytes", customer.received_bytes)];
+            for (figure, bytes) in counted {
+                let is_close = |metered: u64| metered.abs_diff(bytes) * 100 <= bytes;
+                ensure!(usage[figure].as_u64().is_some_and(is_close), "{figure} {bytes}: {usage}");
+            }
             Ok(())
         })?;
     }
