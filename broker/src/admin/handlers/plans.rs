@@ -60,12 +60,11 @@ pub(super) async fn set(cx: &Session, request: SetPlan) -> Result<types::Plan> {
 pub(super) async fn delete(cx: &Session, DeletePlan { name }: DeletePlan) -> Result<()> {
     let topology = current(cx).await?;
     let plan = find(&topology, &name)?;
-    let user = topology.tenants().find(|tenant| tenant.plan == name);
+    let user = tenants_of(&topology, plan).next();
     let conflict = match user {
         _ if plan.version == 0 => Some(format!("the plan `{name}` is built in, and unchanged")),
         Some(user) if !Plan::is_built_in(&name) => Some(format!(
-            "the tenant `{}` has the plan `{name}`; give its tenants another plan first",
-            user.name
+            "the tenant `{user}` has the plan `{name}`; give its tenants another plan first"
         )),
         _ => None,
     };
@@ -90,6 +89,12 @@ fn describe(topology: &Topology, plan: &Plan) -> types::Plan {
         name: plan.name.clone(),
         limits: plan.limits.iter().map(|(limit, value)| (limit.to_string(), *value)).collect(),
         policy: plans::policy_texts(&plan.policy),
-        tenants: topology.tenants().filter(|tenant| tenant.plan == plan.name).count(),
+        tenants: tenants_of(topology, plan).count(),
     }
+}
+
+/// The names of the tenants with this plan, also those that have it by default.
+fn tenants_of<'a>(topology: &'a Topology, plan: &'a Plan) -> impl Iterator<Item = &'a str> {
+    let has_it = |tenant: &&str| topology.plan_of(tenant).is_some_and(|own| own.name == plan.name);
+    topology.tenants().map(|tenant| tenant.name.as_str()).filter(has_it)
 }

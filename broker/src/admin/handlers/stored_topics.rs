@@ -25,15 +25,19 @@ pub(super) async fn clone(cx: &Session, request: CloneTopic) -> Result<StoredTop
         return Err(Code::Invalid.because("a clone must belong to the tenant of its source"));
     }
     check_free(cx, copy, "choose another name")?;
-    let admission = PlanAdmission::of(cx).await?;
-    let cloning = topics.clone_topic(source, copy.name, request.at_ms, &admission);
+    let cloning = async {
+        let admission = PlanAdmission::of(cx).await?;
+        Ok(topics.clone_topic(source, copy.name, request.at_ms, &admission).await)
+    };
     made(cx, &request.name, in_turn(cx, Box::pin(cloning)).await?)
 }
 
 pub(super) async fn undelete(cx: &Session, request: UndeleteTopic) -> Result<StoredTopic> {
     let (topics, topic) = (stored(&cx.state.stored_topics)?, topic_name(cx, &request.name)?);
-    let admission = PlanAdmission::of(cx).await?;
-    let undeleting = topics.undelete(topic, request.at_ms, &admission);
+    let undeleting = async {
+        let admission = PlanAdmission::of(cx).await?;
+        Ok(topics.undelete(topic, request.at_ms, &admission).await)
+    };
     let undeleted = made(cx, &request.name, in_turn(cx, Box::pin(undeleting)).await?);
     undeleted.map_err(|problem| match check_free(cx, topic, "") {
         Ok(()) => problem,
@@ -42,7 +46,8 @@ pub(super) async fn undelete(cx: &Session, request: UndeleteTopic) -> Result<Sto
 }
 
 /// After its work a tenant pauses for at least as long, so that it never keeps the broker busy.
-async fn in_turn(cx: &Session, work: impl Future<Output = Made>) -> Result<Made> {
+/// `work` measures the tenant's usage itself, because the turn before may have added to it.
+async fn in_turn(cx: &Session, work: impl Future<Output = Result<Made>>) -> Result<Made> {
     let turn = cx.state.stored_topic_turns.take(cx.visitor.tenant()).await;
     let turn = turn.map_err(|error| Code::Unavailable.because(error))?;
     let began = cx.state.clock.monotonic();
@@ -54,7 +59,7 @@ async fn in_turn(cx: &Session, work: impl Future<Output = Made>) -> Result<Made>
             drop(turn);
         });
     }
-    Ok(made)
+    made
 }
 
 /// `NAME`, or for the operator `TENANT/NAME`. A topic has no other spelling, which its ACLs would
