@@ -316,7 +316,7 @@ impl TierDriver {
             Some(segment) => {
                 let candidate = Candidate {
                     tp,
-                    size_bytes: segment.size_bytes(),
+                    memory_bytes: self.tier.options().memory_of(segment.size_bytes()) as u64,
                     max_timestamp: segment.max_timestamp(),
                 };
                 self.waiting.insert(tp, candidate);
@@ -523,6 +523,9 @@ impl TierDriver {
                 self.plan.failed(tp, self.clock.monotonic());
             }
             Err(error) => {
+                if error.store_class() == Some(StoreFaultClass::Timeout) {
+                    self.plan.slow_down();
+                }
                 let (times, pause) = self.plan.failed(tp, self.clock.monotonic());
                 tracing::debug!(%tp, %error, times, ?pause, "an upload failed");
                 self.tier.report(Some(tp), &error);

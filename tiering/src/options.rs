@@ -13,6 +13,13 @@ pub const CHUNK_BYTES: usize = 1024 * 1024;
 /// Bytes of a block: what one checksum in a footer covers.
 pub const BLOCK_BYTES: usize = 256 * 1024;
 
+/// Uploads at once with little memory, or while the store times out.
+pub(crate) const UPLOADS_MIN: usize = 3;
+/// Most uploads at once. Each has a blocking thread that reads its segment.
+const UPLOADS_MAX: usize = 64;
+/// Most requests of one object at once: all parts of a segment of 1 GiB.
+const PARTS_MAX: usize = 64;
+
 const _: () = assert!(CHUNK_BYTES.is_multiple_of(BLOCK_BYTES));
 
 /// How an uploaded object is checked before it is committed.
@@ -57,8 +64,11 @@ pub struct TierOptions {
     pub put_bytes_max: usize,
     /// Bytes of a part. S3 demands at least 5 MiB.
     pub part_bytes: usize,
-    /// Parts of one object in flight.
+    /// Requests of one object in flight that its upload reserves memory for: parts, or ranges that
+    /// are read back.
     pub part_concurrency: usize,
+    /// Most requests of one object in flight while other uploads leave memory free.
+    pub part_concurrency_max: usize,
     /// Segments of different partitions uploaded at once.
     pub upload_concurrency: usize,
     /// Memory for all uploads together, in bytes.
@@ -117,6 +127,29 @@ impl TierOptions {
         self.part_bytes.saturating_mul(self.part_concurrency + 2)
     }
 
+    /// Memory that the upload of a segment reserves, in bytes.
+    pub(crate) fn memory_of(&self, size_bytes: u64) -> usize {
+        let size = usize::try_from(size_bytes).unwrap_or(usize::MAX);
+        if size <= self.put_bytes_max { size } else { self.multipart_bytes() }
+    }
+
+    /// The same options with `bytes` of memory for uploads, and the concurrency that it allows. One
+    /// object borrows no more than half of it.
+    #[must_use]
+    pub fn with_upload_bytes(self, bytes: usize) -> Self {
+        let parts = bytes / self.part_bytes.max(1);
+        // Two parts of an upload are being read while the others are in flight.
+        let in_flight = (parts / 2).saturating_sub(2).min(PARTS_MAX);
+        // Small segments take less memory than an upload in parts, so more of them are allowed.
+        let uploads = bytes / self.multipart_bytes().max(1) * 3 / 2;
+        Self {
+            upload_bytes: bytes,
+            part_concurrency_max: in_flight.max(self.part_concurrency),
+            upload_concurrency: uploads.clamp(UPLOADS_MIN, UPLOADS_MAX),
+            ..self
+        }
+    }
+
     /// Defaults for a cluster.
     pub fn new(cluster_id: Uuid) -> Self {
         const MIB: usize = 1024 * 1024;
@@ -130,7 +163,8 @@ impl TierOptions {
             put_bytes_max: 32 * MIB,
             part_bytes: 16 * MIB,
             part_concurrency: 2,
-            upload_concurrency: 3,
+            part_concurrency_max: 2,
+            upload_concurrency: UPLOADS_MIN,
             upload_bytes: 128 * MIB,
             verify: Verify::Full,
             chunk_cache: ChunkCacheOptions {

@@ -175,6 +175,7 @@ impl Tier {
                 compaction_budget: Budget::new(
                     options.multipart_bytes().max(options.put_bytes_max),
                 ),
+                has_timed_out: false.into(),
             },
             trash,
             reader,

@@ -2,7 +2,7 @@
 //!
 //! The segments of a partition are uploaded in order and one at a time, because each must continue
 //! the tiered range. Across partitions the oldest waiting data goes first, with limits on the
-//! number and bytes of running uploads. A partition backs off longer after each failure.
+//! number and memory of running uploads. A partition backs off longer after each failure.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use strandline_protocol::TopicPartition;
 
+use crate::options::UPLOADS_MIN;
 use crate::retention::{RetainedSegment, RetentionSettings};
 use crate::segment_source::SegmentSource;
 
@@ -135,7 +136,9 @@ fn waiting(
 /// Chooses the next uploads, and tracks those that are running or failed.
 #[derive(Debug)]
 pub struct UploadPlan {
+    /// Uploads that may run now. Timeouts lower it, and successes raise it again.
     concurrency: usize,
+    concurrency_max: usize,
     bytes_max: u64,
     pause: Duration,
     pause_max: Duration,
@@ -154,8 +157,8 @@ struct Failure {
 pub struct Candidate {
     /// Its partition.
     pub tp: TopicPartition,
-    /// Its size.
-    pub size_bytes: u64,
+    /// The memory that its upload reserves.
+    pub memory_bytes: u64,
     /// Its newest timestamp; the oldest goes first.
     pub max_timestamp: i64,
 }
@@ -163,16 +166,17 @@ pub struct Candidate {
 impl Candidate {
     /// A candidate of unknown size that goes before all others.
     pub(crate) fn alone(tp: TopicPartition) -> Self {
-        Self { tp, size_bytes: 0, max_timestamp: i64::MIN }
+        Self { tp, memory_bytes: 0, max_timestamp: i64::MIN }
     }
 }
 
 impl UploadPlan {
-    /// Allows at most `concurrency` uploads and `bytes_max` bytes in flight. After failures the
+    /// Allows at most `concurrency` uploads and `bytes_max` of memory. After failures the
     /// backoff doubles from `pause` up to `pause_max`.
     pub fn new(concurrency: usize, bytes_max: u64, pause: Duration, pause_max: Duration) -> Self {
         Self {
             concurrency: concurrency.max(1),
+            concurrency_max: concurrency.max(1),
             bytes_max,
             pause,
             pause_max,
@@ -196,10 +200,10 @@ impl UploadPlan {
             let busy: u64 = self.running.values().sum();
             // An oversized segment is uploaded alone. Younger segments wait for it, because it
             // would starve if one of them were always running.
-            if !self.running.is_empty() && busy + candidate.size_bytes > self.bytes_max {
+            if !self.running.is_empty() && busy + candidate.memory_bytes > self.bytes_max {
                 break;
             }
-            self.running.insert(candidate.tp, candidate.size_bytes);
+            self.running.insert(candidate.tp, candidate.memory_bytes);
             chosen.push(candidate.tp);
         }
         chosen
@@ -224,6 +228,13 @@ impl UploadPlan {
     pub fn succeeded(&mut self, tp: &TopicPartition) {
         self.running.remove(tp);
         self.failed.remove(tp);
+        self.concurrency = (self.concurrency + 1).min(self.concurrency_max);
+    }
+
+    /// An upload timed out. Uploads that share a narrow link may all be too slow for their
+    /// deadlines, so half as many run from now on.
+    pub fn slow_down(&mut self) {
+        self.concurrency = (self.concurrency / 2).max(UPLOADS_MIN).min(self.concurrency_max);
     }
 
     /// When the next pause after a failure ends.
@@ -261,8 +272,8 @@ mod tests {
         TopicPartition { topic_id: Uuid([1; 16]), partition }
     }
 
-    fn candidate(partition: i32, size_bytes: u64, max_timestamp: i64) -> Candidate {
-        Candidate { tp: tp(partition), size_bytes, max_timestamp }
+    fn candidate(partition: i32, memory_bytes: u64, max_timestamp: i64) -> Candidate {
+        Candidate { tp: tp(partition), memory_bytes, max_timestamp }
     }
 
     fn plan() -> UploadPlan {

@@ -10,6 +10,7 @@
 //! | commit | the entry | nothing to do; the next upload continues at its end |
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -22,7 +23,7 @@ use crate::format::SegmentEntry;
 use crate::ids::Ids;
 use crate::manifest::Manifest;
 use crate::manifest::writer::ManifestWriter;
-use crate::object::{Keys, ObjectIdentity, put_object, verify_object};
+use crate::object::{Keys, ObjectIdentity, RequestLimits, put_object, verify_object};
 use crate::options::TierOptions;
 use crate::read::ManifestReader;
 use crate::segment_source::SegmentSource;
@@ -50,6 +51,9 @@ pub(crate) struct Uploader {
     pub(crate) budget: Budget,
     /// Memory for objects that compaction makes, one at a time.
     pub(crate) compaction_budget: Budget,
+    /// An object has timed out since the last success. Many parts may be too slow for their
+    /// deadlines if they share a narrow link, so no memory is lent for more of them.
+    pub(crate) has_timed_out: AtomicBool,
 }
 
 impl Uploader {
@@ -187,7 +191,7 @@ impl Uploader {
         source: Arc<dyn SegmentSource>,
         base_offset: i64,
     ) -> Result<SegmentEntry, TierError> {
-        let memory = self.memory_of(source.size_bytes());
+        let memory = self.options.memory_of(source.size_bytes());
         let compacted = source.last_source().map(|last| (last.object_id, last.created_at_ms));
         // Compaction can be slow, so it has its own budget and never blocks an upload.
         let budget = if compacted.is_some() { &self.compaction_budget } else { &self.budget };
@@ -206,9 +210,17 @@ impl Uploader {
             last_source_id,
         };
         let key = identity.key.clone();
-        match self.put_and_verify(source, identity).await {
-            Ok(entry) => Ok(entry),
+        let lender = (!self.has_timed_out.load(Ordering::Relaxed)).then_some(budget);
+        let limits = RequestLimits { options: &self.options, lender };
+        match self.put_and_verify(source, identity, limits).await {
+            Ok(entry) => {
+                self.has_timed_out.store(false, Ordering::Relaxed);
+                Ok(entry)
+            }
             Err(error) => {
+                if error.store_class() == Some(StoreFaultClass::Timeout) {
+                    self.has_timed_out.store(true, Ordering::Relaxed);
+                }
                 self.delete(key).await;
                 Err(error)
             }
@@ -240,10 +252,11 @@ impl Uploader {
         &self,
         source: Arc<dyn SegmentSource>,
         identity: ObjectIdentity,
+        limits: RequestLimits<'_>,
     ) -> Result<SegmentEntry, TierError> {
         let key = identity.key.clone();
-        let built = put_object(self.store.as_ref(), source, identity, &self.options).await?;
-        verify_object(self.store.as_ref(), &key, &built, self.options.verify).await?;
+        let built = put_object(self.store.as_ref(), source, identity, limits).await?;
+        verify_object(&self.store, &key, &built, limits).await?;
         Ok(built.entry)
     }
 
@@ -283,11 +296,6 @@ impl Uploader {
             tracing::debug!(%key, %error, "failed to delete an uncommitted object; the sweep will find it");
             self.uncommitted.insert(key, 0);
         }
-    }
-
-    fn memory_of(&self, size_bytes: u64) -> usize {
-        let size = usize::try_from(size_bytes).unwrap_or(usize::MAX);
-        if size <= self.options.put_bytes_max { size } else { self.options.multipart_bytes() }
     }
 }
 

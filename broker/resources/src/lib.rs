@@ -34,7 +34,7 @@ pub use gate::Gate;
 pub use log_rate_limit::LogRateLimit;
 pub use memory::{
     MEMORY_TIMEOUT, MemoryBudget, MemoryError, Pool, PoolName, Reservation, SMALL_RESPONSE_BYTES,
-    TENANT_SHARE_PERCENT,
+    TENANT_SHARE_PERCENT, upload_memory,
 };
 pub use panics::end_on_panic;
 pub use process_memory::ProcessMemory;

@@ -317,6 +317,18 @@ impl Drop for Waiting<'_> {
     }
 }
 
+/// Memory that uploads have in addition to `memory`, in bytes.
+const UPLOAD_BYTES_MIN: u64 = 128 << 20;
+
+/// More than this allows no further uploads at once.
+const UPLOAD_BYTES_MAX: u64 = 4 << 30;
+
+/// The memory for uploads of a broker with `total` bytes: an eighth. The tail cache yields what exceeds the
+/// minimum while uploads use it.
+pub fn upload_memory(total: u64) -> u64 {
+    (total / 8).clamp(UPLOAD_BYTES_MIN, UPLOAD_BYTES_MAX)
+}
+
 /// The setting `memory`, split into pools. Caches allocate on demand: the budget is their limit.
 #[derive(Debug, Clone)]
 pub struct MemoryBudget {
@@ -373,13 +385,14 @@ impl MemoryBudget {
 
     /// Bytes for the tail cache now: its share, and what other pools leave unused. An eighth of that stays free,
     /// because the cache is made smaller only after they have grown. `held` is what the process has without the cache:
-    /// the allocator keeps a part of what was freed.
+    /// the allocator keeps a part of what was freed. It includes uploads, for which the cache goes below its share.
     pub fn tail_cache_bytes(&self, held: u64) -> u64 {
         let share = self.pool(PoolName::TailCache).limit;
         let others = self.pools.iter().filter(|pool| pool.name != PoolName::TailCache);
         let unused: u64 = others.map(|pool| pool.limit.saturating_sub(pool.used())).sum();
         let total: u64 = self.pools.iter().map(|pool| pool.limit).sum();
-        share + (unused / 8 * 7).min(total.saturating_sub(share + held))
+        let least = share - (upload_memory(total) - UPLOAD_BYTES_MIN);
+        total.saturating_sub(held).clamp(least, share + unused / 8 * 7)
     }
 
     /// The pool for a response of `bytes`. Slow readers occupy the large one, and small responses must not
@@ -415,6 +428,18 @@ mod tests {
         budget.pool(PoolName::TailCache).report(1000);
         assert_eq!(budget.tail_cache_bytes(0), 400 + 880 / 8 * 7);
         drop(requests);
+    }
+
+    #[test]
+    fn the_tail_cache_yields_to_uploads() {
+        const MIB: u64 = 1 << 20;
+        assert_eq!(upload_memory(64 * MIB), 128 * MIB);
+        assert_eq!(upload_memory(1024 * MIB), 128 * MIB);
+        assert_eq!(upload_memory(16_000 * MIB), 2_000 * MIB);
+        let budget = MemoryBudget::new(16_000 * MIB);
+        assert_eq!(budget.tail_cache_bytes(12_000 * MIB), 4_000 * MIB);
+        assert_eq!(budget.tail_cache_bytes(13_000 * MIB), 3_000 * MIB);
+        assert_eq!(budget.tail_cache_bytes(u64::MAX), (4_000 - 2_000 + 128) * MIB);
     }
 
     #[tokio::test(start_paused = true)]

@@ -20,6 +20,7 @@ mod builder;
 mod footer;
 mod key;
 mod put;
+mod requests;
 mod verify;
 
 pub(crate) use batch::{BATCH_HEADER_BYTES, next_offset, parse_batch};
@@ -28,4 +29,5 @@ pub(crate) use footer::{Footer, TAIL_BYTES};
 pub(crate) use key::is_same_life;
 pub use key::{EPOCHS_PER_LIFE, Keys, ParsedKey};
 pub(crate) use put::put_object;
+pub(crate) use requests::RequestLimits;
 pub(crate) use verify::{verify_object, verify_stored};

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::TryFutureExt;
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutMultipartOptions, PutPayload};
 use tokio::sync::mpsc;
 
 use super::builder::{BuiltObject, ObjectBuilder, ObjectIdentity, SegmentFacts};
+use super::requests::{RequestLimits, Requests};
 use crate::error::TierError;
-use crate::options::TierOptions;
 use crate::segment_source::SegmentSource;
 use crate::store::classify::classify;
 
@@ -24,9 +25,9 @@ pub(crate) async fn put_object(
     store: &dyn ObjectStore,
     source: Arc<dyn SegmentSource>,
     identity: ObjectIdentity,
-    options: &TierOptions,
+    limits: RequestLimits<'_>,
 ) -> Result<BuiltObject, TierError> {
-    let key = identity.key.clone();
+    let (key, options) = (identity.key.clone(), limits.options);
     let single = source.size_bytes() <= options.put_bytes_max as u64;
     let part_bytes = if single { usize::MAX } else { options.part_bytes };
     let (sender, mut parts) = mpsc::channel::<Part>(1);
@@ -36,7 +37,7 @@ pub(crate) async fn put_object(
     let written = if single {
         put_single(store, &key, &mut parts).await
     } else {
-        put_parts(store, &key, &mut parts, options.part_concurrency).await
+        put_parts(store, &key, &mut parts, limits).await
     };
     drop(parts);
     let built = reading.await.map_err(|_| TierError::Closed)?;
@@ -106,13 +107,13 @@ async fn put_parts(
     store: &dyn ObjectStore,
     key: &Path,
     parts: &mut mpsc::Receiver<Part>,
-    concurrency: usize,
+    limits: RequestLimits<'_>,
 ) -> Result<(), TierError> {
     let mut upload = store
         .put_multipart_opts(key, PutMultipartOptions::default())
         .await
         .map_err(|error| classify("put", key, error))?;
-    let result = send_parts(upload.as_mut(), key, parts, concurrency).await;
+    let result = send_parts(upload.as_mut(), key, parts, limits).await;
     if result.is_err() {
         // Best effort: if the abort fails, the parts are billed until a lifecycle rule removes
         // them.
@@ -127,32 +128,19 @@ async fn send_parts(
     upload: &mut dyn MultipartUpload,
     key: &Path,
     parts: &mut mpsc::Receiver<Part>,
-    concurrency: usize,
+    limits: RequestLimits<'_>,
 ) -> Result<(), TierError> {
-    let mut in_flight = tokio::task::JoinSet::new();
+    let mut in_flight = Requests::new(limits);
     let mut complete = false;
     while let Some(part) = parts.recv().await {
         complete = part.last;
-        while in_flight.len() >= concurrency.max(1) {
-            check_part(in_flight.join_next().await, key)?;
-        }
-        in_flight.spawn(upload.put_part(part.pieces.into_iter().collect()));
+        let (payload, key) = (part.pieces.into_iter().collect(), key.clone());
+        let failed = move |error| classify("put", &key, error);
+        in_flight.start(|| upload.put_part(payload).map_err(failed)).await?;
     }
-    while !in_flight.is_empty() {
-        check_part(in_flight.join_next().await, key)?;
-    }
+    in_flight.finish().await?;
     if !complete {
         return Err(TierError::Closed);
     }
     upload.complete().await.map(|_| ()).map_err(|error| classify("put", key, error))
-}
-
-type PartResult = Option<Result<object_store::Result<()>, tokio::task::JoinError>>;
-
-fn check_part(part: PartResult, key: &Path) -> Result<(), TierError> {
-    match part {
-        Some(Ok(Ok(()))) | None => Ok(()),
-        Some(Ok(Err(error))) => Err(classify("put", key, error)),
-        Some(Err(_)) => Err(TierError::Closed),
-    }
 }

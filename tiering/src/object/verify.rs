@@ -1,12 +1,14 @@
 //! Reads stored objects back and compares every byte with its checksum.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use futures::StreamExt;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore};
 
 use super::builder::BuiltObject;
+use super::requests::{RequestLimits, Requests};
 use crate::checksum::{BlockChecksums, Crc32c};
 use crate::error::TierError;
 use crate::format::SegmentEntry;
@@ -14,7 +16,7 @@ use crate::options::{BLOCK_BYTES, Verify};
 use crate::read::load_footer;
 use crate::store::classify::classify;
 
-/// Bytes of one range when an object is read back.
+/// Most bytes of one request when an object is read back.
 const VERIFY_RANGE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// Reads the object of an entry: footer, batches and producer snapshot.
@@ -39,32 +41,51 @@ pub(crate) async fn verify_stored(
     Ok(())
 }
 
-/// Reads an object back and compares it with what was built.
+/// Reads an object back, in parallel ranges of the size of a part, and compares it with what was
+/// built.
 ///
 /// # Errors
 /// `Corrupt` with the place of the first difference, `Store` if the store fails.
 pub(crate) async fn verify_object(
-    store: &dyn ObjectStore,
+    store: &Arc<dyn ObjectStore>,
     key: &Path,
     built: &BuiltObject,
-    verify: Verify,
+    limits: RequestLimits<'_>,
 ) -> Result<(), TierError> {
+    let verify = limits.options.verify;
     let data_bytes = built.entry.data_bytes as u64;
     let object_bytes = data_bytes + built.end_bytes() as u64;
     let start = match verify {
         Verify::Full => 0,
         Verify::Footer => data_bytes,
     };
-    let blocks = BlockChecksums::new(BLOCK_BYTES);
-    let range = start..object_bytes;
-    let (blocks, end) = checksums(store, key, range, data_bytes, object_bytes, blocks).await?;
-    if verify == Verify::Full {
-        check_blocks(key, &blocks, &built.block_checksums)?;
+    let mut requests = Requests::new(limits);
+    for range in split(start..object_bytes, data_bytes, limits.options.part_bytes) {
+        let (store, key) = (Arc::clone(store), key.clone());
+        let read = || async move {
+            let blocks = BlockChecksums::new(BLOCK_BYTES);
+            checksums(store.as_ref(), &key, range, data_bytes, object_bytes, blocks).await
+        };
+        requests.start(read).await?;
     }
-    if end != built.end_checksum {
+    let (blocks, ends): (Vec<_>, Vec<_>) = requests.finish().await?.into_iter().unzip();
+    if verify == Verify::Full {
+        check_blocks(key, &blocks.concat(), &built.block_checksums)?;
+    }
+    if ends.last() != Some(&built.end_checksum) {
         return Err(TierError::corrupt("footer", key, "it differs from what was uploaded"));
     }
     Ok(())
+}
+
+/// Splits a range at block boundaries, so that the checksums of the pieces are independent. The last
+/// piece has everything after `data_end`.
+fn split(range: Range<u64>, data_end: u64, bytes: usize) -> Vec<Range<u64>> {
+    let step = bytes.max(1).next_multiple_of(BLOCK_BYTES);
+    let mut bounds = vec![range.start];
+    bounds.extend((range.start..data_end).step_by(step).skip(1));
+    bounds.push(range.end);
+    bounds.windows(2).map(|pair| pair[0]..pair[1]).collect()
 }
 
 /// Reads a range of an object. Returns the checksums of the blocks before `data_end`, and one

@@ -25,6 +25,8 @@ pub struct StoreOptions {
     pub profile: Option<String>,
     /// Time to establish a connection.
     pub connect_timeout: Duration,
+    /// Idle connections that are kept for later requests.
+    pub idle_connections: usize,
     /// Time to create a missing bucket.
     pub create_timeout: Duration,
     /// Retries of one request inside the client.
@@ -41,6 +43,7 @@ impl Default for StoreOptions {
             create_missing: false,
             profile: None,
             connect_timeout: Duration::from_secs(5),
+            idle_connections: 16,
             create_timeout: Duration::from_secs(30),
             retry_max: 3,
             retry_timeout: Duration::from_secs(20),
@@ -160,7 +163,7 @@ fn client_options(options: &StoreOptions, allow_http: bool) -> ClientOptions {
         .with_connect_timeout(options.connect_timeout)
         .with_timeout_disabled()
         .with_pool_idle_timeout(Duration::from_secs(20))
-        .with_pool_max_idle_per_host(16)
+        .with_pool_max_idle_per_host(options.idle_connections)
 }
 
 fn retry_config(options: &StoreOptions) -> RetryConfig {

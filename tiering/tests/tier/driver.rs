@@ -13,11 +13,12 @@ use parking_lot::Mutex;
 use strandline_protocol::TopicPartition;
 use strandline_tiering::store::instrument::Operation;
 use strandline_tiering::{
-    Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetainedSegment,
-    RetentionSettings, TierDriver, TierError, TierHost, TierMode, TierOptions,
+    Candidate, Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetainedSegment,
+    RetentionSettings, TierDriver, TierError, TierHost, TierMode, TierOptions, UploadPlan,
 };
 
 use crate::fault::{Fault, FaultStore};
+use crate::gate::Gate;
 use crate::support::{
     CLUSTER, Fixture, MemoryLog, NOW_MS, Shape, TestLog, options, read_from, rng, tp,
 };
@@ -205,6 +206,48 @@ async fn all_sealed_and_stable_segments_are_uploaded_and_then_dropped_locally() 
         assert!(read_from(&fixture.tier, tp, 0, end, 9000).await.unwrap() == log.expected(0, end));
     }
     assert_eq!(fixture.tier.stats().upload_debt_bytes, 0);
+}
+
+#[tokio::test]
+async fn segments_larger_than_the_memory_for_uploads_are_uploaded_at_once() {
+    const PART: usize = 4096;
+    let gate = Gate::new(Operation::PutPart);
+    let store = FaultStore::new(Arc::new(InMemory::new()), Arc::new(|_, _, _| None));
+    let options = TierOptions { put_bytes_max: PART, part_bytes: PART, ..options() };
+    let options = TierOptions { part_concurrency_max: 2, ..options.with_upload_bytes(32 * PART) };
+    let fixture = Fixture::over(Arc::new(store.with_gate(&gate)), MemoryLog::new(), options);
+    let (mut rng, shape) = (rng(40), Shape { batch_bytes: 150_000, ..Shape::default() });
+    let logs: Vec<_> = (0..10).map(|_| TestLog::random(&mut rng, 30, shape)).collect();
+    let host = Host::new(fixture.log.clone(), logs.clone(), RetentionSettings::default());
+    let mut task = TierDriver::new(fixture.tier.clone(), host, fixture.clock.clone());
+    let observe = async {
+        // Eight partitions fit, with two parts each.
+        gate.wait_for(|held| held.len() >= 16).await;
+        gate.open();
+    };
+    tokio::join!(settle(&mut task, &fixture, 20), observe);
+    assert_eq!(gate.peak(), 16);
+    assert_all_tiered(&fixture, &logs);
+}
+
+#[test]
+fn timeouts_halve_the_uploads_at_once_and_successes_add_one() {
+    let mut plan = UploadPlan::new(16, u64::MAX, Duration::ZERO, Duration::ZERO);
+    let candidate = |at| Candidate { tp: tp(at), memory_bytes: 1, max_timestamp: 0 };
+    let all: Vec<_> = (0..20).map(candidate).collect();
+    for expected in [16, 8, 4, 3, 3] {
+        let chosen = plan.choose(all.clone(), Duration::ZERO);
+        assert_eq!(chosen.len(), expected);
+        for tp in chosen {
+            plan.failed(tp, Duration::ZERO);
+        }
+        plan.slow_down();
+    }
+    for expected in [3, 6, 12, 16, 16] {
+        let chosen = plan.choose(all.clone(), Duration::ZERO);
+        assert_eq!(chosen.len(), expected);
+        chosen.iter().for_each(|tp| plan.succeeded(tp));
+    }
 }
 
 #[tokio::test]

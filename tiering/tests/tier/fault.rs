@@ -22,6 +22,8 @@ use object_store::{
 
 use strandline_tiering::store::instrument::Operation;
 
+use crate::gate::Gate;
+
 /// One injected fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
@@ -57,12 +59,18 @@ pub(crate) struct FaultStore {
     inner: Arc<dyn ObjectStore>,
     plan: Arc<FaultPlan>,
     requests: Arc<AtomicU64>,
+    gate: Option<Arc<Gate>>,
 }
 
 impl FaultStore {
     /// Puts a plan around a store.
     pub(crate) fn new(inner: Arc<dyn ObjectStore>, plan: Arc<FaultPlan>) -> Self {
-        Self { inner, plan, requests: Arc::new(AtomicU64::new(0)) }
+        Self { inner, plan, requests: Arc::new(AtomicU64::new(0)), gate: None }
+    }
+
+    /// The same store, whose parts and reads of ranges go through a gate.
+    pub(crate) fn with_gate(self, gate: &Arc<Gate>) -> Self {
+        Self { gate: Some(Arc::clone(gate)), ..self }
     }
 
     fn next(&self, operation: Operation, key: &Path) -> Option<Fault> {
@@ -170,6 +178,7 @@ impl ObjectStore for FaultStore {
             location: location.clone(),
             plan: Arc::clone(&self.plan),
             requests: Arc::clone(&self.requests),
+            gate: self.gate.clone(),
         }))
     }
 
@@ -177,6 +186,9 @@ impl ObjectStore for FaultStore {
         let operation = if options.head { Operation::Head } else { Operation::Get };
         let fault = self.next(operation, location);
         before(fault, location).await?;
+        if let Some(gate) = self.gate.as_ref().filter(|_| options.range.is_some()) {
+            gate.enter(operation, location).await;
+        }
         let result = self.inner.get_opts(location, options).await?;
         if operation == Operation::Head {
             return if fault == Some(Fault::ErrorAfterSuccess) {
@@ -286,6 +298,7 @@ struct FaultUpload {
     location: Path,
     plan: Arc<FaultPlan>,
     requests: Arc<AtomicU64>,
+    gate: Option<Arc<Gate>>,
 }
 
 impl FaultUpload {
@@ -304,10 +317,13 @@ impl fmt::Debug for FaultUpload {
 impl MultipartUpload for FaultUpload {
     fn put_part(&mut self, data: PutPayload) -> UploadPart {
         let fault = self.next(Operation::PutPart);
-        let location = self.location.clone();
+        let (location, gate) = (self.location.clone(), self.gate.clone());
         let part = self.inner.put_part(damaged(data, fault));
         async move {
             before(fault, &location).await?;
+            if let Some(gate) = gate {
+                gate.enter(Operation::PutPart, &location).await;
+            }
             part.await?;
             if fault == Some(Fault::ErrorAfterSuccess) { Err(lost_answer()) } else { Ok(()) }
         }

@@ -215,7 +215,12 @@ impl Broker {
             metadata.set_leader_epoch(*tp, epoch);
             log.roll();
         }
+        let mut rng = SmallRng::seed_from_u64(!seed);
         let options = TierOptions {
+            put_bytes_max: 1 << rng.random_range(10..20),
+            part_bytes: 1 << rng.random_range(9..14),
+            part_concurrency_max: rng.random_range(1..9),
+            upload_bytes: 1 << rng.random_range(12..24),
             tail_entries_max: 3,
             page_entries_max: 4,
             trash_retention: Duration::from_secs(2 * 3600),

@@ -8,9 +8,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use strandline_metadata::Metadata;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
+use strandline_resources::upload_memory;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{
-    TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION, TIER_URL,
+    TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION,
+    TIER_UPLOAD_MEMORY, TIER_URL,
 };
 use strandline_tiering::store::{Locator as _, MovingStore, ReadOnlyStore};
 use strandline_tiering::{
@@ -84,12 +86,17 @@ pub async fn open(
         TierOpenError::Location { url: url.clone(), reason: error.explain() }
     })?;
     let failed = |error| TierOpenError::Store { url: url.clone(), error };
-    let options = StoreOptions { create_missing: followed.is_none(), ..StoreOptions::default() };
+    let cluster_id = metadata.topology().cluster_id;
+    let defaults = TierOptions::new(cluster_id).with_upload_bytes(upload_bytes(settings));
+    let mut options =
+        StoreOptions { create_missing: followed.is_none(), ..StoreOptions::default() };
+    // A part that has to open a connection pays for two handshakes and a slow start.
+    options.idle_connections =
+        options.idle_connections.max(defaults.upload_bytes / defaults.part_bytes);
     let store = open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?;
     let create = settings.get(&TIER_CREATE_BUCKET);
     let bucket = matches!(location, StoreLocation::S3 { .. })
         .then(|| Bucket::new(location, options, create));
-    let cluster_id = metadata.topology().cluster_id;
     let disk = usize::try_from(settings.get(&TIER_CACHE_SIZE)).unwrap_or(0);
     let options = TierOptions {
         chunk_cache: ChunkCacheOptions {
@@ -105,7 +112,7 @@ pub async fn open(
         trash_retention: settings.get(&TIER_TRASH_RETENTION),
         retention_interval: retention_interval(settings),
         orphan_grace: settings.get(&TIER_ORPHAN_RETENTION),
-        ..TierOptions::new(cluster_id)
+        ..defaults
     };
     if let Some(manifests) = followed {
         let cluster_id =
@@ -126,6 +133,12 @@ pub async fn open(
         Ok(Err(error @ TierError::PrefixOwned { .. })) => Err(failed(error)),
         _ => Ok(Some(tier)),
     }
+}
+
+fn upload_bytes(settings: &Settings) -> usize {
+    let configured = settings.get(&TIER_UPLOAD_MEMORY).map(i64::unsigned_abs);
+    let bytes = configured.unwrap_or_else(|| upload_memory(settings.memory()));
+    usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
 /// Tells a data directory from its copies: it keeps its inode and its time of birth, a copy gets new ones. The clone of a
