@@ -19,7 +19,7 @@ pub fn journal_options() -> JournalOptions {
     options.prealloc_bytes = 0;
     options.tail_cache_bytes = 128 << 10;
     options.footer_cache_bytes = 64 << 10;
-    options.group_bytes_max = 12 << 10;
+    options.group_bytes = 12 << 10;
     options.batch_bytes_max = 8 << 10;
     options.run_bytes_max = 4 << 10;
     options.metadata_reserve_bytes = 0;

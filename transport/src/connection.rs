@@ -13,7 +13,6 @@ use aws_lc_rs::hmac;
 use parking_lot::Mutex;
 use quinn::{AsyncTimer, AsyncUdpSocket, TokioRuntime, TransportConfig, VarInt};
 use rustls::pki_types::CertificateDer;
-use socket2::{Domain, Protocol, Socket, Type};
 use strandline_protocol::Uuid;
 use tokio::runtime::Handle;
 use tokio::sync::broadcast;
@@ -25,6 +24,7 @@ use crate::frame::{self, Receiver, Sender, Stream};
 use crate::handshake::{self, Identity};
 use crate::link::{Incoming, Lane, LaneStatistics, NodeId, Peer, Service};
 use crate::services::Services;
+use crate::socket;
 
 /// The stream that carries the handshake.
 const HELLO: Service = Service(0);
@@ -51,8 +51,6 @@ const MIB: u32 = 1 << 20;
 
 /// Larger datagrams stall: ten of them exceed what one UDP send with segmentation can carry.
 const DATAGRAM_BYTES_MAX: u16 = 6_500;
-
-const SOCKET_BUFFER_BYTES: usize = 4 << 20;
 
 /// State that both lanes share.
 #[derive(Debug)]
@@ -140,29 +138,39 @@ pub(crate) struct Endpoint {
 /// The connections of a lane to other nodes. A connection to a process that has exited appears open
 /// for seconds while requests hang, so it is closed as soon as the exit is known.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Connections(Arc<Mutex<HashMap<NodeId, Arc<Outgoing>>>>);
+pub(crate) struct Connections(Arc<Mutex<HashMap<NodeId, ByNumber>>>);
+
+/// The connections to one node.
+type ByNumber = HashMap<u8, Arc<Outgoing>>;
 
 impl Connections {
-    fn to(&self, node: NodeId) -> Arc<Outgoing> {
-        Arc::clone(self.0.lock().entry(node).or_default())
+    fn to(&self, node: NodeId, number: u8) -> Arc<Outgoing> {
+        Arc::clone(self.0.lock().entry(node).or_default().entry(number).or_default())
     }
 
-    /// Closes the connection to a process that has exited.
+    fn all_to(&self, node: NodeId) -> Vec<Arc<Outgoing>> {
+        self.0.lock().get(&node).into_iter().flat_map(HashMap::values).cloned().collect()
+    }
+
+    /// Closes the connections to a process that has exited.
     pub(crate) async fn close(&self, node: NodeId) {
-        let open = self.to(node).0.lock().await.open.take();
-        if let Some((connection, _)) = open {
-            connection.close(VarInt::from_u32(0), b"the process has ended");
+        for outgoing in self.all_to(node) {
+            let open = outgoing.0.lock().await.open.take();
+            if let Some((connection, _)) = open {
+                connection.close(VarInt::from_u32(0), b"the process has ended");
+            }
         }
     }
 
-    /// Closes the connection to a former process of a node that has just connected.
+    /// Closes the connections to a former process of a node that has just connected.
     async fn close_former(&self, peer: Peer) {
-        let outgoing = self.to(peer.node);
-        let mut state = outgoing.0.lock().await;
-        state.failed = None;
-        let is_former = |(_, known): &(_, Peer)| known.incarnation != peer.incarnation;
-        if let Some((connection, _)) = state.open.take_if(|open| is_former(open)) {
-            connection.close(VarInt::from_u32(0), b"the node was restarted");
+        for outgoing in self.all_to(peer.node) {
+            let mut state = outgoing.0.lock().await;
+            state.failed = None;
+            let is_former = |(_, known): &(_, Peer)| known.incarnation != peer.incarnation;
+            if let Some((connection, _)) = state.open.take_if(|open| is_former(open)) {
+                connection.close(VarInt::from_u32(0), b"the node was restarted");
+            }
         }
     }
 
@@ -178,7 +186,7 @@ impl Connections {
     }
 }
 
-/// The connection to one node, or why there is none.
+/// One connection to a node, or why there is none.
 #[derive(Debug, Default)]
 struct Outgoing(tokio::sync::Mutex<State>);
 
@@ -214,7 +222,7 @@ impl Endpoint {
         let mut config = quinn::EndpointConfig::new(Arc::new(reset_key));
         config.max_udp_payload_size(DATAGRAM_BYTES_MAX).map_err(io::Error::other)?;
         let server = server_config(lane, &loaded);
-        let socket = socket(address)?;
+        let socket = socket::bind(address, lane)?;
         let background = Arc::new(HandleRuntime(runtime.clone()));
         let endpoint = quinn::Endpoint::new(config, Some(server), socket, background)?;
         let (outgoing, traffic, is_closed) = Default::default();
@@ -225,13 +233,14 @@ impl Endpoint {
         Ok(this)
     }
 
-    /// Begins a stream on the connection to `node`.
+    /// Begins a stream on the connection with this number to `node`.
     pub(crate) async fn open_stream(
         &self,
         node: NodeId,
+        number: u8,
         service: Service,
     ) -> Result<Stream, LinkError> {
-        let outgoing = self.outgoing.to(node);
+        let outgoing = self.outgoing.to(node, number);
         let mut state = outgoing.0.lock().await;
         if let Some((connection, _)) = &state.open {
             if connection.close_reason().is_none() {
@@ -277,7 +286,7 @@ impl Endpoint {
     pub(crate) async fn find(&self, address: &str) -> Result<NodeId, LinkError> {
         let (connection, peer) = self.connect(resolve(address, self.lane).await?, None).await?;
         self.shared.addresses.found(peer.node, address);
-        let outgoing = self.outgoing.to(peer.node);
+        let outgoing = self.outgoing.to(peer.node, 0);
         *outgoing.0.lock().await = State { open: Some((connection, peer)), failed: None };
         Ok(peer.node)
     }
@@ -441,15 +450,6 @@ fn peer_name(connection: &quinn::Connection, cluster_id: Uuid) -> Result<Name, L
         return Err(LinkError::Refused(reason));
     }
     Ok(name)
-}
-
-fn socket(address: SocketAddr) -> io::Result<std::net::UdpSocket> {
-    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
-    // Best effort: the kernel caps the sizes.
-    let _ = socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES);
-    let _ = socket.set_send_buffer_size(SOCKET_BUFFER_BYTES);
-    socket.bind(&address.into())?;
-    Ok(socket.into())
 }
 
 fn server_config(lane: Lane, loaded: &Loaded) -> quinn::ServerConfig {

@@ -4,9 +4,9 @@
 //! The entry point is the trait [`Link`]: a node opens a [`Stream`] of frames to a [`Service`] of
 //! another node. There are two implementations: [`QuicLink`], and [`MemoryNetwork`] for tests.
 //!
-//! Each pair of nodes has two connections, one for each [`Lane`], with a UDP socket of their own:
-//! what a lane carries never waits for the other one. The control lane has a thread of its own,
-//! too.
+//! Each [`Lane`] has its own connections and its own UDP socket: what a lane carries never waits
+//! for the other one. The control lane has a thread of its own, too. The bulk lane can have several
+//! connections to a node ([`Link::open_bulk`]), because one connection uses only one core.
 //!
 //! An additional idle TCP connection detects immediately when the other process exits
 //! (`process_watch`).
@@ -27,6 +27,7 @@ mod process_watch;
 mod quic;
 mod records;
 mod services;
+mod socket;
 
 pub use authority::{AUTHORITY_FILE, Authority, NODE_FILE};
 pub use certificates::Certificates;

@@ -15,7 +15,7 @@ use crate::frame::Stream;
 /// The id of a node in its cluster.
 pub type NodeId = u64;
 
-/// One of the two connections between a pair of nodes.
+/// One of the two kinds of connections between a pair of nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Lane {
     /// Small messages that must not wait: Raft and heartbeats.
@@ -83,6 +83,18 @@ pub trait Link: Debug + Send + Sync {
     /// # Errors
     /// If the node cannot be reached or refuses the connection.
     async fn open(&self, node: NodeId, lane: Lane, service: Service) -> Result<Stream, LinkError>;
+
+    /// As [`open`](Self::open), on one of several connections of the bulk lane, which encrypt and
+    /// send in parallel. `open` uses connection 0; the others are made when they are first used.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    async fn open_bulk(
+        &self,
+        node: NodeId,
+        connection: u8,
+        service: Service,
+    ) -> Result<Stream, LinkError>;
 
     /// Streams that peers open to `service` from now on. A second call takes them from the first
     /// receiver.

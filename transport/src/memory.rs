@@ -202,6 +202,16 @@ impl Link for MemoryLink {
         Ok(Stream { sender, receiver })
     }
 
+    /// Every stream already has delays of its own, as if it had its own connection.
+    async fn open_bulk(
+        &self,
+        node: NodeId,
+        _connection: u8,
+        service: Service,
+    ) -> Result<Stream, LinkError> {
+        self.open(node, Lane::Bulk, service).await
+    }
+
     fn serve(&self, service: Service) -> mpsc::Receiver<Incoming> {
         self.services.serve(service)
     }

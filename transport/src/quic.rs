@@ -37,7 +37,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Number of connection events that can queue up while one is handled.
-const CONNECTED_MAX: usize = 64;
+const CONNECTED_MAX: usize = 256;
 
 /// How a node listens for others.
 #[derive(Debug)]
@@ -143,7 +143,16 @@ fn control_thread() -> io::Result<(Handle, (oneshot::Sender<()>, JoinHandle<()>)
 #[async_trait]
 impl Link for QuicLink {
     async fn open(&self, node: NodeId, lane: Lane, service: Service) -> Result<Stream, LinkError> {
-        self.endpoint(lane).open_stream(node, service).await
+        self.endpoint(lane).open_stream(node, 0, service).await
+    }
+
+    async fn open_bulk(
+        &self,
+        node: NodeId,
+        connection: u8,
+        service: Service,
+    ) -> Result<Stream, LinkError> {
+        self.bulk.open_stream(node, connection, service).await
     }
 
     fn serve(&self, service: Service) -> mpsc::Receiver<Incoming> {

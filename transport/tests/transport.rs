@@ -84,6 +84,32 @@ async fn echo(link: &Arc<dyn Link>, lane: Lane, text: &'static [u8]) -> Result<B
     call(link, 2, lane, ECHO, Bytes::from_static(text)).await
 }
 
+/// Echoes a frame on each of three bulk connections to node 2.
+async fn echo_on_three_connections(link: &Arc<dyn Link>) {
+    for connection in 0..3 {
+        let mut stream = link.open_bulk(2, connection, ECHO).await.unwrap();
+        stream.sender.send(Bytes::from(vec![connection])).await.unwrap();
+        assert_eq!(stream.receiver.receive().await.unwrap().unwrap(), [connection][..]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bulk_connections_are_made_on_demand_and_reused() {
+    let dir = tempfile::tempdir().unwrap();
+    authority(dir.path(), cluster(1));
+    let second = address();
+    let one = start_at(address(), &dir.path().join("1"), 1, 1);
+    let two = start_at(second, &dir.path().join("2"), 2, 1);
+    one.set_address(2, &second.to_string());
+    let connections = || [&one, &two].map(|link| link.statistics(Lane::Bulk).connections);
+    assert_eq!(echo(&one, Lane::Bulk, b"hello").await.unwrap(), "hello");
+    assert_eq!(connections(), [1, 1]);
+    for _ in 0..2 {
+        echo_on_three_connections(&one).await;
+        assert_eq!(connections(), [3, 3]);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn frames_arrive_on_both_lanes_and_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
@@ -195,6 +221,7 @@ async fn a_killed_process_and_its_successor_are_noticed_at_once() {
     };
     assert_eq!(next().await, ProcessEvent::Alive(2));
     assert_eq!(echo(&one, Lane::Bulk, b"hello").await.unwrap(), "hello");
+    echo_on_three_connections(&one).await;
     process.kill().unwrap();
     process.wait().unwrap();
     assert_eq!(next().await, ProcessEvent::Suspected(2));
@@ -207,6 +234,7 @@ async fn a_killed_process_and_its_successor_are_noticed_at_once() {
     // its last packet.
     let answer = tokio::time::timeout(Duration::from_secs(5), echo(&one, Lane::Bulk, b"again"));
     assert_eq!(answer.await.unwrap().unwrap(), "again");
+    tokio::time::timeout(Duration::from_secs(5), echo_on_three_connections(&one)).await.unwrap();
     process.kill().unwrap();
     process.wait().unwrap();
 }

@@ -60,7 +60,7 @@ fn main() {
         let mut options = sim_options();
         options.file_size_bytes = FILE_BYTES;
         options.first_file_size_bytes = FILE_BYTES;
-        options.group_bytes_max = 128 << 10;
+        options.group_bytes = 128 << 10;
         options.batch_bytes_max = 64 << 10;
         options.run_bytes_max = 64 << 10;
         options.tail_cache_bytes = 1 << 20;

@@ -57,7 +57,7 @@ pub use linked_transactions::{LINKED_PRODUCER_IDS, LinkedOutcome, LinkedTransact
 pub use options::Sabotage;
 pub use options::{BATCH_BYTES_MAX, FatalHook, GroupHook, JournalOptions, PartitionLogOptions};
 pub use partition::{
-    AbortedTransaction, AppendOrigin, Appended, Checkpoint, Dirtiness, DurableObserver, LocalRead,
+    AbortedTransaction, AppendOrigin, Appended, Checkpoint, Dirtiness, LocalRead, LogObserver,
     LogView, PartitionLog, ProducerBatch, ProducerState, ReadPlan, SealedSegment, SegmentBatches,
     SegmentInfo, TransactionEnd,
 };

@@ -77,6 +77,10 @@ impl std::fmt::Debug for GroupHook {
 pub enum Sabotage {
     /// Acknowledge a group before it is on the medium.
     AcknowledgeBeforeFlush,
+    /// Publish a group that was encoded ahead as soon as the one before it is durable.
+    PublishAhead,
+    /// Write a group that was encoded ahead before the one that waits for the disk.
+    WriteOutOfOrder,
     /// Accept groups that an earlier generation of the file left behind.
     AcceptStaleBlocks,
     /// Start a group by writing the last block of the group before it again.
@@ -116,9 +120,9 @@ pub struct JournalOptions {
     pub tail_cache_bytes: usize,
     /// Footers that stay in memory for readers.
     pub footer_cache_bytes: usize,
-    /// Largest group.
-    pub group_bytes_max: usize,
-    /// Largest batch. It gets a group of its own if it is larger than `group_bytes_max`, and a larger
+    /// The size of a full group. Hot groups grow to eight times that where writes have a high latency.
+    pub group_bytes: usize,
+    /// Largest batch. It gets a group of its own if it is larger than `group_bytes`, and a larger
     /// file if it is larger than half a file.
     pub batch_bytes_max: usize,
     /// Largest run: what a reader checks and reads at a time.
@@ -165,7 +169,7 @@ impl JournalOptions {
             prealloc_bytes: 256 << 20,
             tail_cache_bytes: 128 << 20,
             footer_cache_bytes: 16 << 20,
-            group_bytes_max: 1 << 20,
+            group_bytes: 1 << 20,
             batch_bytes_max: BATCH_BYTES_MAX,
             run_bytes_max: 128 << 10,
             pending_bytes_max: 256 << 20,

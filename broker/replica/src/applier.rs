@@ -338,7 +338,8 @@ impl Applier {
                 if let Some(replication) = &self.replication {
                     let PartitionRegistration { leader_epoch, unclean_epoch, .. } = *registration;
                     let follower = Follower::new(leader, leader_epoch, unclean_epoch);
-                    partition.follow(follower, replication.leader_stream(leader));
+                    let stream = replication.leader_stream(leader, partition.topic_partition());
+                    partition.follow(follower, stream);
                 }
             }
             AssignedRole::AwaitLeader | AssignedRole::Delete => partition.resign(),

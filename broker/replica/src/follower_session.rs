@@ -91,11 +91,20 @@ impl FollowerSession {
         }
     }
 
+    /// Records below `end` can be sent. Returns whether the follower lacks some of them.
+    pub(super) fn offer(&self, end: i64) -> bool {
+        let is_behind = end > self.next.load(Ordering::Acquire);
+        if is_behind {
+            self.queue();
+        }
+        is_behind
+    }
+
     /// The partition is durable up to `durable` here, and the high watermark may have moved.
     pub(super) fn publish(&self, durable: i64) {
-        if durable > self.next.load(Ordering::Acquire) {
-            self.queue();
-        } else if let Some(stream) = self.stream.upgrade() {
+        if !self.offer(durable)
+            && let Some(stream) = self.stream.upgrade()
+        {
             stream.high_watermark_moved();
         }
     }
@@ -169,11 +178,11 @@ impl FollowerSession {
         }
         let (next, log) = (self.next.load(Ordering::Acquire), self.partition.log());
         let is_reading = self.is_reading.load(Ordering::Acquire);
-        if is_reading || next == NOT_READY || next >= log.durable_end_offset() {
+        if is_reading || next == NOT_READY || next >= log.encoded_end_offset() {
             return Ok(Next::Nothing);
         }
         let offset = next.max(self.restart_offset.load(Ordering::Acquire));
-        log.read(offset, max_bytes, i64::MAX, true).map(Next::Records)
+        log.read_for_follower(offset, max_bytes).map(Next::Records)
     }
 
     /// The next offset to send.
@@ -192,7 +201,7 @@ impl FollowerSession {
     /// Records below `end` are on their way.
     pub(super) fn sent(&self, end: i64) {
         self.next.store(end, Ordering::Release);
-        if end < self.partition.log().durable_end_offset() {
+        if end < self.partition.log().encoded_end_offset() {
             self.queue();
         }
     }

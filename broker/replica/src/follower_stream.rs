@@ -3,7 +3,7 @@
 //! ```text
 //!  FollowRequest ──> where the logs differ ──> FollowAnswer
 //!  Acknowledgement ──> leader: high watermark, in-sync replicas
-//!  journal: durable ──> queue of sessions ──> Push, up to PUSH_BYTES
+//!  journal: encoded ──> queue of sessions ──> Push, up to PUSH_BYTES
 //! ```
 //!
 //! Sessions take turns, and file reads run concurrently with them, so a partition that is catching

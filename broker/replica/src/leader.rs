@@ -2,7 +2,8 @@
 //! in sync.
 //!
 //! 1. (I6) The high watermark is at most the durable end of every replica in the committed ISR and
-//!    in a proposed one that may still be committed.
+//!    in a proposed one that may still be committed. That includes the leader: followers get
+//!    records while it writes them, and may be ahead of it.
 //! 2. (I6) It does not move while the committed ISR has fewer than `min.insync.replicas` members.
 //! 3. (I6) It never decreases within a leader epoch.
 //! 4. (I8) An acknowledgement counts only in the follower's most recent session, because its log
@@ -305,7 +306,8 @@ impl Leader {
         };
         let ends = self.others.iter().filter(|p| counts(&p.replica)).map(|p| p.durable_end);
         let all = if keeps(Rule::EachInSync) { ends.min() } else { ends.max() };
-        let durable = all.map_or(self.local_durable, |end| end.min(self.local_durable));
+        let own = if keeps(Rule::WaitsForLeader) { self.local_durable } else { i64::MAX };
+        let durable = all.map_or(self.local_durable, |end| end.min(own));
         (durable > self.high_watermark).then(|| {
             self.high_watermark = durable;
             durable

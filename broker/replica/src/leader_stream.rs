@@ -1,4 +1,4 @@
-//! The stream from a leader: everything that this broker copies from it.
+//! A stream from a leader: everything that this broker copies from it over one connection.
 //!
 //! ```text
 //!  begin ──> FollowRequest ──> FollowAnswer ──> truncate ──> first Acknowledgement
@@ -7,7 +7,7 @@
 //!
 //! While the journal is busy, the stream is not read, and its window applies backpressure to the
 //! leader. A partition that cannot continue is retried after a pause. If the stream is lost, all
-//! partitions are retried.
+//! its partitions are retried.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use strandline_log::Checkpoint;
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::batch_headers;
 use strandline_protocol::{TopicPartition, panics};
-use strandline_transport::{Lane, LinkError, NodeId, Receiver, Sender, Stream};
+use strandline_transport::{LinkError, NodeId, Receiver, Sender, Stream};
 use tokio::time::Instant;
 
 use super::epoch_history::Resumption;
@@ -46,10 +46,11 @@ const ERROR_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 const JOURNAL_BUSY_DELAY: Duration = Duration::from_millis(1);
 
-/// The partitions in which this broker follows one other.
+/// The partitions in which this broker follows one other over one connection.
 #[derive(Debug)]
 pub(super) struct LeaderStream {
     leader: i32,
+    connection: u8,
     /// Partitions whose sessions are to begin, and at what time.
     beginning: Mutex<Vec<(Instant, TopicPartition)>>,
     acknowledged: Queue<AcknowledgedPartition>,
@@ -58,8 +59,8 @@ pub(super) struct LeaderStream {
 type Sessions = Mutex<HashMap<i32, Arc<Partition>>>;
 
 impl LeaderStream {
-    pub(super) fn new(leader: i32) -> Self {
-        Self { leader, beginning: Mutex::default(), acknowledged: Queue::default() }
+    pub(super) fn new(leader: i32, connection: u8) -> Self {
+        Self { leader, connection, beginning: Mutex::default(), acknowledged: Queue::default() }
     }
 
     pub(super) fn begin_session(&self, tp: TopicPartition) {
@@ -95,11 +96,11 @@ impl LeaderStream {
         let node = NodeId::from(self.leader.unsigned_abs());
         let mut pause = RECONNECT_BACKOFF_MIN;
         loop {
-            if replication.followed(self.leader).is_empty() {
+            if replication.followed(self.leader, self.connection).is_empty() {
                 self.acknowledged.changed().await;
                 continue;
             }
-            let stream = replication.link().open(node, Lane::Bulk, REPLICATION).await;
+            let stream = replication.link().open_bulk(node, self.connection, REPLICATION).await;
             let ended = match stream {
                 Ok(stream) => {
                     pause = RECONNECT_BACKOFF_MIN;
@@ -121,7 +122,7 @@ impl LeaderStream {
         self.acknowledged.take();
         // In this order: what is followed from here on is added by others.
         self.beginning.lock().clear();
-        let (followed, now) = (replication.followed(self.leader), Instant::now());
+        let (followed, now) = (replication.followed(self.leader, self.connection), Instant::now());
         self.beginning.lock().extend(followed.into_iter().map(|tp| (now, tp)));
     }
 

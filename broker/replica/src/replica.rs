@@ -217,8 +217,10 @@ impl Replica {
     /// have all acknowledgements that they can get.
     pub fn is_ready_for(&self, successor: i32, end: i64) -> bool {
         self.leader().is_some_and(|leader| {
-            let is_acknowledged = leader.high_watermark() >= end || !leader.has_min_isr();
-            is_acknowledged && leader.follower_end(successor).is_some_and(|known| known >= end)
+            let can_commit = leader.has_min_isr();
+            let acknowledged =
+                if can_commit { leader.high_watermark() } else { leader.local_durable() };
+            acknowledged >= end && leader.follower_end(successor).is_some_and(|known| known >= end)
         })
     }
 

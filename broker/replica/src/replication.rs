@@ -1,6 +1,7 @@
 //! Replication between brokers: streams from leaders, streams to followers, and changes of the in-sync replicas.
 
 use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
@@ -14,6 +15,7 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::REPLICA_LAG_TIME_MAX_MS;
+use strandline_settings::own_settings::CLUSTER_REPLICATION_CONNECTIONS;
 use strandline_transport::{Link, Service};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -43,7 +45,10 @@ pub struct Replication {
     metadata: Metadata,
     clock: Arc<dyn Clock>,
     throttles: Throttles,
-    leader_streams: Mutex<HashMap<i32, Arc<LeaderStream>>>,
+    /// Number of connections to each leader.
+    connections: u8,
+    /// By leader and connection.
+    leader_streams: Mutex<HashMap<(i32, u8), Arc<LeaderStream>>>,
     last_session: AtomicI32,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -58,6 +63,7 @@ impl Replication {
         metadata: Metadata,
         clock: Arc<dyn Clock>,
     ) -> Arc<Self> {
+        let connections = u8::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
         let replication = Arc::new(Self {
             node_id,
             settings,
@@ -66,6 +72,7 @@ impl Replication {
             metadata,
             clock,
             throttles: Throttles::default(),
+            connections,
             leader_streams: Mutex::default(),
             last_session: AtomicI32::new(0),
             tasks: TaskTracker::new(),
@@ -140,18 +147,26 @@ impl Replication {
         self.metadata.tables().partition_state(tp).tiered_end_offset
     }
 
-    /// Partitions that this broker follows `leader` in.
-    pub(super) fn followed(&self, leader: i32) -> Vec<TopicPartition> {
+    /// Partitions that this broker follows `leader` in over one connection.
+    pub(super) fn followed(&self, leader: i32, connection: u8) -> Vec<TopicPartition> {
         let all = self.partitions.all().into_iter();
-        let followed = all.filter(|partition| partition.followed_leader() == Some(leader));
+        let followed = all.filter(|partition| {
+            connection_of(partition.topic_partition(), self.connections) == connection
+                && partition.followed_leader() == Some(leader)
+        });
         followed.map(|partition| partition.topic_partition()).collect()
     }
 
-    /// The stream from a leader, which is opened when something is followed.
-    pub(super) fn leader_stream(self: &Arc<Self>, leader: i32) -> Arc<LeaderStream> {
+    /// The stream from a leader that carries a partition. It is opened when something is followed.
+    pub(super) fn leader_stream(
+        self: &Arc<Self>,
+        leader: i32,
+        tp: TopicPartition,
+    ) -> Arc<LeaderStream> {
+        let connection = connection_of(tp, self.connections);
         let mut all = self.leader_streams.lock();
-        let leader_stream = all.entry(leader).or_insert_with(|| {
-            let leader_stream = Arc::new(LeaderStream::new(leader));
+        let leader_stream = all.entry((leader, connection)).or_insert_with(|| {
+            let leader_stream = Arc::new(LeaderStream::new(leader, connection));
             self.spawn(Arc::clone(&leader_stream).run(Arc::clone(self)));
             leader_stream
         });
@@ -241,6 +256,31 @@ impl Replication {
         };
         if let Some(partition) = self.partitions.get(&tp) {
             partition.handle(event);
+        }
+    }
+}
+
+/// The connection that carries a partition. Only the follower needs to know: a leader serves a session on the stream that
+/// began it. The index alone would not do, because one of three brokers leads every third partition.
+fn connection_of(tp: TopicPartition, connections: u8) -> u8 {
+    let mut hasher = DefaultHasher::new();
+    tp.hash(&mut hasher);
+    u8::try_from(hasher.finish() % u64::from(connections)).expect("the remainder is below a u8")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_partitions_of_one_leader_use_all_connections() {
+        for connections in 1..=8 {
+            let mut counts = vec![0; usize::from(connections)];
+            for partition in (0..).step_by(counts.len()).take(100 * counts.len()) {
+                let tp = TopicPartition { topic_id: Uuid([1; 16]), partition };
+                counts[usize::from(connection_of(tp, connections))] += 1;
+            }
+            assert!(counts.iter().all(|count| (50..150).contains(count)), "{counts:?}");
         }
     }
 }

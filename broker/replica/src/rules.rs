@@ -37,6 +37,8 @@ pub enum Rule {
     CommittedCount,
     /// A leader shows what is durable on its own disk.
     OwnDurable,
+    /// The high watermark waits for the leader's own write, although its followers may be faster.
+    WaitsForLeader,
     /// Only a replica with all committed records joins the in-sync ones.
     JoinsWithAll,
     /// Only a replica that has reached the start of the epoch joins them.
@@ -49,7 +51,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule, for tests that break one after the other.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::AcknowledgeDurable,
         Self::RecordsInSession,
         Self::ShownIsThere,
@@ -67,6 +69,7 @@ impl Rule {
         Self::RefusalDecidesOne,
         Self::CommittedCount,
         Self::OwnDurable,
+        Self::WaitsForLeader,
         Self::JoinsWithAll,
         Self::JoinsInEpoch,
         Self::ProposeLive,

@@ -35,6 +35,11 @@ fn threads(machine: &Machine) -> Value {
     Value::Int(i64::try_from(machine.cpus).unwrap_or(1))
 }
 
+fn replication_connections(machine: &Machine) -> Value {
+    let connections = (machine.cpus as u64 / 2).min(machine.memory_bytes >> 30);
+    Value::Int(connections.clamp(1, 8).cast_signed())
+}
+
 const TIER_URL_RULE: Validator = Validator::Rule(
     "a directory, file:///DIR, s3://BUCKET/PREFIX?endpoint=URL&region=R, or memory",
     |value| match value {
@@ -155,6 +160,16 @@ settings! {
         "The id of a new cluster, 22 characters as Kafka prints ids; random if not set. An existing \
          cluster keeps its id, and a broker with a different value here does not start." {
             validator: Validator::NonEmpty,
+        };
+    CLUSTER_REPLICATION_CONNECTIONS: i32 = BrokerStatic "cluster.replication.connections",
+        "Number of connections over which this broker replicates from each other broker. \
+         Partitions are spread over them by a hash. Each connection can use another CPU, and \
+         buffers up to 16 MiB." {
+            default: Fallback::Derived(
+                "half of the CPUs, but at most one for each GiB of the machine's memory, and 1 to 8",
+                replication_connections,
+            ),
+            validator: Validator::Between(1, 8),
         };
     CONSOLE_ENABLE: bool = BrokerStatic "console.enable",
         "Whether the admin port serves the web console." {
@@ -429,6 +444,13 @@ settings! {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
+        };
+    TIER_UPLOAD_MEMORY: Option<i64> = BrokerStatic "tier.upload.memory",
+        "Maximum memory for uploads to the object store, which determines how many segments and \
+         parts are uploaded at once. It is used only while segments wait for upload. If not set: \
+         an eighth of `memory`, 128 MiB to 4 GiB." {
+            unit: Unit::Bytes,
+            validator: Validator::AtLeast(64 << 20),
         };
     TIER_URL: Option<String> = BrokerStatic "tier.url",
         "The object store for sealed segments: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=R. \

@@ -158,7 +158,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     /// Serves until the connection ends: after `shutdown` as soon as its requests are answered, and at once
     /// when the broker's gate is closed or the tenant is suspended.
     pub(super) async fn run(&mut self, shutdown: &CancellationToken) -> CloseReason {
-        let gate = self.broker.gate.token();
+        // Each poll of a token takes its lock. With children, connections share no lock.
+        let (gate, shutdown) = (self.broker.gate.token().child_token(), &shutdown.child_token());
         let suspension = self.context.account.as_ref().map(|account| account.suspension());
         let suspended = async {
             match &suspension {

@@ -207,11 +207,8 @@ impl Node {
             return Some(Message::Answer { session: of.1, resumption: None });
         }
         let base = session.next?;
-        let end = (base + PUSH_RECORDS as i64).min(self.log.durable_end());
-        if end < base {
-            // It has a tail that is not durable here yet.
-            return None;
-        }
+        // Followers get records that are not durable here yet.
+        let end = (base + PUSH_RECORDS as i64).min(self.log.end());
         session.next = Some(end);
         let records = self.log.records.get(length(base)..length(end))?.to_vec();
         let high_watermark = self.replica.high_watermark();

@@ -5,6 +5,15 @@ use strandline_replica::epoch_history::{EpochHistory, Resumption};
 
 use crate::log::Record;
 
+/// One direction of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Wire {
+    pub(crate) from: i32,
+    pub(crate) to: i32,
+    /// The broker whose stream it carries; `None` if it carries the streams of both.
+    pub(crate) follower: Option<i32>,
+}
+
 /// What replicas send each other: the frames of replication without their bytes.
 #[derive(Debug, Clone)]
 pub(crate) enum Message {
@@ -30,4 +39,10 @@ pub(crate) enum Message {
         session: i32,
         end: i64,
     },
+}
+
+impl Message {
+    pub(crate) fn is_from_follower(&self) -> bool {
+        matches!(self, Self::Follow { .. } | Self::Acknowledge { .. })
+    }
 }

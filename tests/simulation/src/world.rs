@@ -15,7 +15,7 @@ use strandline_replica::leader::{Event, IsrProposal};
 use crate::clocks::Clocks;
 use crate::log::{Record, length, offset};
 use crate::node::Node;
-use crate::wire::Message;
+use crate::wire::{Message, Wire};
 
 const TOPIC: Uuid = Uuid([7; 16]);
 const NODES: usize = 3;
@@ -58,7 +58,10 @@ pub struct World {
     /// The topology after each entry of the metadata log.
     images: Vec<Arc<Topology>>,
     nodes: Vec<Node>,
-    wires: BTreeMap<(i32, i32), VecDeque<Message>>,
+    /// Whether the streams in which two brokers follow each other have separate connections, so that they overtake each
+    /// other and break alone.
+    has_several_connections: bool,
+    wires: BTreeMap<Wire, VecDeque<Message>>,
     /// What was on its way when a connection broke, and arrives all the same.
     ghosts: Vec<(i32, i32, Message)>,
     /// Directions in which nothing arrives for a while.
@@ -92,6 +95,7 @@ impl World {
             metadata: SimulatedMetadata::default(),
             images: Vec::new(),
             nodes: (1..=3).map(|id| Node::new(id, sabotage)).collect(),
+            has_several_connections: seed % 2 == 1,
             wires: BTreeMap::new(),
             ghosts: Vec::new(),
             stalled: BTreeSet::new(),
@@ -186,19 +190,37 @@ impl World {
     }
 
     fn send(&mut self, from: i32, to: i32, message: Message) {
-        self.wires.entry((from, to)).or_default().push_back(message);
+        let follower = if message.is_from_follower() { from } else { to };
+        self.wires.entry(self.wire(from, to, follower)).or_default().push_back(message);
+    }
+
+    fn wire(&self, from: i32, to: i32, follower: i32) -> Wire {
+        Wire { from, to, follower: self.has_several_connections.then_some(follower) }
+    }
+
+    fn break_connection(&mut self, follower: i32, leader: i32) {
+        if self.has_several_connections {
+            self.break_stream(follower, leader);
+        } else {
+            self.disconnect(follower, leader);
+        }
     }
 
     fn disconnect(&mut self, a: i32, b: i32) {
-        for (node, other) in [(a, b), (b, a)] {
-            let lost = self.wires.remove(&(node, other)).unwrap_or_default();
-            self.ghosts.extend(lost.into_iter().map(|message| (node, other, message)));
-            let node = &mut self.nodes[index(node)];
-            node.sessions.retain(|_, session| session.replica != other);
-            if node.replica.follower().is_some_and(|follower| follower.leader() == other) {
-                node.replica.end_session(node.last_session);
-                node.is_asking = false;
-            }
+        self.break_stream(a, b);
+        self.break_stream(b, a);
+    }
+
+    fn break_stream(&mut self, follower: i32, leader: i32) {
+        for (from, to) in [(follower, leader), (leader, follower)] {
+            let lost = self.wires.remove(&self.wire(from, to, follower)).unwrap_or_default();
+            self.ghosts.extend(lost.into_iter().map(|message| (from, to, message)));
+        }
+        self.nodes[index(leader)].sessions.retain(|_, session| session.replica != follower);
+        let node = &mut self.nodes[index(follower)];
+        if node.replica.follower().is_some_and(|following| following.leader() == leader) {
+            node.replica.end_session(node.last_session);
+            node.is_asking = false;
         }
     }
 
@@ -223,7 +245,7 @@ impl World {
             9..30 => self.come_back(node),
             30..33 => {
                 let other = (node + 1) % NODES;
-                self.disconnect(self.nodes[node].id, self.nodes[other].id);
+                self.break_connection(self.nodes[node].id, self.nodes[other].id);
             }
             33..36 => {
                 let direction = (self.nodes[node].id, self.nodes[(node + 1) % NODES].id);
@@ -425,15 +447,15 @@ impl World {
 
     fn deliver(&mut self, node: usize) -> Result<(), String> {
         let to = self.nodes[node].id;
-        let arrives = |(wire, messages): &(&(i32, i32), &VecDeque<Message>)| {
-            wire.1 == to && !messages.is_empty() && !self.stalled.contains(wire)
+        let arrives = |(wire, messages): &(&Wire, &VecDeque<Message>)| {
+            wire.to == to && !messages.is_empty() && !self.stalled.contains(&(wire.from, to))
         };
-        let waiting: Vec<i32> =
-            self.wires.iter().filter(arrives).map(|((from, _), _)| *from).collect();
-        let Some(from) = waiting.get(self.random.random_range(0..NODES)).copied() else {
+        let waiting: Vec<Wire> = self.wires.iter().filter(arrives).map(|(wire, _)| *wire).collect();
+        let chosen = self.random.random_range(0..NODES.max(waiting.len()));
+        let Some(wire @ Wire { from, .. }) = waiting.get(chosen).copied() else {
             return Ok(());
         };
-        let message = self.wires.get_mut(&(from, to)).and_then(VecDeque::pop_front);
+        let message = self.wires.get_mut(&wire).and_then(VecDeque::pop_front);
         let Some(message) = message else {
             return Ok(());
         };

@@ -97,9 +97,16 @@ impl AlignedBuffer {
         (Bytes::from_owner(self), kept)
     }
 
-    /// Discards everything after the first `len` bytes.
-    pub fn truncate(&mut self, len: usize) {
-        self.len = self.len.min(len);
+    /// All bytes for a direct write, and the first `len` of them as [`freeze`](Self::freeze) shares
+    /// them.
+    pub(crate) fn freeze_for_write(self, len: usize) -> (Bytes, (Bytes, usize)) {
+        let kept = self.memory.len();
+        let all = Bytes::from_owner(self);
+        let shared = match len {
+            ..=COPIED_MAX => (Bytes::copy_from_slice(&all[..len]), len),
+            _ => (all.slice(..len), kept),
+        };
+        (all, shared)
     }
 }
 
@@ -130,8 +137,8 @@ struct Idle {
     bytes: usize,
     /// What new buffers are cut from.
     slab: BytesMut,
-    /// Slabs whose pages were cleared ahead of need.
-    ready: Vec<BytesMut>,
+    /// The next slab, whose pages were cleared ahead of need.
+    ready: Option<BytesMut>,
 }
 
 impl Idle {
@@ -152,7 +159,7 @@ impl Idle {
             return aligned(capacity);
         }
         if self.slab.len() < capacity {
-            self.slab = self.ready.pop().unwrap_or_else(new_slab);
+            self.slab = self.ready.take().unwrap_or_else(new_slab);
         }
         self.slab.split_to(capacity)
     }
@@ -173,11 +180,15 @@ impl BufferPool {
         AlignedBuffer { memory, len: 0, pool: Arc::downgrade(self) }
     }
 
-    /// Adds a slab for new buffers, with its pages cleared.
+    /// Clears the pages of the next slab, unless one is ready: small groups are copied to the heap,
+    /// and never take it.
     pub(crate) fn prepare_slab(&self) {
+        if self.idle.lock().ready.is_some() {
+            return;
+        }
         let mut slab = new_slab();
         slab.iter_mut().step_by(BLOCK).for_each(|byte| *byte = 1);
-        self.idle.lock().ready.push(slab);
+        self.idle.lock().ready = Some(slab);
     }
 
     fn give_back(&self, memory: BytesMut) {
@@ -250,14 +261,29 @@ mod tests {
     }
 
     #[test]
-    fn a_little_is_copied_and_its_buffer_returns_at_once() {
+    fn a_little_is_copied_and_its_buffer_returns_after_the_write() {
         let pool = BufferPool::new(1 << 20);
         let mut buffer = pool.take(5000);
         buffer.extend(b"strandline");
         buffer.pad_to(4096);
-        buffer.truncate(10);
-        let (shared, kept) = buffer.freeze();
+        let (written, (shared, kept)) = buffer.freeze_for_write(10);
+        assert_eq!((written.len(), written.as_ptr().align_offset(ALIGNMENT)), (4096, 0));
+        drop(written);
         assert_eq!((&shared[..], kept), (&b"strandline"[..], 10));
         assert_eq!(pool.idle.lock().bytes, ALIGNMENT);
+    }
+
+    #[test]
+    fn a_slab_is_prepared_only_when_the_one_before_was_taken() {
+        let pool = BufferPool::new(1 << 20);
+        let ready = || pool.idle.lock().ready.as_ref().map(|slab| slab.as_ptr());
+        pool.prepare_slab();
+        let first = ready();
+        pool.prepare_slab();
+        assert!(first.is_some() && ready() == first);
+        let _buffer = pool.take(50_000);
+        assert!(pool.idle.lock().ready.is_none());
+        pool.prepare_slab();
+        assert!(pool.idle.lock().ready.is_some());
     }
 }

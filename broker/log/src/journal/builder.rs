@@ -221,7 +221,8 @@ impl FileBuilder {
     /// recovery.
     pub(crate) fn footer(&mut self, context: &FooterContext) -> Option<SealedBytes> {
         let mut directory = Vec::with_capacity(self.partitions.len() * DIRECTORY_ROW_LEN);
-        let (mut runs, mut details) = (Vec::new(), Vec::new());
+        let run_count: usize = self.partitions.values().map(|part| part.runs.len()).sum();
+        let (mut runs, mut details) = (Vec::with_capacity(run_count * RUN_LEN), Vec::new());
         for (tp, partition) in &mut self.partitions {
             let record = encode_record(&partition.record(tp));
             partition.runs.sort_by_key(|run| run.base_offset);

@@ -129,7 +129,7 @@ impl Housekeeper {
 }
 
 fn group_budget(core: &JournalCore) -> usize {
-    core.store.options.group_bytes_max.max(GROUP_HEADER_LEN)
+    core.store.options.group_bytes.max(GROUP_HEADER_LEN)
 }
 
 /// A copy that is being made.

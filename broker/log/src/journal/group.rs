@@ -29,7 +29,6 @@ pub(super) struct Group {
     pub(super) buffer: AlignedBuffer,
     /// Bytes in front of the padding.
     pub(super) used: usize,
-    pub(super) entries: u32,
     pub(super) body_crc: u32,
 }
 
@@ -129,13 +128,7 @@ impl<'a> GroupEncoder<'a> {
         self.buffer.as_mut_slice()[..GROUP_HEADER_LEN].copy_from_slice(&header.encode());
         let padded = round_up(used as u64, self.builder.block);
         self.buffer.pad_to(usize::try_from(padded).unwrap_or(usize::MAX));
-        Group {
-            sequence: self.sequence,
-            buffer: self.buffer,
-            used,
-            entries: self.entries,
-            body_crc,
-        }
+        Group { sequence: self.sequence, buffer: self.buffer, used, body_crc }
     }
 }
 

@@ -3,21 +3,19 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
+
 use super::builder::{FileBuilder, FooterContext};
 use super::group::Group;
+use super::group_write::GroupWrite;
 use crate::disk::{DiskFile, write_all_at};
 use crate::error::{LogError, io};
 use crate::format::Stream;
 use crate::format::footer::FileIndex;
-use crate::options::sabotaged;
 use crate::partition::journal_core::JournalCore;
 use crate::store::Store;
 use crate::store::counters::Counters;
 use crate::store::files::{FreeSlot, JournalFile};
-
-/// A larger group is written in pieces of this size, each timed by itself. Otherwise a large batch on
-/// a slow disk would look like a stalled write, and the broker would be fenced.
-const PIECE_BYTES: usize = 4 << 20;
 
 /// The file, and what its footer will say.
 #[derive(Debug)]
@@ -51,39 +49,13 @@ impl OpenFile {
         Ok(Self { file: opened.file, handle: opened.handle, builder, direct: opened.direct })
     }
 
-    /// Writes bytes after the last group, durably.
-    pub(super) fn write_durably(&self, store: &Store, bytes: &[u8]) -> Result<(), LogError> {
-        let position = self.builder.position;
-        let failed = || io("write", &self.file.path);
-        #[cfg(feature = "sabotage")]
-        if sabotaged!(store.options, RewriteLastBlock) && position > self.builder.block {
-            let mut again = vec![0; self.builder.block as usize];
-            let before = position - self.builder.block;
-            crate::disk::read_exact_at(&*self.handle, &mut again, before)
-                .map_err(crate::error::unreadable(&self.file.path))?;
-            again.extend_from_slice(bytes);
-            write_all_at(&*self.handle, &again, before).map_err(failed())?;
-            return self.flush(store);
-        }
-        for (piece, at) in bytes.chunks(PIECE_BYTES).zip((position..).step_by(PIECE_BYTES)) {
-            if bytes.len() > PIECE_BYTES {
-                store.options.writing.start(store.clock.monotonic());
-            }
-            write_all_at(&*self.handle, piece, at).map_err(failed())?;
-            self.flush(store)?;
-        }
-        Ok(())
+    /// The write of a group at a position that [`advance`](Self::advance) has given it.
+    pub(super) fn write_at(&self, position: u64, bytes: Bytes) -> GroupWrite {
+        let (file, handle) = (Arc::clone(&self.file), Arc::clone(&self.handle));
+        GroupWrite { file, handle, direct: self.direct, position, bytes }
     }
 
-    #[cfg_attr(not(feature = "sabotage"), expect(unused_variables, reason = "only sabotage asks"))]
-    fn flush(&self, store: &Store) -> Result<(), LogError> {
-        if self.direct || sabotaged!(store.options, AcknowledgeBeforeFlush) {
-            return Ok(());
-        }
-        self.handle.sync_data().map_err(io("flush", &self.file.path))
-    }
-
-    /// Counts a group that was written; answers where it is.
+    /// Counts a group that is to be written; answers where it goes.
     pub(super) fn advance(&mut self, store: &Store, group: &Group) -> u64 {
         let position = self.builder.position;
         self.builder.position += group.buffer.len() as u64;

@@ -41,7 +41,7 @@ pub(super) fn new_core(
     let file_size = choose_file_size(&*disk, &options, recovered)? / block * block;
     options.first_file_size_bytes = options.first_file_size_bytes.min(file_size);
     let largest = usize::try_from(file_size / 2).unwrap_or(usize::MAX);
-    options.group_bytes_max = options.group_bytes_max.min(largest);
+    options.group_bytes = options.group_bytes.min(largest);
     let journal_id = match recovered.journal_id {
         Some(id) => id,
         None => JournalId(disk.random_id().map_err(io("write the journal id in", dir))?),

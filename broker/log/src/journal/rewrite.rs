@@ -129,7 +129,7 @@ impl Rewrite {
         };
         self.batch_bytes += batch.len();
         self.batches.push((header, batch));
-        if self.batch_bytes >= self.core.store.options.group_bytes_max / 2 {
+        if self.batch_bytes >= self.core.store.options.group_bytes / 2 {
             return self.write_group();
         }
         Ok(true)

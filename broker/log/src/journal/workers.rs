@@ -40,7 +40,7 @@ pub(crate) struct ManualWorkers {
 impl Workers {
     /// Takes the first file into use and starts both.
     pub(super) fn start(core: &Arc<JournalCore>, logs: &Arc<Logs>) -> Result<Self, LogError> {
-        let mut writer = Writer::new();
+        let mut writer = Writer::new(core)?;
         let mut ready = writer.roll(core)?;
         if !ready && core.store.shorten_files()? {
             ready = writer.roll(core)?;

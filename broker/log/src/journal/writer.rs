@@ -1,11 +1,13 @@
-//! The one thread that appends to the hot file: gather, write, publish.
+//! The one thread that appends to the hot file: gather, encode, write, publish.
 //!
 //! # Invariants
 //!
-//! 1. One group is in flight; what arrives meanwhile goes into the next. There is no timer.
-//! 2. Offsets are published only after the group that holds them is durable (I1).
+//! 1. The disk writes one group at a time, in order. What arrives meanwhile goes into the next,
+//!    which is encoded ahead if it is already as large as the one being written. There is no timer.
+//! 2. Offsets are published in order, and only after the group that holds them is durable (I1).
 //! 3. A group starts on a block that no earlier group touches (I3).
-//! 4. The footer of a file is durable before the header of the next one is written.
+//! 4. The footer of a file is written after all its groups, and is durable before the header of the
+//!    next file is written.
 //!
 //! # Failure
 //!
@@ -15,18 +17,22 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use strandline_protocol::{TopicPartition, panics};
 
 use super::builder::FilePartition;
+use super::disk_queue::DiskQueue;
 use super::encode_entries::len_in_group;
-use super::group::{Group, GroupEncoder};
+use super::group::GroupEncoder;
+use super::group_size::GroupSize;
 use super::open_file::OpenFile;
 use crate::error::LogError;
 use crate::format::Stream;
 use crate::format::entry::ENTRY_HEADER_LEN;
 use crate::format::group::GROUP_HEADER_LEN;
+use crate::format::run::Run;
+use crate::options::sabotaged;
 use crate::partition::journal_core::JournalCore;
 use crate::partition::queued_log::{GroupBudget, JournaledLog, PendingEntries, QueuedLog};
 use crate::store::counters::Counters;
@@ -34,6 +40,14 @@ use crate::store::space::FilePurpose;
 
 /// How long a writer without space waits before it checks again.
 const STALLED_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How long the writer polls for the next entry before it sleeps, as long as entries have come
+/// that quickly. Waking it would take a fifth of the time of a small request.
+const POLL_MAX: Duration = Duration::from_micros(200);
+pub(super) static X_AHEAD: std::sync::LazyLock<bool> =
+    std::sync::LazyLock::new(|| std::env::var_os("X_NO_AHEAD").is_none());
+static X_POLL: std::sync::LazyLock<bool> =
+    std::sync::LazyLock::new(|| std::env::var_os("X_NO_POLL").is_none());
 
 /// What a step did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,32 +70,50 @@ pub(crate) struct Writer {
     largest_cut: usize,
     /// Logs that the open file touches.
     touched: HashMap<TopicPartition, Arc<dyn JournaledLog>>,
+    group_size: GroupSize,
+    /// The groups in `disk`, oldest first: two at most.
+    submitted: VecDeque<SubmittedGroup>,
+    disk: DiskQueue,
 }
 
-/// A group that is ready to be written, with the entries in it.
+/// What is to be published when a group is durable.
 #[derive(Debug)]
-struct PendingGroup {
-    group: Group,
+struct SubmittedGroup {
+    sequence: u64,
+    len: usize,
     entries: Vec<PendingEntries>,
     recycles: Vec<u64>,
 }
 
+/// The outcome of an attempt to fill a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Gathered {
+    Submitted,
+    Nothing,
+    /// The open file is full, or the next batch does not fit.
+    NoRoom,
+}
+
 impl Writer {
-    pub(crate) fn new() -> Self {
-        Self {
+    pub(crate) fn new(core: &Arc<JournalCore>) -> Result<Self, LogError> {
+        Ok(Self {
             waiting: VecDeque::new(),
             recycles: Vec::new(),
             open: None,
             largest_cut: 0,
             touched: HashMap::new(),
-        }
+            group_size: GroupSize::new(core.store.options.group_bytes),
+            submitted: VecDeque::new(),
+            disk: DiskQueue::new(core)?,
+        })
     }
 
     /// Writes until the queue is closed and empty, or the journal stops. Answers the writer, which has its
     /// last file open.
     pub(crate) fn run(mut self, core: &JournalCore) -> Self {
-        let mut stalled = None;
+        let (mut stalled, mut idle_since) = (None, Instant::now());
         while core.queue.wait(stalled) && !core.is_stopped() {
+            let polls = idle_since.elapsed() < POLL_MAX && *X_POLL;
             let mut progress = self.step(core);
             while progress == Progress::Made {
                 core.set_stalled(false);
@@ -89,6 +121,10 @@ impl Writer {
             }
             core.set_stalled(progress == Progress::Stalled);
             stalled = (progress == Progress::Stalled).then_some(STALLED_INTERVAL);
+            idle_since = Instant::now();
+            while polls && !core.queue.has_logs() && idle_since.elapsed() < POLL_MAX {
+                std::thread::yield_now();
+            }
         }
         self
     }
@@ -106,7 +142,7 @@ impl Writer {
     pub(crate) fn step(&mut self, core: &JournalCore) -> Progress {
         let roll = core.queue.take(&mut self.waiting, &mut self.recycles);
         let is_idle = self.waiting.is_empty() && self.recycles.is_empty() && roll.is_none();
-        if core.is_stopped() || is_idle {
+        if core.is_stopped() || (is_idle && self.submitted.is_empty()) {
             return Progress::Idle;
         }
         // Everything that may hang counts: files are also taken into use and sealed here.
@@ -135,22 +171,61 @@ impl Writer {
     }
 
     fn write_group(&mut self, core: &JournalCore) -> Result<Progress, LogError> {
+        if self.submitted.is_empty() {
+            let progress = self.submit_or_roll(core)?;
+            if progress != Progress::Made {
+                return Ok(progress);
+            }
+        }
+        self.submit_ahead(core)?;
+        self.complete(core)?;
+        if sabotaged!(core.store.options, PublishAhead)
+            && let Some(ahead) = self.submitted.front_mut()
+        {
+            let number = self.open.as_ref().map_or(0, |open| open.file.number);
+            ahead.entries.drain(..).for_each(|mut entries| _ = entries.publish(number));
+        }
+        Ok(Progress::Made)
+    }
+
+    /// Encodes the next group while the disk writes, if that group would not be smaller. One that is
+    /// closed too early would make later batches wait for one more write.
+    fn submit_ahead(&mut self, core: &JournalCore) -> Result<(), LogError> {
+        let Some(current) = self.submitted.front() else { return Ok(()) };
+        let target = self.group_size.target();
+        // Two groups of oversized batches would take twice the memory.
+        let is_oversized = current.len > 2 * target;
+        if !is_oversized && self.disk.wait_for_backlog(core, current.len.min(target)) {
+            // A request to roll stays in the queue for the next step.
+            let _ = core.queue.take(&mut self.waiting, &mut self.recycles);
+            self.submit_next(core)?;
+        }
+        Ok(())
+    }
+
+    fn submit_next(&mut self, core: &JournalCore) -> Result<Gathered, LogError> {
+        let remaining = self.remaining(core);
+        if remaining < core.store.block {
+            return Ok(Gathered::NoRoom);
+        }
+        let (entries, cut) = self.gather(core, remaining);
+        if entries.is_empty() && self.recycles.is_empty() {
+            return Ok(if cut { Gathered::NoRoom } else { Gathered::Nothing });
+        }
+        self.submit(core, entries).map(|()| Gathered::Submitted)
+    }
+
+    /// Submits the next group, in another file if necessary.
+    fn submit_or_roll(&mut self, core: &JournalCore) -> Result<Progress, LogError> {
         let mut rolled = false;
         loop {
-            let remaining = self.remaining(core);
-            if remaining >= core.store.block {
-                let (entries, cut) = self.gather(core, remaining);
-                if !entries.is_empty() || !self.recycles.is_empty() {
-                    let group = self.build(core, entries)?;
-                    self.write(core, group)?;
-                    return Ok(Progress::Made);
-                }
-                if !cut {
-                    return Ok(Progress::Idle);
-                }
+            match self.submit_next(core)? {
+                Gathered::Submitted => return Ok(Progress::Made),
+                Gathered::Nothing => return Ok(Progress::Idle),
+                Gathered::NoRoom => {}
             }
-            // Full, or the next batch does not fit. It may be too large for the first file, which is
-            // smaller, or for any file of the usual size.
+            // The next batch may be too large for the first file, which is smaller, or for any file
+            // of the usual size.
             let large = core.store.large_file_size(self.largest_cut);
             let size = large.unwrap_or(core.store.space.file_size);
             let is_small = |open: &OpenFile| open.file.size.load(Ordering::SeqCst) < size;
@@ -181,7 +256,7 @@ impl Writer {
     fn gather(&mut self, core: &JournalCore, remaining: u64) -> (Vec<PendingEntries>, bool) {
         let room = usize::try_from(remaining).unwrap_or(usize::MAX) - GROUP_HEADER_LEN;
         let mut budget = GroupBudget {
-            target: core.store.options.group_bytes_max.min(room),
+            target: self.group_size.target().min(room),
             room,
             used: self.recycles.len() * (ENTRY_HEADER_LEN + 16),
             cut: false,
@@ -214,11 +289,12 @@ impl Writer {
         (taken, cut)
     }
 
-    fn build(
+    /// Encodes a group, hands it to the disk, and offers its batches to followers.
+    fn submit(
         &mut self,
         core: &JournalCore,
         mut entries: Vec<PendingEntries>,
-    ) -> Result<PendingGroup, LogError> {
+    ) -> Result<(), LogError> {
         let open = self.open.as_mut().ok_or(LogError::Stopped)?;
         let recycles = std::mem::take(&mut self.recycles);
         let sequence = core.sequence.fetch_add(1, Ordering::AcqRel);
@@ -232,38 +308,46 @@ impl Writer {
         for number in &recycles {
             group.recycle(*number);
         }
-        Ok(PendingGroup { group: group.finish(), entries, recycles })
+        let (store, group) = (&core.store, group.finish());
+        let position = open.advance(store, &group);
+        store.space.open.store(open.builder.remaining(0), Ordering::Relaxed);
+        let (padded, (bytes, kept)) = group.buffer.freeze_for_write(group.used);
+        let len = padded.len();
+        self.disk.submit(core, open.write_at(position, padded));
+        let payload = |run: &Run| {
+            let start = usize::try_from(run.payload_position() - position).unwrap_or(usize::MAX);
+            bytes.slice(start..start + run.length as usize)
+        };
+        for taken in &entries {
+            if let QueuedLog::Existing(log) = &taken.log {
+                log.encoded(&taken.runs, &payload);
+            }
+        }
+        if entries.iter().any(|taken| !taken.runs.is_empty()) {
+            store.tail.push(open.file.number, position, bytes, kept);
+        }
+        self.submitted.push_back(SubmittedGroup { sequence, len, entries, recycles });
+        Ok(())
     }
 
-    fn write(&mut self, core: &JournalCore, pending: PendingGroup) -> Result<(), LogError> {
+    /// Waits until the oldest submitted group is durable, and publishes it.
+    fn complete(&mut self, core: &JournalCore) -> Result<(), LogError> {
         panics::point("journal writer");
-        let open = self.open.as_mut().ok_or(LogError::Stopped)?;
-        let (store, group) = (&core.store, &pending.group);
-        let began = store.clock.monotonic();
-        open.write_durably(store, group.buffer.as_ref())?;
-        let took = store.clock.monotonic().saturating_sub(began);
-        store.options.group_written.call(group.buffer.len(), took);
-        let position = open.advance(store, group);
-        let left = open.builder.remaining(0);
-        store.space.open.store(left, Ordering::Relaxed);
+        let Some(group) = self.submitted.pop_front() else { return Ok(()) };
+        let (store, took) = (&core.store, self.disk.complete(core)?);
+        self.group_size.written(group.len, took);
+        store.options.group_written.call(group.len, took);
         Counters::add(&store.counters.groups, 1);
         store.options.durable_sequence.store(group.sequence.cast_signed(), Ordering::Relaxed);
-        tracing::trace!(sequence = group.sequence, entries = group.entries, "group durable");
-        self.publish(core, position, pending);
+        tracing::trace!(sequence = group.sequence, bytes = group.len, "group durable");
+        self.publish(core, group);
         Ok(())
     }
 
     /// Makes a durable group visible.
-    fn publish(&mut self, core: &JournalCore, position: u64, pending: PendingGroup) {
+    fn publish(&mut self, core: &JournalCore, pending: SubmittedGroup) {
         let Some(open) = &self.open else { return };
         let number = open.file.number;
-        let runs = pending.entries.iter().any(|e| !e.runs.is_empty());
-        if runs {
-            let mut buffer = pending.group.buffer;
-            buffer.truncate(pending.group.used);
-            let (bytes, kept) = buffer.freeze();
-            core.store.tail.push(number, position, bytes, kept);
-        }
         let mut acknowledged = 0;
         for mut entries in pending.entries {
             let tp = entries.topic_partition;
@@ -288,7 +372,7 @@ impl Writer {
     /// Seals the open file and takes the next one into use; false if there is none.
     pub(crate) fn roll(&mut self, core: &JournalCore) -> Result<bool, LogError> {
         let store = &core.store;
-        let purpose = self.purpose();
+        let (purpose, began) = (self.purpose(), store.clock.monotonic());
         let next = match store.large_file_size(std::mem::take(&mut self.largest_cut)) {
             Some(size) if purpose == FilePurpose::Batches => store.large_file(size)?,
             _ => store.next_file(purpose)?,
@@ -302,6 +386,8 @@ impl Writer {
         let left = open.builder.remaining(0);
         store.space.open.store(left, Ordering::Relaxed);
         core.hot_file.store(open.file.number, Ordering::Release);
+        let took = store.clock.monotonic().saturating_sub(began);
+        tracing::debug!(file = open.file.number, ?took, "rolled to the next journal file");
         self.open = Some(open);
         store.work.notify();
         let _ = store.update_level();
@@ -320,6 +406,9 @@ impl Writer {
 
     /// Writes the footer of the open file and turns its runs into extents.
     pub(crate) fn seal(&mut self, core: &JournalCore) -> Result<(), LogError> {
+        while !self.submitted.is_empty() {
+            self.complete(core)?;
+        }
         let Some(mut open) = self.open.take() else {
             return Ok(());
         };

@@ -143,8 +143,9 @@ impl PartitionLog {
             segment: segment.map(Box::new),
             marker,
         });
-        self.core.store.space.accept(size);
+        let backlog = self.core.store.space.accept(size);
         self.enqueue(inner);
+        self.core.overlap.backlog_grew(backlog);
         Ok(Appended {
             base_offset: header.base_offset,
             end_offset: header.end_offset(),

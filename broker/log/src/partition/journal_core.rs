@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use super::overlap::Overlap;
 use super::writer_queue::WriterQueue;
 use crate::error::LogError;
 use crate::signal::Signal;
@@ -24,6 +25,7 @@ pub(crate) trait Worker: Debug + Send + Sync {
 pub(crate) struct JournalCore {
     pub(crate) store: Store,
     pub(crate) queue: WriterQueue,
+    pub(crate) overlap: Overlap,
     /// Highest metadata index on which a destructive step was based.
     pub(crate) metadata_index: AtomicU64,
     /// Number of the last sealed cold file.
@@ -51,6 +53,7 @@ impl JournalCore {
         Self {
             store,
             queue: WriterQueue::default(),
+            overlap: Overlap::default(),
             metadata_index: AtomicU64::new(index),
             last_cold_file: AtomicU64::new(cold),
             hot_file: AtomicU64::new(0),

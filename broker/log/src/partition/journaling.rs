@@ -28,6 +28,10 @@ impl JournaledLog for PartitionLog {
         inner.pending.changes.iter().any(|change| *change != PendingChange::Create)
     }
 
+    fn encoded(&self, runs: &[Run], payload: &dyn Fn(&Run) -> Bytes) {
+        self.offer_to_followers(runs, payload);
+    }
+
     fn publish(&self, entries: &mut PendingEntries, file: u64) -> u64 {
         let mut inner = self.inner.lock();
         inner.pending.published += (entries.changes.len() + entries.batches.len()) as u64;
@@ -50,6 +54,7 @@ impl JournaledLog for PartitionLog {
         }
         inner.open_file = file;
         let durable = inner.durable_end;
+        inner.pending.encoded.retain(|(run, _)| run.end_offset() > durable);
         drop(inner);
         if !entries.batches.is_empty()
             && let Some(observer) = self.observer()

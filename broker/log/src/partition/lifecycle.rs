@@ -96,6 +96,7 @@ impl PartitionLog {
         self.core.store.space.settle(dropped);
         cut_extents(&self.core, inner, i64::MAX, i64::MAX);
         inner.open_runs.clear();
+        inner.pending.encoded.clear();
         inner.generation += 1;
         inner.clean_end = 0;
         inner.producers = None;

@@ -19,10 +19,14 @@ use crate::error::LogError;
 use crate::format::run::Run;
 use crate::options::PartitionLogOptions;
 
-/// Hears when batches of a log have become durable.
-pub trait DurableObserver: Send + Sync {
-    /// Everything below `durable_end_offset` is on stable storage here. Called by the writer
-    /// thread after each group, once per touched log: it must return quickly.
+/// Hears how far the writer has got with a log. Called by the writer thread for each group, once
+/// per touched log: it must return quickly.
+pub trait LogObserver: Send + Sync {
+    /// [`PartitionLog::read_for_follower`] returns everything below `end_offset`, although it is not
+    /// durable yet. Called only after [`PartitionLog::serve_followers`].
+    fn encoded(&self, end_offset: i64);
+
+    /// Everything below `durable_end_offset` is on stable storage here.
     fn durable(&self, durable_end_offset: i64);
 }
 
@@ -31,7 +35,7 @@ pub struct PartitionLog {
     pub(crate) topic_partition: TopicPartition,
     pub(super) core: Arc<JournalCore>,
     pub(super) inner: Mutex<Inner>,
-    pub(super) observer: Mutex<Option<Weak<dyn DurableObserver>>>,
+    pub(super) observer: Mutex<Option<Weak<dyn LogObserver>>>,
     /// Held while the log is cut or emptied, and while a compacted part takes its place. Before `inner`.
     pub(super) generation_lock: Mutex<()>,
     /// For the queue of the writer, which holds logs.
@@ -88,6 +92,8 @@ pub(super) struct Inner {
     pub(super) completed: Vec<CompletedTransaction>,
     pub(super) aborted: RecentlyAborted,
     pub(super) leadership: Leadership,
+    /// Followers read the batches of a leader while they are being written.
+    pub(super) has_followers: bool,
     /// No appends: being truncated, or deleted.
     pub(super) closed: bool,
     pub(super) deleted: bool,
@@ -150,6 +156,7 @@ impl PartitionLog {
             completed: Vec::new(),
             aborted: RecentlyAborted::new(aborted, bounds.local_log_start_offset),
             leadership: Leadership::Unset,
+            has_followers: false,
             closed: false,
             deleted: false,
         };
@@ -179,11 +186,11 @@ impl PartitionLog {
     }
 
     /// Sets the observer of durable batches, replacing any earlier one.
-    pub fn set_observer(&self, observer: Weak<dyn DurableObserver>) {
+    pub fn set_observer(&self, observer: Weak<dyn LogObserver>) {
         *self.observer.lock() = Some(observer);
     }
 
-    pub(crate) fn observer(&self) -> Option<Arc<dyn DurableObserver>> {
+    pub(crate) fn observer(&self) -> Option<Arc<dyn LogObserver>> {
         self.observer.lock().as_ref().and_then(Weak::upgrade)
     }
 

@@ -10,6 +10,7 @@ use super::state_records::{LogBounds, SegmentStart};
 use crate::format::entry::{ENTRY_HEADER_LEN, padded_entry_len};
 use crate::format::footer::{PartitionState, cost, encode_record};
 use crate::format::generated;
+use crate::format::run::Run;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::{BatchHeader, TransactionMarker};
 
@@ -121,6 +122,8 @@ pub(crate) struct Pending {
     pub(crate) bytes: usize,
     /// One past the last offset that the writer took.
     pub(crate) taken_end: i64,
+    /// The runs that are being written, with their bytes, where followers want them.
+    pub(crate) encoded: Vec<(Run, Bytes)>,
     /// The log is in the writer's queue, or the writer is processing it.
     pub(crate) queued: bool,
     /// Entries queued so far, and how many of these are durable.

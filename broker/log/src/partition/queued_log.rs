@@ -26,6 +26,9 @@ pub(crate) trait JournaledLog: Debug + Send + Sync {
     /// Whether an entry waits that frees space, or leads to it.
     fn frees_space(&self) -> bool;
 
+    /// The runs are in a group that is about to be written; `payload` has their bytes.
+    fn encoded(&self, runs: &[Run], payload: &dyn Fn(&Run) -> Bytes);
+
     /// Makes entries visible whose group is durable in a file. Answers the bytes of their batches.
     fn publish(&self, entries: &mut PendingEntries, file: u64) -> u64;
 

@@ -217,8 +217,9 @@ impl Space {
     }
 
     /// Batches were accepted.
-    pub(crate) fn accept(&self, bytes: usize) {
-        let _ = self.accepted.fetch_add(bytes as u64, Ordering::Relaxed);
+    /// Returns the bytes of all batches that wait now.
+    pub(crate) fn accept(&self, bytes: usize) -> u64 {
+        self.accepted.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64
     }
 
     /// Accepted batches were written or dropped.

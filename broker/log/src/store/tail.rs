@@ -87,7 +87,8 @@ impl TailCache {
         ring.budget = (ring.budget + bytes).min(ring.limit);
     }
 
-    /// Adds a group that is durable. Groups come in the order of (file, position).
+    /// Adds a group, which readers find only once its log has published it. Groups
+    /// come in the order of (file, position).
     pub(crate) fn push(&self, file: u64, position: u64, bytes: Bytes, kept: usize) {
         let mut ring = self.ring.write();
         let kept = kept + size_of::<TailGroup>();

@@ -72,7 +72,7 @@ pub(crate) fn any_codec(rng: &mut SimRng) -> Codec {
 pub(crate) fn change_broker(options: &mut JournalOptions, rng: &mut SimRng) {
     options.file_size_bytes = (32 << 10) << rng.below(3);
     options.run_bytes_max = (2 << 10) << rng.below(3);
-    options.group_bytes_max = (8 << 10) << rng.below(2);
+    options.group_bytes = (8 << 10) << rng.below(2);
     options.tail_cache_bytes = (64 << 10) << rng.below(3);
     options.prealloc_bytes = rng.below(3) * (64 << 10);
 }

@@ -53,7 +53,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     options.file_size_bytes = file_size(&mut rng);
     options.file_size_min_bytes = 64 * KIB;
     options.first_file_size_bytes = 64 * KIB;
-    options.group_bytes_max = 64 << 10;
+    options.group_bytes = 64 << 10;
     options.batch_bytes_max = 16 << 10;
     options.run_bytes_max = 16 << 10;
     options.prealloc_bytes = rng.below(4) * 64 * KIB;

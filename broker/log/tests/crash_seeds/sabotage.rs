@@ -27,6 +27,16 @@ fn acknowledging_before_a_buffered_flush_is_caught() {
 }
 
 #[test]
+fn publishing_a_group_that_was_encoded_ahead_is_caught() {
+    caught(Sabotage::PublishAhead, true);
+}
+
+#[test]
+fn writing_groups_out_of_order_is_caught() {
+    caught(Sabotage::WriteOutOfOrder, true);
+}
+
+#[test]
 fn accepting_stale_blocks_is_caught() {
     caught(Sabotage::AcceptStaleBlocks, true);
 }

@@ -214,7 +214,7 @@ fn copies_of_runs_that_fill_half_a_group_fit_into_their_file() {
     options.first_file_size_bytes = 1 << 20;
     options.tail_cache_bytes = 2 << 20;
     options.footer_cache_bytes = 1 << 20;
-    options.group_bytes_max = 64 << 10;
+    options.group_bytes = 64 << 10;
     options.batch_bytes_max = 64 << 10;
     let disk = SimDisk::new(7, 30 << 20);
     let (journal, _) = open(&disk, options);

@@ -90,7 +90,7 @@ pub(crate) fn sim_options() -> JournalOptions {
     options.prealloc_bytes = 0;
     options.tail_cache_bytes = 128 << 10;
     options.footer_cache_bytes = 64 << 10;
-    options.group_bytes_max = 12 << 10;
+    options.group_bytes = 12 << 10;
     options.batch_bytes_max = 8 << 10;
     options.run_bytes_max = 4 << 10;
     options.metadata_reserve_bytes = 0;
@@ -109,7 +109,7 @@ pub(crate) fn open_os(dir: &Path, direct_io: bool) -> (Arc<Journal>, RecoveryRep
     options.file_size_bytes = 1 << 20;
     options.first_file_size_bytes = 1 << 20;
     options.prealloc_bytes = 2 << 20;
-    options.group_bytes_max = 128 << 10;
+    options.group_bytes = 128 << 10;
     let clock = Arc::new(strandline_protocol::clock::SystemClock::default());
     Journal::open(Arc::new(OsDisk), clock, options).unwrap()
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use strandline_log::{
-    AppendError, AppendOrigin, Appended, DurableObserver, PartitionLog, TransactionEnd,
+    AppendError, AppendOrigin, Appended, LogObserver, PartitionLog, TransactionEnd,
 };
 use strandline_metrics::Measure;
 use strandline_protocol::record_batch::BatchHeader;
@@ -610,6 +610,7 @@ impl Partition {
         session.set_catching_up(!is_in_isr);
         state.followers.retain(|known| known.upgrade().is_some_and(|f| f.replica != replica));
         state.followers.push(Arc::downgrade(session));
+        self.log.serve_followers();
         match resumption {
             Resumption::TruncateTo(_) => session.set_local_start(follower.start, -1),
             Resumption::RestartAt(offset) => {
@@ -711,7 +712,13 @@ impl State {
     }
 }
 
-impl DurableObserver for Partition {
+impl LogObserver for Partition {
+    fn encoded(&self, end_offset: i64) {
+        for follower in self.state.lock().followers.iter().filter_map(Weak::upgrade) {
+            follower.offer(end_offset);
+        }
+    }
+
     fn durable(&self, durable_end_offset: i64) {
         let mut state = self.state.lock();
         let acknowledged = state.replica.durable(durable_end_offset);

@@ -56,8 +56,11 @@ impl Stage {
             ("tier.seal.max.age", "2s"),
             ("metadata.reserve", "32MiB"),
             ("journal.prealloc", "64MiB"),
+            ("cluster.replication.connections", "3"),
         ];
         let cluster = Cluster::start(&data, &settings)?;
+        // Brokers need not agree: this one uses a single connection once it is restarted.
+        cluster.set(NODES[2], "cluster.replication.connections", "1")?;
         let network = Network::of(&cluster)?;
         let mut wire = Wire::connect(cluster.bootstrap())?;
         let configs = [
