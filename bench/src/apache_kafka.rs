@@ -1,12 +1,13 @@
-//! Apache Kafka from its Maven jars, as one KRaft node with its default settings.
+//! Apache Kafka from its Maven jars, with its default settings or with a flush after every request.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use strandline_harness::tools;
 
+use crate::cloud::{Network, SlowDisk};
 use crate::system::{Broker, System, TlsListener, free_port};
 
 /// A cluster id as Kafka writes them.
@@ -28,12 +29,28 @@ const JAVA_OPTIONS: [&str; 7] = [
 pub(crate) struct ApacheKafka {
     jars: PathBuf,
     java: PathBuf,
+    flushes: bool,
 }
 
 impl ApacheKafka {
     /// Fetches the jars unless they are there.
     pub(crate) fn assemble() -> Result<Self> {
-        Ok(Self { jars: tools::kafka_jars()?, java: tools::java()? })
+        Ok(Self { jars: tools::kafka_jars()?, java: tools::java()?, flushes: false })
+    }
+
+    /// The same with `flush.messages=1` for all topics, which is the promise that Strandline makes.
+    pub(crate) fn with_flush(self) -> Self {
+        Self { flushes: true, ..self }
+    }
+
+    /// The command for the broker whose `server.properties` is in `dir`.
+    fn server(&self, dir: &Path) -> Command {
+        let mut command = self.java(dir, &JAVA_OPTIONS);
+        command.args(["kafka.Kafka", "server.properties"]);
+        if self.flushes {
+            command.args(["--override", "log.flush.interval.messages=1"]);
+        }
+        command
     }
 
     fn java(&self, dir: &Path, options: &[&str]) -> Command {
@@ -47,6 +64,21 @@ impl ApacheKafka {
             .stdin(Stdio::null());
         command
     }
+}
+
+fn start(mut command: Command, dir: &Path, port: u16) -> Result<Broker> {
+    let output = std::fs::File::create(dir.join("output.txt"))?;
+    command.stdout(output.try_clone()?).stderr(output);
+    let spawned = Instant::now();
+    let child = command.spawn().context("start Apache Kafka")?;
+    Ok(Broker::new(child, format!("127.0.0.1:{port}"), spawned))
+}
+
+/// The ports for clients and for the controller of the broker that was prepared in `dir`.
+fn ports(dir: &Path) -> Result<(u16, u16)> {
+    let ports = std::fs::read_to_string(dir.join("ports"))?;
+    let (port, controller) = ports.split_once(' ').context("ports of the prepared broker")?;
+    Ok((port.parse()?, controller.parse()?))
 }
 
 fn properties(dir: &Path, port: u16, controller: u16, tls: Option<&TlsListener>) -> String {
@@ -74,11 +106,15 @@ fn properties(dir: &Path, port: u16, controller: u16, tls: Option<&TlsListener>)
 
 impl System for ApacheKafka {
     fn name(&self) -> &'static str {
-        "Apache Kafka"
+        if self.flushes { "Apache Kafka, flush.messages=1" } else { "Apache Kafka" }
     }
 
     fn is_kafka(&self) -> bool {
         true
+    }
+
+    fn is_durable(&self) -> bool {
+        self.flushes
     }
 
     fn prepare(&self, dir: &Path) -> Result<()> {
@@ -96,18 +132,10 @@ impl System for ApacheKafka {
     }
 
     fn spawn(&self, dir: &Path, tls: Option<&TlsListener>) -> Result<Broker> {
-        let ports = std::fs::read_to_string(dir.join("ports"))?;
-        let (port, controller) = ports.split_once(' ').context("ports of the prepared broker")?;
-        let (port, controller) = (port.parse()?, controller.parse()?);
+        let (port, controller) = ports(dir)?;
         let text = properties(dir, port, controller, tls);
         std::fs::write(dir.join("server.properties"), text)?;
-        let mut command = self.java(dir, &JAVA_OPTIONS);
-        command.args(["kafka.Kafka", "server.properties"]);
-        let output = std::fs::File::create(dir.join("output.txt"))?;
-        command.stdout(output.try_clone()?).stderr(output);
-        let spawned = Instant::now();
-        let child = command.spawn().context("start Apache Kafka")?;
-        Ok(Broker::new(child, format!("127.0.0.1:{port}"), spawned))
+        start(self.server(dir), dir, port)
     }
 
     fn prepare_cluster(&self, dir: &Path) -> Result<()> {
@@ -118,7 +146,7 @@ impl System for ApacheKafka {
             let (port, controller) = (ports[2 * node - 2], ports[2 * node - 1]);
             let data = dir.join(format!("node-{node}"));
             std::fs::create_dir_all(&data)?;
-            std::fs::write(data.join("port"), port.to_string())?;
+            std::fs::write(data.join("ports"), format!("{port} {controller}"))?;
             let text = format!(
                 "process.roles=broker,controller\nnode.id={node}\n\
                  listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
@@ -142,13 +170,35 @@ impl System for ApacheKafka {
 
     fn spawn_node(&self, dir: &Path, node: usize) -> Result<Broker> {
         let data = dir.join(format!("node-{}", node + 1));
-        let port = std::fs::read_to_string(data.join("port"))?;
-        let mut command = self.java(&data, &JAVA_OPTIONS);
-        command.args(["kafka.Kafka", "server.properties"]);
-        let output = std::fs::File::create(data.join("output.txt"))?;
-        command.stdout(output.try_clone()?).stderr(output);
-        let spawned = Instant::now();
-        let child = command.spawn().context("start Apache Kafka")?;
-        Ok(Broker::new(child, format!("127.0.0.1:{port}"), spawned))
+        start(self.server(&data), &data, ports(&data)?.0)
+    }
+
+    /// Replication gets a listener of its own behind the relay. The controllers, which no record waits for, do not.
+    fn spawn_cloud_node(
+        &self,
+        dir: &Path,
+        node: usize,
+        disk: &SlowDisk,
+        network: &mut Network,
+    ) -> Result<Broker> {
+        let data = dir.join(format!("node-{}", node + 1));
+        let ((port, controller), brokers) = (ports(&data)?, free_port()?);
+        let (clients, relay) =
+            (format!("PLAINTEXT://127.0.0.1:{port}"), network.relay_tcp(brokers)?);
+        let mut command = self.server(&data);
+        for setting in [
+            format!("listeners={clients},BROKERS://127.0.0.1:{brokers},CONTROLLER://127.0.0.1:{controller}"),
+            format!("advertised.listeners={clients},BROKERS://127.0.0.1:{relay}"),
+            "inter.broker.listener.name=BROKERS".to_owned(),
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
+        ] {
+            command.arg("--override").arg(setting);
+        }
+        disk.apply(&mut command);
+        start(command, &data, port)
+    }
+
+    fn spawn_tiered(&self, _: &Path, _: &SlowDisk, _: &str) -> Result<Broker> {
+        bail!("Apache Kafka has no object store without a plugin")
     }
 }

@@ -1,25 +1,29 @@
-//! Runs both systems in alternating pairs, only one at a time, and collects the results.
+//! Runs the systems in alternating order, only one at a time, and collects the results.
 
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 
 use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
-    backlog, cluster, connections, consume, failover, growth, history, idle, link, partitions,
-    produce, rebalance, recovery, replication, start, tenants, tls, transactions,
+    backlog, cloud, cluster, connections, consume, failover, growth, headline, history, idle, link,
+    partitions, produce, rebalance, recovery, replication, start, tenants, tls, transactions,
 };
 use crate::report;
+use crate::rounds::Rounds;
 use crate::row::Row;
 use crate::system::{Strandline, System};
 
 /// What to compare and how long.
 #[derive(Debug)]
 pub(crate) struct Options {
-    /// Only these groups of metrics; all if there are none.
+    /// Only these groups of metrics; the default ones if there are none.
     pub(crate) only: Vec<String>,
-    /// Less data and fewer pairs: for a quick check, not for published results.
+    /// Every group.
+    pub(crate) all: bool,
+    /// Less data and fewer rounds: for a quick check, not for published results.
     pub(crate) quick: bool,
     /// Another build of Strandline in the place of Apache Kafka.
     pub(crate) against: Option<PathBuf>,
@@ -31,22 +35,40 @@ pub(crate) struct Options {
     pub(crate) dir: PathBuf,
 }
 
-/// The run: both systems, the place for data, and the amounts.
+impl Options {
+    fn selects(&self, group: &str) -> bool {
+        if !self.only.is_empty() {
+            return self.only.iter().any(|only| only == group);
+        }
+        self.all || group == "headline" || (group == "cloud" && self.against.is_none())
+    }
+}
+
+/// The run: the systems, the place for data, and the amounts.
 pub(crate) struct Run {
     pub(crate) strandline: Strandline,
     /// Apache Kafka, or another build.
     pub(crate) other: Box<dyn System>,
+    /// Apache Kafka with `flush.messages=1`, unless `other` is another build.
+    flushed: Option<ApacheKafka>,
     pub(crate) dir: PathBuf,
     pub(crate) quick: bool,
 }
 
 impl Run {
-    /// Pairs of one metric.
-    pub(crate) fn pairs(&self) -> usize {
-        if self.quick { 1 } else { 3 }
+    /// Rounds of one metric. With a single one, the same system would always be first.
+    pub(crate) fn rounds(&self) -> usize {
+        if self.quick { 2 } else { 3 }
     }
 
-    /// Measures both systems `pairs` times in the order A B, B A, A B, each on an empty directory.
+    /// All systems, in the order that [`Rounds`] expects.
+    pub(crate) fn systems(&self) -> Vec<&dyn System> {
+        let mut systems: Vec<&dyn System> = vec![&self.strandline, &*self.other];
+        systems.extend(self.flushed.iter().map(|kafka| kafka as &dyn System));
+        systems
+    }
+
+    /// Measures Strandline and `other` in the order A B, B A, A B, each on an empty directory.
     pub(crate) fn alternate<T>(
         &self,
         mut measure: impl FnMut(&dyn System, &Path) -> Result<T>,
@@ -64,19 +86,10 @@ impl Run {
 
     fn alternate_turns<T>(
         &self,
-        mut turn_of: impl FnMut(&dyn System) -> Result<T>,
+        turn_of: impl FnMut(&dyn System) -> Result<T>,
     ) -> Result<(Vec<T>, Vec<T>)> {
-        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
-        for pair in 0..self.pairs() {
-            let strandline_first = pair % 2 == 0;
-            for turn in 0..2 {
-                if (turn == 0) == strandline_first {
-                    ours.push(turn_of(&self.strandline)?);
-                } else {
-                    theirs.push(turn_of(&*self.other)?);
-                }
-            }
-        }
+        let systems: [&dyn System; 2] = [&self.strandline, &*self.other];
+        let Rounds { ours, theirs, .. } = Rounds::measure(&systems, self.rounds(), turn_of)?;
         Ok((ours, theirs))
     }
 
@@ -115,6 +128,8 @@ type Metric = fn(&Run) -> Result<Vec<Row>>;
 
 /// Groups of metrics in the order of the table.
 const METRICS: &[(&str, Metric)] = &[
+    ("headline", headline::rows),
+    ("cloud", cloud::rows),
     ("produce", produce::rows),
     ("consume", consume::rows),
     ("backlog", backlog::rows),
@@ -144,8 +159,10 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// Measures, prints the table to standard output and writes the JSON file.
 pub(crate) fn run(options: &Options) -> Result<()> {
     std::fs::create_dir_all(&options.dir)?;
+    let kafka = options.against.is_none().then(ApacheKafka::assemble).transpose()?;
     let run = Run {
         strandline: Strandline::build()?,
+        flushed: kafka.map(ApacheKafka::with_flush),
         other: match &options.against {
             Some(binary) => Box::new(Strandline::build_of(binary.clone())),
             None => Box::new(ApacheKafka::assemble()?),
@@ -155,16 +172,15 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     };
     let _prepared = Prepared::new()?;
     let (mut rows, mut failed) = (Vec::new(), Vec::new());
-    for (name, metric) in METRICS {
-        if !options.only.is_empty() && options.only.iter().all(|only| only != name) {
-            continue;
-        }
+    for (name, metric) in METRICS.iter().filter(|(name, _)| options.selects(name)) {
         eprintln!("{name}");
+        let started = Instant::now();
         match metric(&run) {
             Ok(measured) => rows.extend(measured),
             // A run takes an hour: what can be measured is.
             Err(error) => failed.push(format!("metric `{name}`: {error:#}")),
         }
+        eprintln!("  took {} s", started.elapsed().as_secs());
         // After every metric, so that an interrupted run leaves what it measured.
         if let Some(path) = &options.json {
             report::save(path, &rows)?;

@@ -40,10 +40,22 @@ impl Drop for Prepared {
 /// # Errors
 /// If the file cannot be made or read.
 pub(crate) fn prefault(dir: &Path) -> Result<()> {
-    let path = dir.join("prefault");
-    let file = File::create(&path)?;
-    file.set_len(rustix::system::sysinfo().totalram)?;
-    let mut file = File::open(&path)?;
+    fill_memory(&dir.join("prefault"), rustix::system::sysinfo().totalram)
+}
+
+/// The same for the memory that is free now. If `dir` outlives the turns, only the first one has to fill all memory.
+///
+/// # Errors
+/// If the file cannot be made or read.
+pub(crate) fn prefault_free(dir: &Path) -> Result<()> {
+    // Always a new file: pages that are read twice would be evicted later than Kafka's.
+    let (_, path) = tempfile::NamedTempFile::new_in(dir)?.keep()?;
+    fill_memory(&path, rustix::system::sysinfo().freeram)
+}
+
+fn fill_memory(path: &Path, bytes: u64) -> Result<()> {
+    File::create(path)?.set_len(bytes)?;
+    let mut file = File::open(path)?;
     let mut block = vec![0_u8; 1 << 20];
     while file.read(&mut block)? > 0 {}
     Ok(())

@@ -1,13 +1,15 @@
-//! Measures Strandline against Apache Kafka on one machine, in one run, in alternating pairs.
+//! Measures Strandline against Apache Kafka on one machine, in one run, in alternating order.
 //!
 //! Every Strandline figure is with default settings and durable acknowledgements; Kafka runs with
-//! its defaults, which acknowledge from page cache. The method is in `docs/performance.md`.
+//! its defaults, which acknowledge from page cache, and for the headline rows also with
+//! `flush.messages=1`. The method is in `docs/performance.md`.
 
 #![expect(clippy::cast_precision_loss, reason = "bytes and counts of a run are far below 2^53")]
 
 mod address;
 mod apache_kafka;
 mod chart;
+mod cloud;
 mod compare;
 mod connection;
 mod load;
@@ -16,9 +18,12 @@ mod metrics;
 mod process;
 mod raw;
 mod report;
+mod rounds;
 mod row;
+mod server;
 mod system;
 
+use std::io::Write as _;
 use std::path::PathBuf;
 
 use anyhow::Result;
@@ -34,12 +39,16 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs both systems in alternating pairs and prints a table.
+    /// Runs the systems in alternating order and prints a table. By default it measures the groups `headline` and
+    /// `cloud`, or only `headline` with `--against`.
     Compare {
         /// Only these groups of metrics, separated by commas.
         #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(compare::names()))]
         only: Vec<String>,
-        /// One pair with less data.
+        /// All groups of metrics, which takes hours.
+        #[arg(long, conflicts_with = "only")]
+        all: bool,
+        /// Two rounds with less data.
         #[arg(long)]
         quick: bool,
         /// Compare with this binary of Strandline instead of Apache Kafka.
@@ -64,15 +73,21 @@ enum Command {
         #[arg(long, value_name = "FOLDER")]
         charts: Option<PathBuf>,
     },
+    /// Prints the median milliseconds of a durable write. The cloud profile runs it with its delay.
+    #[command(hide = true)]
+    DurableWrite { dir: PathBuf },
 }
 
 fn main() -> Result<()> {
     match Arguments::parse().command {
-        Command::Compare { only, quick, against, json, charts, dir } => {
-            compare::run(&compare::Options { only, quick, against, json, charts, dir })
+        Command::Compare { only, all, quick, against, json, charts, dir } => {
+            compare::run(&compare::Options { only, all, quick, against, json, charts, dir })
         }
         Command::Report { json, charts } => {
             report::print(&report::read(&json)?, "Apache Kafka", charts.as_deref())
+        }
+        Command::DurableWrite { dir } => {
+            Ok(writeln!(std::io::stdout(), "{}", raw::durable_write(&dir)?)?)
         }
     }
 }

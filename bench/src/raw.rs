@@ -1,7 +1,7 @@
 //! Physical limits of the machine, measured in the same run as the systems.
 
 use std::fs::{File, OpenOptions};
-use std::io::{Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
@@ -10,36 +10,79 @@ use std::time::Instant;
 use anyhow::Result;
 
 use crate::machine::drop_page_cache;
+use crate::row::median;
+use crate::server::Server;
 
 /// Direct I/O wants memory and positions aligned to the device's block.
 const ALIGNMENT: usize = 4096;
 
+/// How often a short operation is timed.
+const SAMPLES: u64 = 500;
+
 /// Durable appends: one writer, `group_bytes` a write, to a file that was written before, with
 /// `O_DIRECT | O_DSYNC`. Returns 10^6 bytes a second.
 pub(crate) fn durable_append(dir: &Path, group_bytes: usize, total_bytes: u64) -> Result<f64> {
-    let path = dir.join("raw-append");
-    let mut file = File::create(&path)?;
-    let zeros = vec![0_u8; 8 << 20];
-    for _ in 0..total_bytes.div_ceil(zeros.len() as u64) {
-        file.write_all(&zeros)?;
-    }
-    file.sync_all()?;
-    drop(file);
-    let flags = rustix::fs::OFlags::DIRECT | rustix::fs::OFlags::DSYNC;
-    let flags = i32::try_from(flags.bits())?;
-    let file = OpenOptions::new().write(true).custom_flags(flags).open(&path)?;
+    let file = written_file(dir, total_bytes)?;
     let buffer = vec![0x5a_u8; group_bytes + ALIGNMENT];
-    let start = buffer.as_ptr().align_offset(ALIGNMENT);
-    let group = &buffer[start..start + group_bytes];
+    let group = aligned(&buffer);
     let started = Instant::now();
     let mut position = 0;
     while position + group_bytes as u64 <= total_bytes {
         file.write_all_at(group, position)?;
         position += group_bytes as u64;
     }
-    let elapsed = started.elapsed();
-    std::fs::remove_file(&path)?;
-    Ok(position as f64 / 1e6 / elapsed.as_secs_f64())
+    Ok(position as f64 / 1e6 / started.elapsed().as_secs_f64())
+}
+
+/// The same with one block a write. Returns the median milliseconds of a write.
+pub(crate) fn durable_write(dir: &Path) -> Result<f64> {
+    let file = written_file(dir, SAMPLES * ALIGNMENT as u64)?;
+    let buffer = vec![0x5a_u8; 2 * ALIGNMENT];
+    median_millis(|number| file.write_all_at(aligned(&buffer), number * ALIGNMENT as u64))
+}
+
+/// A file of at least `bytes` zeros that is open for durable writes, and is removed when it is closed.
+fn written_file(dir: &Path, bytes: u64) -> Result<File> {
+    let mut file = tempfile::NamedTempFile::new_in(dir)?;
+    let zeros = vec![0_u8; 8 << 20];
+    for _ in 0..bytes.div_ceil(zeros.len() as u64) {
+        file.write_all(&zeros)?;
+    }
+    file.as_file().sync_all()?;
+    let flags = rustix::fs::OFlags::DIRECT | rustix::fs::OFlags::DSYNC;
+    Ok(OpenOptions::new()
+        .write(true)
+        .custom_flags(i32::try_from(flags.bits())?)
+        .open(file.path())?)
+}
+
+/// The aligned part of a buffer that is one block longer than needed.
+fn aligned(buffer: &[u8]) -> &[u8] {
+    &buffer[buffer.as_ptr().align_offset(ALIGNMENT)..][..buffer.len() - ALIGNMENT]
+}
+
+/// The median milliseconds in which `bytes` reach another thread over loopback TCP and come back.
+pub(crate) fn loopback_round_trip(bytes: usize) -> Result<f64> {
+    let echo = Server::start(0, move |mut stream| {
+        let mut packet = vec![0; bytes];
+        while stream.read_exact(&mut packet).is_ok() {
+            stream.write_all(&packet)?;
+        }
+        Ok(())
+    })?;
+    let mut stream = TcpStream::connect(echo.address)?;
+    stream.set_nodelay(true)?;
+    let mut packet = vec![0; bytes];
+    median_millis(|_| stream.write_all(&packet).and_then(|()| stream.read_exact(&mut packet)))
+}
+
+/// The median milliseconds of `operation`, which gets the number of the sample.
+pub(crate) fn median_millis(mut operation: impl FnMut(u64) -> io::Result<()>) -> Result<f64> {
+    let sample = |number| {
+        let started = Instant::now();
+        operation(number).map(|()| started.elapsed().as_secs_f64() * 1e3)
+    };
+    Ok(median(&(0..SAMPLES).map(sample).collect::<io::Result<Vec<_>>>()?))
 }
 
 /// Sequential read of a file of `total_bytes` that is not in the page cache, 1 MiB a read.

@@ -1,4 +1,4 @@
-//! The two systems under measurement behind one trait, so that every metric treats them alike.
+//! The systems under measurement behind one trait, so that every metric treats them alike.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -8,6 +8,8 @@ use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal};
 use strandline_harness::command::Cmd;
 use strandline_harness::minio::Minio;
+
+use crate::cloud::{Network, SlowDisk};
 
 /// Longest start that is waited for; Kafka needs about two seconds.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -27,6 +29,11 @@ pub(crate) trait System {
         false
     }
 
+    /// Whether a record is on disk when it is acknowledged.
+    fn is_durable(&self) -> bool {
+        true
+    }
+
     /// Prepares `dir` for a first start (formatting and the like), outside of any measurement.
     fn prepare(&self, dir: &Path) -> Result<()>;
 
@@ -39,6 +46,18 @@ pub(crate) trait System {
 
     /// Starts broker 0, 1 or 2 of that cluster, for the first time or again.
     fn spawn_node(&self, dir: &Path, node: usize) -> Result<Broker>;
+
+    /// Starts such a broker for the first time, on a slow disk and behind a relay of `network`.
+    fn spawn_cloud_node(
+        &self,
+        dir: &Path,
+        node: usize,
+        disk: &SlowDisk,
+        network: &mut Network,
+    ) -> Result<Broker>;
+
+    /// Starts a single broker on a slow disk, with the object store at `url`.
+    fn spawn_tiered(&self, dir: &Path, disk: &SlowDisk, url: &str) -> Result<Broker>;
 }
 
 /// A listener with TLS.
@@ -153,30 +172,20 @@ impl Strandline {
         bootstrap: String,
         settings: &[String],
     ) -> Result<Broker> {
-        let mut command = Command::new(&self.binary);
-        command.arg("server").arg("--data").arg(dir);
-        for setting in settings {
-            command.arg("--set").arg(setting);
-        }
-        let diagnostics = std::fs::File::create(dir.join("diagnostics.txt"))?;
-        let spawned = Instant::now();
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(diagnostics)
-            .spawn()
-            .context("start strandline")?;
-        Ok(Broker::new(child, bootstrap, spawned))
+        let mut command = self.server(settings);
+        command.arg("--data").arg(dir);
+        start(command, &dir.join("diagnostics.txt"), bootstrap)
+    }
+
+    fn server(&self, settings: &[String]) -> Command {
+        let settings = settings.iter().flat_map(|setting| ["--set", setting]);
+        self.command().arg("server").args(settings).into_std()
     }
 
     /// Runs a command for the admin port of the broker that was spawned on `dir`.
     pub(crate) fn administer(&self, dir: &Path, arguments: &[&str]) -> Result<()> {
         let command = strandline_harness::broker::Broker::command_of(&self.binary).args(arguments);
-        command
-            .arg("--admin")
-            .arg(std::fs::read_to_string(dir.join(ADMIN_FILE))?)
-            .output()
-            .map(drop)
+        command.arg("--admin").arg(admin_address(dir)?).output().map(drop)
     }
 
     /// The program, with access to MinIO.
@@ -204,16 +213,7 @@ impl System for Strandline {
     }
 
     fn spawn(&self, dir: &Path, tls: Option<&TlsListener>) -> Result<Broker> {
-        let bootstrap = format!("127.0.0.1:{}", free_port()?);
-        let mut listeners = format!("listeners=PLAINTEXT://{bootstrap}");
-        let admin = format!("127.0.0.1:{}", free_port()?);
-        std::fs::write(dir.join(ADMIN_FILE), &admin)?;
-        let mut settings = vec![format!("admin.listener={admin}")];
-        if let Some(TlsListener { address, certificate }) = tls {
-            listeners.push_str(&format!(",SSL://{address}"));
-            settings.push(format!("ssl.keystore.location={}", certificate.display()));
-        }
-        settings.push(listeners);
+        let (bootstrap, settings) = single_settings(dir, tls)?;
         self.spawn_with(dir, bootstrap, &settings)
     }
 
@@ -223,7 +223,7 @@ impl System for Strandline {
             ports.push_str(&format!("{} {} ", free_port()?, free_pair()?));
         }
         std::fs::write(dir.join("ports"), ports)?;
-        let (_, settings) = node_settings(dir, 0)?;
+        let Node { settings, .. } = node_settings(dir, 0)?;
         let cluster = |arguments: &[&str]| -> Result<()> {
             let mut command = Command::new(&self.binary);
             command.arg("cluster").args(arguments);
@@ -243,26 +243,70 @@ impl System for Strandline {
     }
 
     fn spawn_node(&self, dir: &Path, node: usize) -> Result<Broker> {
-        let (bootstrap, settings) = node_settings(dir, node)?;
-        let mut command = Command::new(&self.binary);
-        command.arg("server");
-        for setting in settings {
-            command.arg("--set").arg(setting);
-        }
-        let diagnostics = std::fs::File::create(dir.join(format!("diagnostics-{node}.txt")))?;
-        let spawned = Instant::now();
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(diagnostics)
-            .spawn()
-            .context("start strandline")?;
-        Ok(Broker::new(child, bootstrap, spawned))
+        let Node { bootstrap, settings, diagnostics, .. } = node_settings(dir, node)?;
+        start(self.server(&settings), &diagnostics, bootstrap)
+    }
+
+    fn spawn_cloud_node(
+        &self,
+        dir: &Path,
+        node: usize,
+        disk: &SlowDisk,
+        network: &mut Network,
+    ) -> Result<Broker> {
+        let Node { bootstrap, cluster_port, mut settings, diagnostics } = node_settings(dir, node)?;
+        let relay = network.relay_lanes(cluster_port)?;
+        settings.push(format!("cluster.advertised.listener=127.0.0.1:{relay}"));
+        let mut command = self.server(&settings);
+        disk.apply(&mut command);
+        start(command, &diagnostics, bootstrap)
+    }
+
+    fn spawn_tiered(&self, dir: &Path, disk: &SlowDisk, url: &str) -> Result<Broker> {
+        let (bootstrap, mut settings) = single_settings(dir, None)?;
+        settings.extend([format!("data.dir={}", dir.display()), format!("tier.url={url}")]);
+        let mut command = self.server(&settings);
+        disk.apply(&mut command);
+        start(command, &dir.join("diagnostics.txt"), bootstrap)
     }
 }
 
+fn start(mut command: Command, diagnostics: &Path, bootstrap: String) -> Result<Broker> {
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(std::fs::File::create(diagnostics)?);
+    let spawned = Instant::now();
+    Ok(Broker::new(command.spawn().context("start strandline")?, bootstrap, spawned))
+}
+
+/// The admin port of the single broker of ours that was spawned on `dir`.
+pub(crate) fn admin_address(dir: &Path) -> Result<String> {
+    Ok(std::fs::read_to_string(dir.join(ADMIN_FILE))?)
+}
+
+/// The address for clients and the settings of a single broker on free ports.
+fn single_settings(dir: &Path, tls: Option<&TlsListener>) -> Result<(String, Vec<String>)> {
+    let bootstrap = format!("127.0.0.1:{}", free_port()?);
+    let mut listeners = format!("listeners=PLAINTEXT://{bootstrap}");
+    let admin = format!("127.0.0.1:{}", free_port()?);
+    std::fs::write(dir.join(ADMIN_FILE), &admin)?;
+    let mut settings = vec![format!("admin.listener={admin}")];
+    if let Some(TlsListener { address, certificate }) = tls {
+        listeners.push_str(&format!(",SSL://{address}"));
+        settings.push(format!("ssl.keystore.location={}", certificate.display()));
+    }
+    settings.push(listeners);
+    Ok((bootstrap, settings))
+}
+
+/// One broker of a cluster of ours.
+struct Node {
+    bootstrap: String,
+    cluster_port: u16,
+    settings: Vec<String>,
+    diagnostics: PathBuf,
+}
+
 /// Settings of a node: its id, ports and directory, and the first broker, which the others join.
-fn node_settings(dir: &Path, node: usize) -> Result<(String, Vec<String>)> {
+fn node_settings(dir: &Path, node: usize) -> Result<Node> {
     let ports = std::fs::read_to_string(dir.join("ports"))?;
     let ports: Vec<&str> = ports.split_whitespace().collect();
     let (port, cluster) = (ports[2 * node], ports[2 * node + 1]);
@@ -278,7 +322,8 @@ fn node_settings(dir: &Path, node: usize) -> Result<(String, Vec<String>)> {
     if node > 0 {
         settings.push(format!("cluster.join=127.0.0.1:{}", ports[1]));
     }
-    Ok((bootstrap, settings))
+    let diagnostics = dir.join(format!("diagnostics-{node}.txt"));
+    Ok(Node { bootstrap, cluster_port: cluster.parse()?, settings, diagnostics })
 }
 
 /// Two UDP ports next to each other that nobody uses at this moment.

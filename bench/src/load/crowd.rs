@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token};
-use strandline_protocol::messages::FetchRequest;
+use strandline_protocol::messages::{ApiVersionsRequest, FetchRequest};
 
 use super::fetch::{FETCH_VERSION, fetch_request};
 use super::producer::{batch, check, frame};
@@ -40,7 +40,20 @@ pub(crate) struct Answered {
 
 impl Crowd {
     pub(crate) fn connect(bootstrap: &str, count: usize) -> Result<Self> {
-        let connections = (0..count).map(|_| Connection::open(bootstrap));
+        Self::of((0..count).map(|_| Connection::open(bootstrap)))
+    }
+
+    /// Opens each connection when the one before was answered. A burst overflows Kafka's listen queue, and the
+    /// retries take seconds.
+    pub(crate) fn connect_in_turn(bootstrap: &str, count: usize) -> Result<Self> {
+        Self::of((0..count).map(|_| {
+            let mut connection = Connection::open(bootstrap)?;
+            connection.call(&ApiVersionsRequest::default(), 0)?;
+            Ok(connection)
+        }))
+    }
+
+    fn of(connections: impl Iterator<Item = Result<Connection>>) -> Result<Self> {
         let (connections, poll) = (connections.collect::<Result<Vec<_>>>()?, Poll::new()?);
         for (at, connection) in connections.iter().enumerate() {
             let mut source = SourceFd(&connection.as_raw_fd());

@@ -5,6 +5,7 @@ mod crowd;
 mod fetch;
 mod leader;
 mod producer;
+mod sink;
 mod topic;
 mod transaction;
 
@@ -13,7 +14,9 @@ pub(crate) use crowd::{Answered, Crowd};
 pub(crate) use fetch::{FETCH_VERSION, FETCH_WAIT_MS, fetch_request};
 pub(crate) use leader::Leader;
 pub(crate) use producer::{ProduceLoad, Produced, batch, check, frame, produce, produce_one};
+pub(crate) use sink::generator_limit;
 pub(crate) use topic::{
-    create_led_topic, create_replicated_topic, create_topic, end_offsets, wait_until_served,
+    create_led_topic, create_replicated_topic, create_topic, end_offsets, set_topic_config,
+    wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

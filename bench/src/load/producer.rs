@@ -19,7 +19,7 @@ use crate::address::Address;
 use crate::connection::{Connection, Frame};
 
 /// Topic names, flexible encoding: both systems take it and it is what most clients send.
-const PRODUCE_VERSION: i16 = 9;
+pub(super) const PRODUCE_VERSION: i16 = 9;
 
 /// Every acknowledgement is for all in-sync replicas.
 const ACKS_ALL: i16 = -1;

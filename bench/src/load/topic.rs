@@ -7,11 +7,15 @@ use strandline_protocol::messages::create_partitions_request::CreatePartitionsTo
 use strandline_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
+use strandline_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
 use strandline_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, ListOffsetsRequest, MetadataRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest,
+    ListOffsetsRequest, MetadataRequest,
 };
 
 use crate::address::Address;
@@ -20,6 +24,7 @@ use crate::system::Broker;
 
 const CREATE_TOPICS_VERSION: i16 = 5;
 const CREATE_PARTITIONS_VERSION: i16 = 2;
+const ALTER_CONFIGS_VERSION: i16 = 0;
 const METADATA_VERSION: i16 = 8;
 const LIST_OFFSETS_VERSION: i16 = 5;
 
@@ -28,6 +33,10 @@ const PARTITIONS_PER_REQUEST: i32 = 10_000;
 
 /// `ListOffsets`: the end of the log.
 const LATEST: i64 = -1;
+
+/// `IncrementalAlterConfigs`: the type of the resource, and the operation.
+const TOPIC_RESOURCE: i8 = 2;
+const SET: i8 = 0;
 
 /// Longest wait until every partition of a new topic is served.
 const SERVED_TIMEOUT: Duration = Duration::from_secs(60);
@@ -125,6 +134,26 @@ fn create(bootstrap: &str, topic: CreatableTopic, partitions: i32, replicas: usi
             "only {led} of the {partitions} partitions of {name} have a leader"
         );
     }
+}
+
+/// Changes one setting of a topic.
+pub(crate) fn set_topic_config(
+    bootstrap: &str,
+    topic: &str,
+    name: &str,
+    value: &str,
+) -> Result<()> {
+    let config =
+        AlterableConfig { name: name.into(), config_operation: SET, value: Some(value.into()) };
+    let resources = vec![AlterConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: topic.into(),
+        configs: vec![config],
+    }];
+    let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+    let answer = Connection::open(bootstrap)?.call(&request, ALTER_CONFIGS_VERSION)?;
+    ensure!(answer.responses[0].error_code == 0, "set {name}: {:?}", answer.responses[0]);
+    Ok(())
 }
 
 /// Log end offset of every partition, by partition.

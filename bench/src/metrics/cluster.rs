@@ -79,10 +79,12 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 
 /// Starts a cluster that was prepared.
 pub(super) fn spawn(system: &dyn System, dir: &Path) -> Result<Vec<Broker>> {
-    let mut brokers = Vec::new();
-    for node in 0..NODES {
-        brokers.push(system.spawn_node(dir, node)?);
-    }
+    spawn_with(|node| system.spawn_node(dir, node))
+}
+
+/// Starts each node with `spawn_node`, and waits until all know each other.
+pub(super) fn spawn_with(spawn_node: impl FnMut(usize) -> Result<Broker>) -> Result<Vec<Broker>> {
+    let mut brokers = (0..NODES).map(spawn_node).collect::<Result<Vec<_>>>()?;
     for broker in &mut brokers {
         broker.wait_until_listening()?;
     }

@@ -131,7 +131,7 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
             &CONFIGS,
         )?;
         let (mut ours, mut raw) = (Vec::new(), Vec::new());
-        for _ in 0..run.pairs() {
+        for _ in 0..run.rounds() {
             raw.push(raw_gets(minio, &tiered.segments(topic)?, connections * GETS)?);
             ours.push(consume(bootstrap, topic, partitions)?.megabytes_per_second());
         }
@@ -156,7 +156,7 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
         );
         Ok(took)
     };
-    let clones = (0..run.pairs()).map(clone).collect::<Result<Vec<_>>>()?;
+    let clones = (0..run.rounds()).map(clone).collect::<Result<Vec<_>>>()?;
     let metric = format!("clone of {} GB until it is served", four as f64 / 1e9);
     rows.push(Row::new(metric, "ms", &clones, &[], Target::AtMost(1_000.0)));
     create_topic(bootstrap, TOPIC, PARTITIONS)?;
@@ -164,7 +164,7 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
     produce(bootstrap, &load(live))?;
     let p99 = || anyhow::Ok(share_of(&produce(bootstrap, &load(live))?.latencies, 0.99));
     let ratio = |_| Ok(beside_replays(bootstrap, p99)? / p99()?);
-    let ratios = (0..run.pairs()).map(ratio).collect::<Result<Vec<_>>>()?;
+    let ratios = (0..run.rounds()).map(ratio).collect::<Result<Vec<_>>>()?;
     let metric = "produce p99 while two consumers replay, against alone";
     rows.push(Row::new(metric, "ratio", &ratios, &[], Target::AtMost(1.5)));
     Ok(rows)
@@ -255,7 +255,7 @@ fn restore(run: &Run, dir: &Path, minio: &Minio) -> Result<Row> {
         std::fs::remove_dir_all(&data).context("remove the restored broker")?;
         Ok(took)
     };
-    let times = (0..run.pairs()).map(once).collect::<Result<Vec<_>>>()?;
+    let times = (0..run.rounds()).map(once).collect::<Result<Vec<_>>>()?;
     let (partitions, stored) = (grouped(usize::try_from(partitions)?), grouped(stored));
     let metric =
         format!("restore of {partitions} partitions with {stored} segments until they are served");

@@ -1,11 +1,13 @@
 //! One file per group of metrics.
 
 pub(crate) mod backlog;
+pub(crate) mod cloud;
 pub(crate) mod cluster;
 pub(crate) mod connections;
 pub(crate) mod consume;
 pub(crate) mod failover;
 pub(crate) mod growth;
+pub(crate) mod headline;
 pub(crate) mod history;
 pub(crate) mod idle;
 pub(crate) mod link;

@@ -25,7 +25,7 @@ struct Measured {
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let total = if run.quick { 512 << 20 } else { 1 << 30 };
     let (ours, theirs) = run.alternate(|system, dir| measure(system, dir, total))?;
-    let row = |metric: &str, unit: &'static str, of: fn(&Measured) -> f64, target: Target| {
+    let row = |metric: &str, unit: &'static str, of: fn(&Measured) -> f64, target: Target<'_>| {
         let ours: Vec<f64> = ours.iter().map(of).collect();
         let theirs: Vec<f64> = theirs.iter().map(of).collect();
         Row::new(metric, unit, &ours, &theirs, target)

@@ -1,0 +1,174 @@
+//! The S3 operations on objects in memory.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::http::{Request, Response};
+
+/// Clients require a time of modification, and no run is long enough for it to matter. In the future, so that no object
+/// looks like an old orphan.
+const MODIFIED_HEADER: &str = "Fri, 01 Jan 2100 00:00:00 GMT";
+const MODIFIED_XML: &str = "2100-01-01T00:00:00Z";
+
+#[derive(Debug, Default)]
+pub(super) struct Bucket {
+    objects: BTreeMap<String, Object>,
+    /// The parts of unfinished uploads, by upload id and part number.
+    uploads: HashMap<String, BTreeMap<u32, Bytes>>,
+    /// The source of entity tags and upload ids.
+    requests: u64,
+}
+
+#[derive(Debug)]
+struct Object {
+    /// Kept as they were uploaded, because joining them would cost a copy.
+    parts: Vec<Bytes>,
+    tag: String,
+}
+
+impl Bucket {
+    pub(super) fn sizes(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.objects.iter().map(|(key, object)| (key.as_str(), object.size()))
+    }
+
+    pub(super) fn handle(&mut self, request: &Request) -> Response {
+        self.requests += 1;
+        let has = |name| request.query.contains_key(name);
+        if let Some(id) = request.query.get("uploadId") {
+            return self.continue_upload(id, request).unwrap_or_else(|| error(404, "NoSuchUpload"));
+        }
+        match (request.method.as_str(), request.key.as_str()) {
+            ("GET", "") if has("list-type") => self.list(request),
+            ("POST", "") if has("delete") => self.delete_all(request),
+            (_, "") => error(501, "NotImplemented"),
+            ("POST", _) if has("uploads") => {
+                self.uploads.insert(self.requests.to_string(), BTreeMap::new());
+                xml("InitiateMultipartUploadResult", &element("UploadId", self.requests))
+            }
+            ("PUT", _) if !request.headers.contains_key("x-amz-copy-source") => self.put(request),
+            ("GET" | "HEAD", key) => match self.objects.get(key) {
+                Some(object) => object.get(request.headers.get("range")),
+                None => error(404, "NoSuchKey"),
+            },
+            ("DELETE", key) => {
+                self.objects.remove(key);
+                Response::new(204, "")
+            }
+            _ => error(501, "NotImplemented"),
+        }
+    }
+
+    fn new_tag(&self) -> String {
+        format!("\"{}\"", self.requests)
+    }
+
+    fn put(&mut self, request: &Request) -> Response {
+        let current = self.objects.get(&request.key).map(|object| &object.tag);
+        let exists = request.headers.contains_key("if-none-match") && current.is_some();
+        if exists || request.headers.get("if-match").is_some_and(|tag| Some(tag) != current) {
+            return error(412, "PreconditionFailed");
+        }
+        let object = Object { parts: vec![request.body.clone()], tag: self.new_tag() };
+        self.objects.insert(request.key.clone(), object);
+        self.stored()
+    }
+
+    fn stored(&self) -> Response {
+        Response { headers: vec![("ETag", self.new_tag())], ..Response::new(200, "") }
+    }
+
+    /// Adds a part to an upload, completes it, or aborts it.
+    fn continue_upload(&mut self, id: &str, request: &Request) -> Option<Response> {
+        match request.method.as_str() {
+            "PUT" => {
+                let number = request.query.get("partNumber")?.parse().ok()?;
+                self.uploads.get_mut(id)?.insert(number, request.body.clone());
+                Some(self.stored())
+            }
+            "POST" => {
+                let parts = self.uploads.remove(id)?.into_values().collect();
+                self.objects.insert(request.key.clone(), Object { parts, tag: self.new_tag() });
+                Some(xml("CompleteMultipartUploadResult", &element("ETag", self.new_tag())))
+            }
+            "DELETE" => self.uploads.remove(id).map(|_| Response::new(204, "")),
+            _ => Some(error(501, "NotImplemented")),
+        }
+    }
+
+    /// Everything in one page.
+    fn list(&self, request: &Request) -> Response {
+        let parameter = |name| request.query.get(name).map_or("", String::as_str);
+        let (prefix, after) = (parameter("prefix"), parameter("start-after"));
+        let (mut contents, mut folders) = (String::new(), BTreeSet::new());
+        for (key, size) in self.sizes().filter(|(key, _)| key.starts_with(prefix) && *key > after) {
+            match key[prefix.len()..].find('/').filter(|_| parameter("delimiter") == "/") {
+                Some(at) => drop(folders.insert(element("Prefix", &key[..=prefix.len() + at]))),
+                None => {
+                    let fields = element("Key", key) + &element("Size", size);
+                    contents +=
+                        &element("Contents", fields + &element("LastModified", MODIFIED_XML));
+                }
+            }
+        }
+        contents.extend(folders.iter().map(|folder| element("CommonPrefixes", folder)));
+        xml("ListBucketResult", &contents)
+    }
+
+    fn delete_all(&mut self, request: &Request) -> Response {
+        let (body, mut deleted) = (String::from_utf8_lossy(&request.body), String::new());
+        for (key, _) in body.split("<Key>").filter_map(|rest| rest.split_once("</Key>")) {
+            self.objects.remove(key);
+            deleted += &element("Deleted", element("Key", key));
+        }
+        xml("DeleteResult", &deleted)
+    }
+}
+
+impl Object {
+    fn size(&self) -> usize {
+        self.parts.iter().map(Bytes::len).sum()
+    }
+
+    fn get(&self, range: Option<&String>) -> Response {
+        let mut headers =
+            vec![("ETag", self.tag.clone()), ("Last-Modified", MODIFIED_HEADER.into())];
+        let Some(range) = range else {
+            return Response { status: 200, headers, body: self.parts.clone() };
+        };
+        let Some(Range { start, end }) = parse_range(range, self.size()) else {
+            return error(416, "InvalidRange");
+        };
+        headers.push(("Content-Range", format!("bytes {start}-{}/{}", end - 1, self.size())));
+        let (mut body, mut position) = (Vec::new(), 0);
+        for part in &self.parts {
+            let within = |at: usize| at.saturating_sub(position).min(part.len());
+            body.push(part.slice(within(start)..within(end)));
+            position += part.len();
+        }
+        Response { status: 206, headers, body }
+    }
+}
+
+fn parse_range(header: &str, size: usize) -> Option<Range<usize>> {
+    let range = match header.strip_prefix("bytes=")?.split_once('-')? {
+        ("", suffix) => size.saturating_sub(suffix.parse().ok()?)..size,
+        (first, "") => first.parse().ok()?..size,
+        (first, last) => first.parse().ok()?..size.min(last.parse::<usize>().ok()?.checked_add(1)?),
+    };
+    (!range.is_empty()).then_some(range)
+}
+
+/// The keys of a broker contain nothing that XML would have to escape.
+fn element(name: &str, content: impl std::fmt::Display) -> String {
+    format!("<{name}>{content}</{name}>")
+}
+
+fn xml(root: &str, content: &str) -> Response {
+    Response::new(200, element(root, content))
+}
+
+fn error(status: u16, code: &str) -> Response {
+    Response::new(status, element("Error", element("Code", code)))
+}

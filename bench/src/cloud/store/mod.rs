@@ -1,0 +1,140 @@
+//! An S3 endpoint in memory that is as slow as a cloud's.
+//!
+//! A real store on the same machine would spend the broker's cores on checksums and its disk on objects. This one has a
+//! single bucket, does not check signatures, and knows only the requests that a broker sends.
+
+mod bucket;
+mod http;
+
+use std::io::BufReader;
+use std::net::TcpStream;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+
+use self::bucket::Bucket;
+use self::http::Request;
+use crate::server::Server;
+
+/// From the end of a request to the first byte of its response.
+const FIRST_BYTE: Duration = Duration::from_millis(30);
+
+/// The end of the key of a segment. Other objects are manifests and backups.
+const SEGMENT: &str = ".segment";
+
+/// A running store.
+#[derive(Debug)]
+pub(crate) struct Store {
+    server: Server,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    bucket: Bucket,
+    /// From the start of the first request for a segment to the end of the last one.
+    segment_requests: Option<(Instant, Instant)>,
+}
+
+/// The segments in a store.
+#[derive(Debug)]
+pub(crate) struct Uploaded {
+    pub(crate) segments: usize,
+    pub(crate) bytes: usize,
+    /// The time of all requests for them, including those that read them back.
+    pub(crate) elapsed: Duration,
+}
+
+impl Store {
+    pub(crate) fn start() -> Result<Self> {
+        let state = Arc::<Mutex<State>>::default();
+        let shared = Arc::clone(&state);
+        Ok(Self { server: Server::start(0, move |stream| serve(&stream, &shared))?, state })
+    }
+
+    /// The value for `tier.url`.
+    pub(crate) fn url(&self) -> String {
+        format!("s3://bench/tier?endpoint=http://{}&region=us-east-1", self.server.address)
+    }
+
+    pub(crate) fn uploaded(&self) -> Uploaded {
+        let state = lock(&self.state);
+        let sizes = state.bucket.sizes().filter(|(key, _)| key.ends_with(SEGMENT));
+        let sizes: Vec<usize> = sizes.map(|(_, size)| size).collect();
+        let elapsed = state.segment_requests.map_or(Duration::ZERO, |(first, last)| last - first);
+        Uploaded { segments: sizes.len(), bytes: sizes.iter().sum(), elapsed }
+    }
+}
+
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().expect("no request panics")
+}
+
+fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
+    let mut reader = BufReader::new(stream);
+    while let Some(request) = Request::read(&mut reader)? {
+        std::thread::sleep(FIRST_BYTE);
+        let response = lock(state).bucket.handle(&request);
+        response.write(stream, request.method == "HEAD")?;
+        if request.key.ends_with(SEGMENT) {
+            let span = &mut lock(state).segment_requests;
+            let first = span.map_or(request.started, |(first, _)| first.min(request.started));
+            *span = Some((first, Instant::now()));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::TryStreamExt as _;
+    use object_store::aws::{AmazonS3, AmazonS3Builder};
+    use object_store::path::Path;
+    use object_store::{Error, ObjectStore as _, ObjectStoreExt as _, PutMode};
+
+    use super::*;
+
+    fn client(store: &Store) -> AmazonS3 {
+        AmazonS3Builder::new()
+            .with_endpoint(format!("http://{}", store.server.address))
+            .with_allow_http(true)
+            .with_region("us-east-1")
+            .with_bucket_name("bench")
+            .with_access_key_id("any")
+            .with_secret_access_key("any")
+            .build()
+            .unwrap()
+    }
+
+    #[tokio::test]
+    async fn object_in_parts_is_read_by_range_and_counted() {
+        let store = Store::start().unwrap();
+        let (client, key) = (client(&store), Path::from("a b/0.segment"));
+        let mut upload = client.put_multipart(&key).await.unwrap();
+        let (first, second) = (upload.put_part("hello ".into()), upload.put_part("world".into()));
+        second.await.unwrap();
+        first.await.unwrap();
+        upload.complete().await.unwrap();
+        client.put(&Path::from("manifest"), "other".into()).await.unwrap();
+        assert_eq!(client.get_range(&key, 4..8).await.unwrap(), "o wo");
+        assert_eq!(client.head(&key).await.unwrap().size, 11);
+        let uploaded = store.uploaded();
+        assert_eq!((uploaded.segments, uploaded.bytes), (1, 11));
+    }
+
+    #[tokio::test]
+    async fn objects_are_created_once_listed_and_deleted() {
+        let store = Store::start().unwrap();
+        let (client, key, prefix) = (client(&store), Path::from("a/b/c"), Path::from("a"));
+        let create = || client.put_opts(&key, "x".into(), PutMode::Create.into());
+        create().await.unwrap();
+        assert!(matches!(create().await, Err(Error::AlreadyExists { .. })));
+        let listed: Vec<_> = client.list(Some(&prefix)).try_collect().await.unwrap();
+        assert_eq!(listed.iter().map(|object| &object.location).collect::<Vec<_>>(), [&key]);
+        let folders = client.list_with_delimiter(Some(&prefix)).await.unwrap();
+        assert_eq!(folders.common_prefixes, [Path::from("a/b")]);
+        client.delete(&key).await.unwrap();
+        assert!(matches!(client.head(&key).await, Err(Error::NotFound { .. })));
+    }
+}
