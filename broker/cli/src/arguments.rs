@@ -5,9 +5,11 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use strandline_client::{ACKS_ALL, ACKS_LEADER};
 use strandline_protocol::compression::Codec;
 
 mod access;
+mod bench;
 mod erasure;
 mod filter;
 mod link;
@@ -20,6 +22,7 @@ mod tier;
 mod usage;
 
 pub(super) use self::access::*;
+pub(super) use self::bench::Bench;
 pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
@@ -56,6 +59,11 @@ pub(super) enum Command {
     Consume(Consume),
     /// Replay part of a topic's history into another topic or a file, at any speed
     Replay(Replay),
+    /// Measure the throughput and latency of this or any other Kafka-compatible cluster
+    ///
+    /// Creates a temporary topic, writes to it, reads every record back, and deletes the topic.
+    /// Exits with status 0 only if records were acknowledged and none of them is missing.
+    Bench(Bench),
     /// List, describe, reset and delete consumer groups
     Group(Group),
     /// Create, list and delete users
@@ -422,6 +430,16 @@ pub(super) enum Acks {
     All,
     #[value(name = "1", alias = "leader")]
     Leader,
+}
+
+impl Acks {
+    /// The value in a Produce request.
+    pub(super) fn code(self) -> i16 {
+        match self {
+            Self::All => ACKS_ALL,
+            Self::Leader => ACKS_LEADER,
+        }
+    }
 }
 
 /// Human-readable or machine-readable format.

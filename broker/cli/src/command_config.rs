@@ -47,6 +47,12 @@ impl CommandConfig {
 
 impl Bootstrap {
     pub(super) async fn connect(&self) -> Result<Client> {
+        let (address, options) = self.resolve()?;
+        Ok(Client::connect(&address, options).await?)
+    }
+
+    /// The bootstrap servers, and the options for connections to the cluster.
+    pub(super) fn resolve(&self) -> Result<(String, ClientOptions)> {
         let profile = self.config.selected_profile(self.bootstrap.as_deref())?;
         let (properties, security) = self.config.read(&profile)?;
         let of_profile = Some(&*profile.bootstrap).filter(|address| !address.is_empty());
@@ -55,8 +61,7 @@ impl Bootstrap {
         let is_named = self.config.command_config.is_some() && self.config.profile.is_none();
         let others = if is_named { of_file.or(of_profile) } else { of_profile.or(of_file) };
         let address = self.bootstrap.as_deref().or(others).unwrap_or(BOOTSTRAP);
-        let options = ClientOptions { security, ..ClientOptions::default() };
-        Ok(Client::connect(address, options).await?)
+        Ok((address.to_owned(), ClientOptions { security, ..ClientOptions::default() }))
     }
 
     /// The options, after a space, with which a suggested command reaches the same brokers.

@@ -9,6 +9,7 @@ mod acl;
 mod add_scram;
 mod admin;
 mod arguments;
+mod bench;
 mod cluster;
 mod cluster_drain;
 mod command_config;
@@ -114,6 +115,7 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Produce(produce) => client(produce::run(produce)),
         Command::Consume(consume) => client(consume::run(consume)),
         Command::Replay(replay) => client(replay::run(replay)),
+        Command::Bench(bench) => bench::run(&bench),
         Command::Group(group) => client(group::run(group)),
         Command::User(user) => client(user::run(user)),
         Command::Acl(acl) => client(acl::run(acl)),

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use strandline_admin::partitioner::by_key;
-use strandline_client::{ACKS_ALL, ACKS_LEADER, Client, ClientError};
+use strandline_client::{Client, ClientError};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 use strandline_protocol::compression::Codec;
@@ -14,7 +14,7 @@ use strandline_protocol::record_batch::RecordBatchBuilder;
 use strandline_resources::random_bytes;
 
 use super::answer::check_partition;
-use super::arguments::{Acks, Bootstrap, DataFormat, Produce};
+use super::arguments::{Bootstrap, DataFormat, Produce};
 use super::lines::{Format, Lines};
 use super::output::{assignment, note};
 use super::progress::Progress;
@@ -152,10 +152,7 @@ struct Batches<'a> {
 impl<'a> Batches<'a> {
     fn new(client: &'a Client, arguments: &'a Produce, partitions: Vec<i32>) -> Self {
         let codec = arguments.compression;
-        let acks = match arguments.acks {
-            Acks::All => ACKS_ALL,
-            Acks::Leader => ACKS_LEADER,
-        };
+        let acks = arguments.acks.code();
         let open = partitions.iter().map(|_| RecordBatchBuilder::new(codec)).collect();
         let Produce { topic, bootstrap, .. } = arguments;
         Self { client, codec, acks, bootstrap, topic, partitions, open }

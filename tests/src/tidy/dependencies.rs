@@ -12,6 +12,7 @@ const ORDER: &[&str] = &[
     "strandline-codegen",
     "strandline-auth",
     "strandline-client",
+    "strandline-load",
     "strandline-admin-api",
     "strandline-transport",
     "strandline-log",

@@ -1,6 +1,7 @@
 //! `admin`: the admin API, and who may use the admin port.
 
 mod api;
+mod bench;
 mod forms;
 mod guard;
 mod logins;
@@ -23,6 +24,7 @@ pub(crate) const SUITE: Suite = Suite {
         "broker/admin",
         "broker/cli",
         "broker/console",
+        "broker/load",
         "broker/security",
         "broker/src/admin",
         "tests/src/suites/admin",

@@ -8,6 +8,7 @@ use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
 
 use super::api::{Api, TIMEOUT};
+use super::bench;
 use crate::suite::Run;
 
 const NONE: Value = Value::Null;
@@ -23,6 +24,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("errors are problem details", problems(&apis[0]));
     run.check("objects are listed in pages", objects(&apis[0]));
     run.check("any broker answers for the others", any_broker(&apis));
+    run.check("bench measures, and cleans up", bench::run(&apis[0], &cluster.address(1)?));
     run.check("a drain outlives its command, and is cancelled", drain(&apis));
     run.check("the cluster stops", cluster.stop());
     Ok(())
