@@ -13,8 +13,15 @@ impl TenantRestoration<'_> {
         let entry = self.suspended_entry().map_err(refused)?;
         let undo_at_ms = entry.restore.map_or(saved_ms, |earlier| earlier.undo_at_ms);
         let restore = UnfinishedRestore { at_ms: self.request.at_ms, undo_at_ms };
-        let marked = self.put(entry, Some(restore)).await;
-        marked.map(|()| restore).map_err(|error| refused(error.to_string()))
+        match self.put(entry, Some(restore)).await {
+            Ok(()) => Ok(restore),
+            // The marker may still be committed, and the tenant cannot be resumed then.
+            Err(error @ (ProposeError::TimedOut | ProposeError::Stopped)) => {
+                let (reason, at_ms) = (error.to_string(), restore.at_ms);
+                Err(TenantRestoreError::Incomplete { reason, at_ms, undo_at_ms })
+            }
+            Err(error) => Err(refused(error.to_string())),
+        }
     }
 
     pub(super) async fn mark_finished(&self, restore: UnfinishedRestore) -> Result<(), String> {

@@ -173,7 +173,7 @@ pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
     let limits =
         assignments(&cx.lines("limits")).map_err(|error| Error::invalid(error.to_string()))?;
     cx.api().call(AlterTenant { tenant, plan, limits, administrators: None }).await?;
-    Ok(done(cx, "The limits now apply on all brokers.", with_limits(cx, "alter")))
+    Ok(done(cx, "The limits are saved.", with_limits(cx, "alter")))
 }
 
 pub(super) fn suspend_form(cx: &Context<'_>) -> Result<Page> {
