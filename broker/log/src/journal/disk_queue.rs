@@ -42,8 +42,7 @@ impl DiskQueue {
     }
 
     pub(super) fn submit(&mut self, core: &JournalCore, write: GroupWrite) {
-        let is_large =
-            write.bytes.len() >= core.store.options.group_bytes / 8 && *super::writer::X_AHEAD;
+        let is_large = write.bytes.len() >= core.store.options.group_bytes / 8;
         match &mut self.thread {
             Some(thread) if self.deferred.is_empty() && (is_large || thread.submitted > 0) => {
                 thread.submitted += 1;

@@ -44,10 +44,6 @@ const STALLED_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the writer polls for the next entry before it sleeps, as long as entries have come
 /// that quickly. Waking it would take a fifth of the time of a small request.
 const POLL_MAX: Duration = Duration::from_micros(200);
-pub(super) static X_AHEAD: std::sync::LazyLock<bool> =
-    std::sync::LazyLock::new(|| std::env::var_os("X_NO_AHEAD").is_none());
-static X_POLL: std::sync::LazyLock<bool> =
-    std::sync::LazyLock::new(|| std::env::var_os("X_NO_POLL").is_none());
 
 /// What a step did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,7 +109,7 @@ impl Writer {
     pub(crate) fn run(mut self, core: &JournalCore) -> Self {
         let (mut stalled, mut idle_since) = (None, Instant::now());
         while core.queue.wait(stalled) && !core.is_stopped() {
-            let polls = idle_since.elapsed() < POLL_MAX && *X_POLL;
+            let polls = idle_since.elapsed() < POLL_MAX;
             let mut progress = self.step(core);
             while progress == Progress::Made {
                 core.set_stalled(false);
