@@ -101,6 +101,8 @@ impl Node {
             format!("tier.url={}", store.display()),
             format!("listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl}"),
             format!("admin.listener={}", self.ports.admin()),
+            // Brokers need not agree on this number.
+            format!("cluster.replication.connections={}", self.id.rem_euclid(3) + 1),
         ];
         let shared = self.dir.with_file_name(SETTINGS_FILE);
         Ok(strandline(words)?.arg("--config").arg(shared).args(set(&own)))
