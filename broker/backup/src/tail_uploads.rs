@@ -61,7 +61,7 @@ impl TailUploads {
         Self { host, metadata, tier, clock, uploading: tokio::sync::Mutex::default() }
     }
 
-    /// Total bytes written to the journal. While this is unchanged, there is nothing new to upload.
+    /// Total bytes written to the journal. While this is unchanged, no records have arrived.
     #[must_use]
     pub fn written_bytes(&self) -> u64 {
         self.host.journal_bytes()
@@ -72,6 +72,7 @@ impl TailUploads {
     pub async fn run(self: Arc<Self>, interval: Duration, stop: CancellationToken) {
         // What the broker had at its start is uploaded too, and everything again for a new store.
         let (mut checks, mut written, mut store_id) = (0, 0, None);
+        let mut is_complete = false;
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
@@ -80,13 +81,19 @@ impl TailUploads {
             checks += 1;
             let now = (self.host.journal_bytes(), Some(self.metadata.topology().tier_store_id));
             let is_due = checks >= SIZE_CHECKS_PER_INTERVAL || now.0 - written >= OBJECT_BYTES;
-            if now == (written, store_id) || !is_due {
+            if (is_complete && now == (written, store_id)) || !is_due {
                 continue;
             }
+            // A high watermark can move without a further write, so its records need another upload.
+            let is_committed = |led: Arc<Partition>| {
+                let end_offset = led.log().log_end_offset();
+                led.high_watermark() >= end_offset
+            };
+            let takes_all = self.host.led_partitions().into_iter().all(is_committed);
             tokio::select! {
                 () = stop.cancelled() => return,
                 uploaded = self.upload() => match uploaded {
-                    Ok(_) => (checks, (written, store_id)) = (0, now),
+                    Ok(_) => (checks, (written, store_id), is_complete) = (0, now, takes_all),
                     Err(error) => self.tier.report(None, &error),
                 }
             }

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
+use strandline_client::ACKS_LEADER;
 use strandline_harness::batch::batch;
 use strandline_harness::command::Cmd;
 use strandline_harness::wire::Wire;
@@ -9,7 +10,7 @@ use strandline_protocol::ErrorCode;
 
 use super::node::{Node, strandline};
 use super::site::{Objects, Site};
-use super::topic::{NOT_TIERED, SEALED, Topic};
+use super::topic::{self, NOT_TIERED, SEALED, Topic};
 use super::{eventually, manual};
 
 const BROKERS: usize = 3;
@@ -75,6 +76,39 @@ pub(super) fn deleted_within_batch(site: &mut Site) -> Result<()> {
     let start = eventually(|| leader.wire()?.list_offset("cut", 0, EARLIEST))?;
     ensure!(start == 5, "on the new replica the log starts at {start}");
     Ok(())
+}
+
+/// The high watermark moves after the last write to the leader's journal has been uploaded.
+pub(super) fn committed_late(site: &mut Site) -> Result<()> {
+    // A restore point would upload the records too.
+    site.set("tier.restore.interval", "3600000");
+    let mut nodes = found(site)?;
+    site.wait_for_new("point", &Objects::new())?;
+    let ids = nodes.iter().map(Node::id).collect::<Result<Vec<_>>>()?;
+    let create = |name: &str, replicas: &[i32]| {
+        let minimum = replicas.len().to_string();
+        eventually(|| {
+            let (mut wire, configs) = (nodes[0].wire()?, [("min.insync.replicas", &*minimum)]);
+            let exists = wire.placements(name).map(drop);
+            exists.or_else(|_| wire.create_topic_at(name, &[replicas], &configs))
+        })
+    };
+    create("held", &ids)?;
+    create("free", &ids[..1])?;
+    Topic("held").write(&nodes[0], "first")?;
+    let is_stored = |text| {
+        eventually(|| site.find(text)?.pop().with_context(|| format!("the store lacks `{text}`")))
+    };
+    nodes[2].kill()?;
+    eventually(|| {
+        nodes[0].with_client(async |client| {
+            Ok(client.produce_with_acks("held", 0, topic::batch("late")?, ACKS_LEADER).await?)
+        })
+    })?;
+    Topic("free").write(&nodes[0], "witness")?;
+    is_stored("witness-0")?;
+    nodes[2].start()?;
+    is_stored("late-0").map(drop)
 }
 
 /// The only broker that is left was down while the others uploaded more records.

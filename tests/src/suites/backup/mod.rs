@@ -35,11 +35,12 @@ pub(crate) const SUITE: Suite = Suite {
 type Check = fn(&mut Site) -> Result<()>;
 
 /// The longest come first.
-const CHECKS: [(&str, Check); 17] = [
+const CHECKS: [(&str, Check); 18] = [
     ("a destroyed cluster gets its replicas back", clusters::destroyed),
     ("older disks reject writes until they are adopted", clusters::older_disks),
     ("a stale survivor recovers what was uploaded", clusters::stale_survivor),
     ("a new replica starts inside a batch", clusters::deleted_within_batch),
+    ("records that are committed late are uploaded", clusters::committed_late),
     ("the number of objects levels off", growth::levels_off),
     ("an undeleted copy keeps a transaction of the source", links::undeleted),
     ("a cutover is restored", links::cut_over),

@@ -29,7 +29,7 @@ const LATEST_TIERED: i64 = -5;
 pub(super) struct Topic(pub(super) &'static str);
 
 /// A batch whose values begin with `text`.
-fn batch(text: &str) -> Result<Bytes> {
+pub(super) fn batch(text: &str) -> Result<Bytes> {
     let now = i64::try_from(UNIX_EPOCH.elapsed()?.as_millis())?;
     let mut builder = RecordBatchBuilder::new(Codec::None);
     for key in 0..RECORDS {
