@@ -106,7 +106,7 @@ async fn fetch(load: &Load, connections: &Connections, positions: &mut [Position
     for data in response.responses.iter().flat_map(|topic| &topic.partitions) {
         let partition = data.partition_index;
         // The other partitions continue while one has no leader.
-        result = result.and(check(data.error_code, None));
+        result = result.and_then(|()| check(data.error_code, None));
         if let (Some(records), Some(offset)) = (&data.records, offsets.get_mut(&partition)) {
             let read = read(load, records, offset);
             read.with_context(|| format!("partition {partition} is damaged at offset {offset}"))?;

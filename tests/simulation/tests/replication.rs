@@ -56,7 +56,11 @@ fn broken_rules_are_noticed() {
 #[test]
 fn broken_metadata_are_noticed() {
     for sabotage in Sabotage::ALL {
-        let found = (0..5_000).find_map(|seed| run(seed, Some(sabotage)).err());
-        assert!(found.is_some(), "{sabotage:?} was not found");
+        // `SameSessionNumbers` needs a late frame from a former leader, which few histories have.
+        let found = (0..50_000).find(|seed| run(*seed, Some(sabotage)).is_err());
+        println!(
+            "{sabotage:?}, seed {}",
+            found.unwrap_or_else(|| panic!("{sabotage:?} was not found"))
+        );
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn run(api: &Api, bootstrap: &str) -> Result<()> {
     temporary_topic(bootstrap)?;
     existing_topic(api, bootstrap)?;
     interrupted(bootstrap)?;
-    refuses(bench(bootstrap, "--set max.message.bytes=2000")?, "MESSAGE_TOO_LARGE")?;
+    rejected_batches(bootstrap)?;
     refuses(bench(bootstrap, "--topic absent")?, "UNKNOWN_TOPIC_OR_PARTITION")?;
     refuses(bench(bootstrap, "--in-flight 65")?, "--in-flight must be between 1 and 64")?;
     wait_until("no topic of a run is left", TIMEOUT, || {
@@ -60,6 +60,15 @@ fn existing_topic(api: &Api, bootstrap: &str) -> Result<()> {
     let offsets = api.column("/v1/topics/measured/partitions", "offsets")?;
     ensure!(offsets[0]["end"] == written + records, "{offsets:?} after {written} and {records}");
     api.expect(204, "DELETE /v1/topics/measured", &Value::Null).map(drop)
+}
+
+/// The error follows the lines about the temporary topic.
+fn rejected_batches(bootstrap: &str) -> Result<()> {
+    let finished = bench(bootstrap, "--set max.message.bytes=2000")?.finish()?;
+    let (code, said) = (finished.status.and_then(|status| status.code()), finished.all());
+    let names_error = said.trim().lines().last().is_some_and(|l| l.contains("MESSAGE_TOO_LARGE"));
+    ensure!(code == Some(1) && names_error, "{code:?}: {said}");
+    Ok(())
 }
 
 fn interrupted(bootstrap: &str) -> Result<()> {
