@@ -71,29 +71,28 @@ impl TailUploads {
     /// cancelled.
     pub async fn run(self: Arc<Self>, interval: Duration, stop: CancellationToken) {
         // What the broker had at its start is uploaded too, and everything again for a new store.
-        let (mut checks, mut written, mut store_id) = (0, 0, None);
-        let mut is_complete = false;
+        let (mut checks, mut written, mut stored) = (0, 0, None);
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = tokio::time::sleep(interval / SIZE_CHECKS_PER_INTERVAL) => {}
             }
             checks += 1;
-            let now = (self.host.journal_bytes(), Some(self.metadata.topology().tier_store_id));
+            let now = (self.host.journal_bytes(), self.metadata.topology().tier_store_id);
             let is_due = checks >= SIZE_CHECKS_PER_INTERVAL || now.0 - written >= OBJECT_BYTES;
-            if (is_complete && now == (written, store_id)) || !is_due {
+            if stored == Some(now) || !is_due {
                 continue;
             }
-            // A high watermark can move without a further write, so its records need another upload.
+            // Records above a high watermark need another upload, even if nothing more is written.
             let is_committed = |led: Arc<Partition>| {
                 let end_offset = led.log().log_end_offset();
                 led.high_watermark() >= end_offset
             };
-            let takes_all = self.host.led_partitions().into_iter().all(is_committed);
+            let is_complete = self.host.led_partitions().into_iter().all(is_committed);
             tokio::select! {
                 () = stop.cancelled() => return,
                 uploaded = self.upload() => match uploaded {
-                    Ok(_) => (checks, (written, store_id), is_complete) = (0, now, takes_all),
+                    Ok(_) => (checks, written, stored) = (0, now.0, is_complete.then_some(now)),
                     Err(error) => self.tier.report(None, &error),
                 }
             }
