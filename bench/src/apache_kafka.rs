@@ -25,7 +25,7 @@ const JAVA_OPTIONS: [&str; 7] = [
 ];
 
 /// Apache Kafka, assembled.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct ApacheKafka {
     jars: PathBuf,
     java: PathBuf,

@@ -159,14 +159,17 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// Measures, prints the table to standard output and writes the JSON file.
 pub(crate) fn run(options: &Options) -> Result<()> {
     std::fs::create_dir_all(&options.dir)?;
-    let kafka = options.against.is_none().then(ApacheKafka::assemble).transpose()?;
+    let (other, flushed): (Box<dyn System>, _) = match &options.against {
+        Some(binary) => (Box::new(Strandline::build_of(binary.clone())), None),
+        None => {
+            let kafka = ApacheKafka::assemble()?;
+            (Box::new(kafka.clone()), Some(kafka.with_flush()))
+        }
+    };
     let run = Run {
         strandline: Strandline::build()?,
-        flushed: kafka.map(ApacheKafka::with_flush),
-        other: match &options.against {
-            Some(binary) => Box::new(Strandline::build_of(binary.clone())),
-            None => Box::new(ApacheKafka::assemble()?),
-        },
+        other,
+        flushed,
         dir: options.dir.clone(),
         quick: options.quick,
     };

@@ -24,7 +24,7 @@ use crate::system::Broker;
 
 const CREATE_TOPICS_VERSION: i16 = 5;
 const CREATE_PARTITIONS_VERSION: i16 = 2;
-const ALTER_CONFIGS_VERSION: i16 = 0;
+const ALTER_CONFIGS_VERSION: i16 = 1;
 const METADATA_VERSION: i16 = 8;
 const LIST_OFFSETS_VERSION: i16 = 5;
 
@@ -138,7 +138,7 @@ fn create(bootstrap: &str, topic: CreatableTopic, partitions: i32, replicas: usi
 
 /// Changes one setting of a topic.
 pub(crate) fn set_topic_config(
-    bootstrap: &str,
+    connection: &mut Connection,
     topic: &str,
     name: &str,
     value: &str,
@@ -151,7 +151,7 @@ pub(crate) fn set_topic_config(
         configs: vec![config],
     }];
     let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-    let answer = Connection::open(bootstrap)?.call(&request, ALTER_CONFIGS_VERSION)?;
+    let answer = connection.call(&request, ALTER_CONFIGS_VERSION)?;
     ensure!(answer.responses[0].error_code == 0, "set {name}: {:?}", answer.responses[0]);
     Ok(())
 }

@@ -12,6 +12,7 @@ use super::produce::{PARTITIONS, load};
 use super::{TOPIC, cluster};
 use crate::cloud::{Network, SlowDisk, Store};
 use crate::compare::Run;
+use crate::connection::Connection;
 use crate::load::{
     Crowd, ProduceLoad, create_replicated_topic, produce, set_topic_config, wait_until_served,
 };
@@ -106,7 +107,7 @@ fn rates(run: &Run, system: &dyn System, dir: &Path, disk: &SlowDisk) -> Result<
         highest = highest.max(produce(bootstrap, &pass)?.megabytes_per_second());
     }
     ensure!(store.uploaded().segments == 0, "segments were uploaded despite {UPLOADS_DISABLED}");
-    set_topic_config(bootstrap, TOPIC, UPLOADS_DISABLED, "false")?;
+    set_topic_config(&mut Connection::open(bootstrap)?, TOPIC, UPLOADS_DISABLED, "false")?;
     let (sealed, admin) = (segments_per_partition * pass.partitions.len(), admin_address(dir)?);
     wait_until("all sealed segments are uploaded", UPLOAD_TIMEOUT, || {
         Ok(store.uploaded().segments >= sealed

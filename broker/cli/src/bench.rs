@@ -11,11 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::arguments::{Bench, DataFormat};
 use super::descriptors;
-use super::output::{json, line, note};
-
-/// The exit statuses after SIGINT and SIGTERM, as shells have them.
-const INTERRUPTED: u8 = 130;
-const TERMINATED: u8 = 143;
+use super::output::{INTERRUPTED, TERMINATED, json, line, note};
 
 pub(super) fn run(arguments: &Bench) -> Result<ExitCode> {
     descriptors::make_room();

@@ -12,15 +12,12 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::admin::AdminPort;
 use super::arguments::{self, DataFormat, OperationCommand};
-use super::output::{self, changed, note, table};
+use super::output::{self, INTERRUPTED, changed, note, table};
 use super::progress::ProgressLine;
 use super::{link, tier, tier_drill};
 
 /// Time between two updates for work in this process.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
-
-/// The exit status after Ctrl-C, as shells have it.
-const INTERRUPTED: i32 = 130;
 
 pub(super) async fn run(arguments: arguments::Operation) -> Result<()> {
     let admin = AdminPort::new(arguments.admin, &arguments.config)?;
@@ -125,7 +122,7 @@ pub(super) async fn follow_with(
                 if interrupt == Interrupt::Leaves {
                     display.line.clear();
                     note(format!("The operation continues; {hint}"));
-                    std::process::exit(INTERRUPTED);
+                    std::process::exit(INTERRUPTED.into());
                 }
                 admin.call(CancelOperation { id: id.clone() }).await
             }

@@ -9,6 +9,10 @@ use strandline_client::ClientError;
 
 use super::arguments::{BOOTSTRAP, DataFormat};
 
+/// The exit statuses that shells use for SIGINT and SIGTERM.
+pub(super) const INTERRUPTED: u8 = 130;
+pub(super) const TERMINATED: u8 = 143;
+
 /// Prints a line of the result.
 ///
 /// # Errors

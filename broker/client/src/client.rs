@@ -26,9 +26,10 @@ pub const EARLIEST: i64 = -2;
 /// `ListOffsets`: the high watermark.
 pub const LATEST: i64 = -1;
 
-/// Last versions with topic names; later ones have ids.
-const PRODUCE_BY_NAME: i16 = 12;
-const FETCH_BY_NAME: i16 = 12;
+/// The last version of Produce with topic names; later ones have ids.
+pub const PRODUCE_BY_NAME: i16 = 12;
+/// The last version of Fetch with topic names.
+pub const FETCH_BY_NAME: i16 = 12;
 
 /// Attempts of a request that fails with a retriable error: leaders and coordinators move.
 const ATTEMPTS_MAX: u32 = 20;

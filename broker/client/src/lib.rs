@@ -22,7 +22,10 @@ mod versions;
 mod whole_batches;
 
 pub use aws_iam::AwsIam;
-pub use client::{ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, Fetched, LATEST};
+pub use client::{
+    ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, FETCH_BY_NAME, Fetched, LATEST,
+    PRODUCE_BY_NAME,
+};
 pub use client_properties::ClientProperties;
 pub use confinement::Confinement;
 pub use connection::Connection;

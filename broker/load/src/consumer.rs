@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, Error, Result};
 use futures::future::join_all;
-use strandline_client::whole_batches;
+use strandline_client::{FETCH_BY_NAME, whole_batches};
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -19,9 +19,6 @@ use crate::leaders::Connections;
 use crate::load::Load;
 use crate::schedule::Due;
 use crate::tally::Tally;
-
-/// The last version of Fetch with topic names.
-const FETCH_BY_NAME: i16 = 12;
 
 /// Short, because a leader change takes effect only when all fetches have returned.
 const WAIT_MS: i32 = 100;

@@ -2,48 +2,43 @@
 
 use crate::report::Latency;
 
-/// Each power of two is divided into 2^7 buckets.
-const PRECISION_BITS: u32 = 7;
-const BUCKETS: usize = ((u64::BITS - PRECISION_BITS + 1) as usize) << PRECISION_BITS;
+/// Decimal digits of a value that are kept.
+const SIGNIFICANT_DIGITS: u8 = 2;
 
 /// Counts of values in nanoseconds.
 #[derive(Debug)]
 pub(crate) struct Histogram {
-    counts: Vec<u64>,
-    total: u64,
+    counts: hdrhistogram::Histogram<u64>,
+    /// Exact, unlike the maximum of `counts`.
     max: u64,
 }
 
 impl Default for Histogram {
     fn default() -> Self {
-        Self { counts: vec![0; BUCKETS], total: 0, max: 0 }
+        let counts = hdrhistogram::Histogram::new_with_max(u64::MAX, SIGNIFICANT_DIGITS);
+        Self { counts: counts.expect("the bounds are valid"), max: 0 }
     }
 }
 
 impl Histogram {
     pub(crate) fn record(&mut self, value: u64, count: u64) {
-        let shift = (value | 1).ilog2().saturating_sub(PRECISION_BITS);
-        self.counts[((shift as usize) << PRECISION_BITS) + (value >> shift) as usize] += count;
-        self.total += count;
+        self.counts.saturating_record_n(value, count);
         self.max = self.max.max(value);
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
-        for (count, more) in self.counts.iter_mut().zip(&other.counts) {
-            *count += more;
-        }
-        self.total += other.total;
+        self.counts += &other.counts;
         self.max = self.max.max(other.max);
     }
 
     pub(crate) fn total(&self) -> u64 {
-        self.total
+        self.counts.len()
     }
 
     /// The usual percentiles; `None` without values.
     pub(crate) fn latency(&self) -> Option<Latency> {
         let milliseconds = |per_mille| (self.percentile(per_mille) as f64 / 1e3).round() / 1e3;
-        (self.total > 0).then(|| Latency {
+        (self.total() > 0).then(|| Latency {
             p50: milliseconds(500),
             p95: milliseconds(950),
             p99: milliseconds(990),
@@ -54,16 +49,10 @@ impl Histogram {
 
     /// Rounds up to the end of a bucket, so that no latency looks better than it was.
     fn percentile(&self, per_mille: u64) -> u64 {
-        let rank = (self.total * per_mille).div_ceil(1000);
-        let mut seen = 0;
-        let reaches_rank = |count: &u64| {
-            seen += count;
-            seen >= rank
-        };
-        let bucket = self.counts.iter().position(reaches_rank).unwrap_or(BUCKETS - 1);
-        let shift = (bucket >> PRECISION_BITS).saturating_sub(1);
-        let start = ((bucket - (shift << PRECISION_BITS)) as u64) << shift;
-        (start | ((1 << shift) - 1)).min(self.max)
+        match per_mille {
+            1000 => self.max,
+            _ => self.counts.value_at_quantile(per_mille as f64 / 1e3).min(self.max),
+        }
     }
 }
 

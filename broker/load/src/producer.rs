@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
+use strandline_client::PRODUCE_BY_NAME;
 use strandline_protocol::clock::Clock as _;
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::ProduceRequest;
@@ -17,9 +18,6 @@ use crate::load::Load;
 use crate::schedule::Due;
 use crate::tally::Tally;
 use crate::topic::TIMEOUT_MS;
-
-/// The last version of Produce with topic names.
-const PRODUCE_BY_NAME: i16 = 12;
 
 pub(crate) async fn run(load: Arc<Load>, connections: Arc<Connections>, lane: usize) -> Result<()> {
     let mut random = random();

@@ -51,14 +51,11 @@ impl Request {
             pace.wait_for(step.len());
         }
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let pairs = query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-        let pair =
-            |(name, value): (&str, &str)| Ok((name.into(), decode(&value.replace('+', " "))?));
         Ok(Some(Self {
             started,
             method: method.to_owned(),
             key: decode(path.splitn(3, '/').nth(2).unwrap_or_default())?,
-            query: pairs.map(pair).collect::<Result<_>>()?,
+            query: form_urlencoded::parse(query.as_bytes()).into_owned().collect(),
             headers,
             body: body.into(),
         }))

@@ -9,26 +9,20 @@ use bytes::Bytes;
 use serde_json::json;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 use strandline_protocol::compression::Codec;
-use strandline_protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_protocol::messages::{
-    DeleteTopicsRequest, FetchRequest, IncrementalAlterConfigsRequest, MetadataRequest,
-    OffsetCommitRequest, ProduceRequest,
+    DeleteTopicsRequest, FetchRequest, MetadataRequest, OffsetCommitRequest, ProduceRequest,
 };
 use strandline_protocol::record_batch::RecordBatchBuilder;
 
 use super::site::{Site, create_topic};
 use crate::connection::{Connection, Frame};
-use crate::load::{FETCH_VERSION, batch, check, fetch_request, frame};
+use crate::load::{FETCH_VERSION, batch, check, fetch_request, frame, set_topic_config};
 use crate::metrics::TOPIC;
 
 const PARTITIONS: i32 = 4;
-
-const TOPIC_RESOURCE: i8 = 2;
 
 /// How long a client waits after a refused login or a closed connection.
 const BACKOFF: Duration = Duration::from_millis(50);
@@ -124,20 +118,7 @@ impl Abuse {
 }
 
 fn set_compression(connection: &mut Connection, codec: &str) -> Result<()> {
-    let config = AlterableConfig {
-        name: "compression.type".into(),
-        config_operation: 0,
-        value: Some(codec.into()),
-    };
-    let topic = AlterConfigsResource {
-        resource_type: TOPIC_RESOURCE,
-        resource_name: TOPIC.into(),
-        configs: vec![config],
-    };
-    let request = IncrementalAlterConfigsRequest { resources: vec![topic], validate_only: false };
-    let answer = connection.call(&request, 1)?;
-    anyhow::ensure!(answer.responses[0].error_code == 0, "compression.type: {answer:?}");
-    Ok(())
+    set_topic_config(connection, TOPIC, "compression.type", codec)
 }
 
 fn write(connection: &mut Connection, batch: Option<&Bytes>) -> Result<()> {

@@ -90,11 +90,8 @@ impl AlignedBuffer {
     /// when the last slice is dropped, or at once if there is so little in it that it is copied.
     #[must_use]
     pub fn freeze(self) -> (Bytes, usize) {
-        if self.len <= COPIED_MAX {
-            return (Bytes::copy_from_slice(self.as_ref()), self.len);
-        }
-        let kept = self.memory.len();
-        (Bytes::from_owner(self), kept)
+        let len = self.len;
+        self.freeze_for_write(len).1
     }
 
     /// All bytes for a direct write, and the first `len` of them as [`freeze`](Self::freeze) shares

@@ -55,7 +55,7 @@ impl OpenFile {
         GroupWrite { file, handle, direct: self.direct, position, bytes }
     }
 
-    /// Counts a group that is to be written; answers where it goes.
+    /// Reserves space for a group, and returns its position.
     pub(super) fn advance(&mut self, store: &Store, group: &Group) -> u64 {
         let position = self.builder.position;
         self.builder.position += group.buffer.len() as u64;

@@ -42,7 +42,7 @@ use crate::store::space::FilePurpose;
 const STALLED_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long the writer polls for the next entry before it sleeps, as long as entries have come
-/// that quickly. Waking it would take a fifth of the time of a small request.
+/// that quickly. This saves a wake-up per small request.
 const POLL_MAX: Duration = Duration::from_micros(200);
 
 /// What a step did.

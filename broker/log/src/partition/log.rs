@@ -19,7 +19,7 @@ use crate::error::LogError;
 use crate::format::run::Run;
 use crate::options::PartitionLogOptions;
 
-/// Hears how far the writer has got with a log. Called by the writer thread for each group, once
+/// Is notified of the writer's progress in a log. Called by the writer thread for each group, once
 /// per touched log: it must return quickly.
 pub trait LogObserver: Send + Sync {
     /// [`PartitionLog::read_for_follower`] returns everything below `end_offset`, although it is not
@@ -185,7 +185,7 @@ impl PartitionLog {
         self.topic_partition
     }
 
-    /// Sets the observer of durable batches, replacing any earlier one.
+    /// Sets the observer, replacing any earlier one.
     pub fn set_observer(&self, observer: Weak<dyn LogObserver>) {
         *self.observer.lock() = Some(observer);
     }

@@ -122,7 +122,7 @@ pub(crate) struct Pending {
     pub(crate) bytes: usize,
     /// One past the last offset that the writer took.
     pub(crate) taken_end: i64,
-    /// The runs that are being written, with their bytes, where followers want them.
+    /// The runs that are being written, with their bytes. Empty unless the log serves followers.
     pub(crate) encoded: Vec<(Run, Bytes)>,
     /// The log is in the writer's queue, or the writer is processing it.
     pub(crate) queued: bool,

@@ -216,8 +216,7 @@ impl Space {
         (level, level != before)
     }
 
-    /// Batches were accepted.
-    /// Returns the bytes of all batches that wait now.
+    /// Counts accepted batches, and returns the bytes of all that wait for the writer.
     pub(crate) fn accept(&self, bytes: usize) -> u64 {
         self.accepted.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64
     }
