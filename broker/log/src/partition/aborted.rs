@@ -22,8 +22,9 @@ impl Inner {
 }
 
 impl PartitionLog {
-    /// The aborted transactions with records in `[start, end)`, by marker. A marker may lie above `end`. What has left
-    /// this log is not included. Blocks.
+    /// The aborted transactions with records in `[start, end)`, by marker, and the local log start
+    /// offset at the time of the search. Those below that offset are not included. A marker may lie
+    /// above `end`. Blocks.
     ///
     /// # Errors
     ///
@@ -32,17 +33,17 @@ impl PartitionLog {
         &self,
         start: i64,
         end: i64,
-    ) -> Result<Vec<AbortedTransaction>, ReadError> {
-        let (recent, files) = {
+    ) -> Result<(Vec<AbortedTransaction>, i64), ReadError> {
+        let (recent, files, local_start) = {
             let inner = self.inner.lock();
             if let Some(found) = inner.aborted_within(start, end) {
-                return Ok(found);
+                return Ok((found, inner.local_start));
             }
             let below = inner.aborted.start;
             let older =
                 inner.extents.iter().filter(|e| e.end_offset > start && e.base_offset < below);
             let files = older.filter_map(|e| Some((*e, self.core.store.files.pin(e.file)?)));
-            (inner.aborted.within(start, end), files.collect::<Vec<_>>())
+            (inner.aborted.within(start, end), files.collect::<Vec<_>>(), inner.local_start)
         };
         let mut found = recent;
         for (extent, pin) in &files {
@@ -51,7 +52,7 @@ impl PartitionLog {
         }
         found.sort_by_key(|t| t.last_offset);
         found.dedup_by_key(|t| t.last_offset);
-        Ok(found)
+        Ok((found, local_start))
     }
 
     /// Aborted transactions with their marker in an extent.

@@ -265,7 +265,9 @@ impl World {
             let from = from.max(start);
             let touches = |t: &&AbortedTransaction| t.first_offset < to && t.last_offset >= from;
             let wanted: Vec<_> = derived.aborted.iter().filter(touches).copied().collect();
-            assert_eq!(log.aborted_transactions(from, to).unwrap(), wanted, "[{from}, {to})");
+            let (found, searched_from) = log.aborted_transactions(from, to).unwrap();
+            assert_eq!(found, wanted, "[{from}, {to})");
+            assert_eq!(searched_from, log.local_log_start_offset());
         }
     }
 }
@@ -304,6 +306,6 @@ fn aborted_transactions_of_the_open_file_are_found_however_many_there_are() {
         while index % 10 == 9 && journal.step() {}
     }
     while journal.step() {}
-    let found = log.aborted_transactions(0, log.log_end_offset()).unwrap();
+    let (found, _) = log.aborted_transactions(0, log.log_end_offset()).unwrap();
     assert_eq!(i64::try_from(found.len()).unwrap(), COUNT);
 }

@@ -69,9 +69,10 @@ async fn in_files(
 ) -> Result<Vec<strandline_log::AbortedTransaction>, ErrorCode> {
     let log = Arc::clone(partition.log());
     let here = broker.blocking.run(move || log.aborted_transactions(start, end)).await;
-    let mut found = here.and_then(Result::ok).ok_or(ErrorCode::KafkaStorageError)?;
-    // Checked last: anything that has left the log in the meantime is in the store.
-    if start < partition.log().local_log_start_offset() {
+    let (mut found, searched_from) =
+        here.and_then(Result::ok).ok_or(ErrorCode::KafkaStorageError)?;
+    // The local start moves both ways: records are evicted, and copied back from the store.
+    if start < searched_from.max(partition.log().local_log_start_offset()) {
         let tier = broker.tier.as_ref().ok_or(ErrorCode::OffsetOutOfRange)?;
         let tp = partition.topic_partition();
         let there = tier.aborted_transactions(tp, start, end).await.map_err(|error| {
