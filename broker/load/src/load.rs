@@ -55,7 +55,7 @@ impl Load {
             clock: SystemClock::default(),
             tally: Mutex::new(Tally::new(streams)),
             stop_sending: CancellationToken::new(),
-            schedule: Schedule::start(plan.rate, plan.batch_records()),
+            schedule: Schedule::start(plan.rate, plan.batch_records(), plan.duration),
         }
     }
 

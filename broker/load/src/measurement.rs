@@ -20,6 +20,10 @@ use crate::report::{Event, Progress, Report};
 const CONSUMERS_MAX: usize = 16;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
+/// At a fixed rate, records that are overdue at the end are still sent for this long. Without them,
+/// the percentiles would miss a stall in the last seconds.
+const OVERTIME_MAX: Duration = Duration::from_secs(10);
+
 /// How long the records that are under way get after an interrupt.
 const INTERRUPT_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -76,7 +80,9 @@ pub(crate) async fn run(
 
 /// Stops the sending after the duration or an interrupt. Returns only after an interrupt.
 async fn stop_in_time(load: &Load, interrupt: &CancellationToken) {
-    interrupt.run_until_cancelled(sleep(load.plan.duration)).await;
+    let Plan { duration, rate, .. } = load.plan;
+    let overtime = if rate.is_some() { duration.min(OVERTIME_MAX) } else { Duration::ZERO };
+    interrupt.run_until_cancelled(sleep(duration + overtime)).await;
     load.stop_sending.cancel();
     interrupt.cancelled().await;
     sleep(INTERRUPT_TIMEOUT).await;

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use strandline_client::PRODUCE_BY_NAME;
+use strandline_protocol::ErrorCode;
 use strandline_protocol::clock::Clock as _;
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::ProduceRequest;
 use strandline_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use crate::batch::{Stamp, random};
-use crate::failure::{Retries, check, explained};
+use crate::failure::{Retries, check, code, explained};
 use crate::leaders::Connections;
 use crate::load::Load;
 use crate::schedule::Due;
@@ -22,7 +23,8 @@ use crate::topic::TIMEOUT_MS;
 pub(crate) async fn run(load: Arc<Load>, connections: Arc<Connections>, lane: usize) -> Result<()> {
     let mut random = random();
     for stream in (lane..load.streams).step_by(load.plan.lanes()).cycle() {
-        let Some(due) = load.stop_sending.run_until_cancelled(load.schedule.next()).await else {
+        let Some(Some(due)) = load.stop_sending.run_until_cancelled(load.schedule.next()).await
+        else {
             break;
         };
         let stamp = Stamp {
@@ -36,6 +38,9 @@ pub(crate) async fn run(load: Arc<Load>, connections: Arc<Connections>, lane: us
         let sent = send(&load, &connections, (stream % load.partitions) as i32, batch).await;
         let throttle = sent.map_err(|error| {
             let what = format!("write to `{}`", load.leaders.topic);
+            if code(&error) == Some(ErrorCode::InvalidRecord) {
+                return anyhow!("cannot {what}: {error:#}; the records have no keys, so the topic must not be compacted");
+            }
             explained(error, &what, "the user needs Write on the topic")
         })?;
         acknowledge(&load, stream, due);

@@ -91,6 +91,8 @@ pub struct Report {
     pub acks: i16,
     /// The fixed rate in records per second.
     pub rate: Option<u64>,
+    /// Records of a fixed rate that were never acknowledged, and so are in no percentile.
+    pub unsent: u64,
     /// What was acknowledged.
     pub produce: Throughput,
     /// `None` if the run only produced.
@@ -151,6 +153,11 @@ impl Report {
             in_flight: plan.in_flight,
             acks: plan.acks,
             rate: plan.rate,
+            unsent: load
+                .schedule
+                .planned
+                .unwrap_or(0)
+                .saturating_sub(tally.acknowledged.earlier.total()),
             produce: Throughput::of(&tally.acknowledged.earlier, sent_for, load),
             consume: plan.consume.then(|| ReadBack {
                 throughput: Throughput::of(&tally.read.earlier, read_for, load),
@@ -211,6 +218,12 @@ impl Report {
         let is_missed = |rate: &u64| self.produce.records_per_second < *rate as f64 * RATE_REACHED;
         if let Some(rate) = self.rate.filter(is_missed) {
             remarks.push(format!("The rate of {rate} records per second was not reached."));
+        }
+        if self.unsent > 0 && !self.interrupted {
+            let unsent = self.unsent;
+            remarks.push(format!(
+                "{unsent} records were not sent in time; the percentiles leave them out."
+            ));
         }
         if self.interrupted {
             remarks.push("The run was interrupted, so this result is partial.".to_owned());

@@ -26,14 +26,18 @@ pub(crate) struct Schedule {
     started: Instant,
     rate: Option<u64>,
     batch_records: u64,
+    /// Records that are due in the whole run at a fixed rate.
+    pub(crate) planned: Option<u64>,
     /// Records that lanes have taken. The lock is fair, so idle lanes take turns.
     taken: Mutex<u64>,
 }
 
 impl Schedule {
-    pub(crate) fn start(rate: Option<u64>, batch_records: usize) -> Self {
+    pub(crate) fn start(rate: Option<u64>, batch_records: usize, duration: Duration) -> Self {
         let batch_records = batch_records as u64;
-        Self { started: Instant::now(), rate, batch_records, taken: Mutex::new(0) }
+        let planned =
+            rate.map(|rate| (duration.as_nanos() * u128::from(rate) / NANOS_PER_SECOND) as u64);
+        Self { started: Instant::now(), rate, batch_records, planned, taken: Mutex::new(0) }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
@@ -44,22 +48,24 @@ impl Schedule {
         self.elapsed().as_nanos() as u64
     }
 
-    /// Waits for the next record, and takes all that are due and fit into a batch.
-    pub(crate) async fn next(&self) -> Due {
+    /// Waits for the next record, and takes all that are due and fit into a batch. `None` when
+    /// all planned records are taken.
+    pub(crate) async fn next(&self) -> Option<Due> {
         let Some(rate) = self.rate else {
-            return Due { planned_ns: self.now_ns(), records: self.batch_records };
+            return Some(Due { planned_ns: self.now_ns(), records: self.batch_records });
         };
         let mut taken = self.taken.lock().await;
         sleep_until(self.started + Duration::from_nanos(planned_ns(*taken, rate))).await;
         let due = self.due(*taken, rate, self.now_ns());
         *taken += due.records;
-        due
+        (due.records > 0).then_some(due)
     }
 
     fn due(&self, taken: u64, rate: u64, now_ns: u64) -> Due {
         let planned = (u128::from(now_ns) * u128::from(rate) / NANOS_PER_SECOND) as u64 + 1;
         let records = planned.saturating_sub(taken).clamp(1, self.batch_records);
-        Due { planned_ns: planned_ns(taken, rate), records }
+        let left = self.planned.unwrap_or(u64::MAX) - taken;
+        Due { planned_ns: planned_ns(taken, rate), records: records.min(left) }
     }
 
     /// Calls `record` with each latency of a batch that is done at `now_ns`, and its number of
@@ -97,12 +103,19 @@ mod tests {
 
     #[test]
     fn records_that_a_stall_delayed_keep_their_planned_times() {
-        let schedule = Schedule::start(Some(1000), 3);
+        let schedule = Schedule::start(Some(1000), 3, Duration::from_secs(1));
         assert_eq!(schedule.due(5, 1000, 5 * MS), Due { planned_ns: 5 * MS, records: 1 });
         let late = schedule.due(6, 1000, 500 * MS);
         assert_eq!(late, Due { planned_ns: 6 * MS, records: 3 });
         let mut latencies = Vec::new();
         schedule.latencies(late, 501 * MS, |ns, records| latencies.push((ns / MS, records)));
         assert_eq!(latencies, [(495, 1), (494, 1), (493, 1)]);
+    }
+
+    #[test]
+    fn records_that_are_overdue_at_the_end_are_sent_and_no_later_ones() {
+        let schedule = Schedule::start(Some(1000), 3, Duration::from_secs(1));
+        assert_eq!(schedule.due(998, 1000, 3000 * MS), Due { planned_ns: 998 * MS, records: 2 });
+        assert_eq!(schedule.due(1000, 1000, 3000 * MS).records, 0);
     }
 }
