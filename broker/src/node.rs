@@ -172,14 +172,14 @@ impl Node {
         let (metadata, journal, report) = parts.open(incarnation, cluster).await?;
         parts.register(&metadata, &bound, &journal, &report).await?;
         let partitions = Arc::new(Partitions::default());
+        let loads = parts.loads(&metadata, &journal, &partitions, link.clone());
         let replication = link.clone().map(|link| {
             let (partitions, clock) = (Arc::clone(&partitions), Arc::clone(&parts.clock));
             let own = (parts.node_id, Arc::clone(&parts.settings));
-            Replication::start(own, link, partitions, metadata.clone(), clock)
+            Replication::start(own, link, partitions, metadata.clone(), clock, loads.clone())
         });
         let applier = parts.apply(&metadata, &journal, &partitions, replication.clone()).await?;
         let (tier, followed) = parts.open_tier(&metadata).await?;
-        let loads = parts.loads(&metadata, &partitions, link.clone());
         let markers = TransactionMarkers::new(parts.node_id, Arc::clone(&partitions), link.clone());
         let high_watermarks =
             HighWatermarks::new(parts.node_id, Arc::clone(&partitions), link.clone());
@@ -422,11 +422,13 @@ impl Parts {
     fn loads(
         &self,
         metadata: &Metadata,
+        journal: &Arc<Journal>,
         partitions: &Arc<Partitions>,
         link: Option<Arc<dyn Link>>,
     ) -> BrokerLoads {
         let own = (self.node_id, self.settings.data_dir());
-        let loads = BrokerLoads::new(own, metadata.clone(), Arc::clone(partitions), link);
+        let (journal, partitions) = (Arc::clone(journal), Arc::clone(partitions));
+        let loads = BrokerLoads::new(own, metadata.clone(), journal, partitions, link);
         // The node starts once, so the cell is empty.
         let _ = self.admin_loads.set(loads.clone());
         loads

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
+use strandline_log::{DiskLevel, Journal};
 use strandline_metadata::Metadata;
 use strandline_metadata::controller::Disk;
 use strandline_protocol::TopicPartition;
@@ -27,6 +28,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct BrokerLoad {
     pub disk_bytes: u64,
     pub free_bytes: u64,
+    /// Its disk is too full for producers.
+    pub is_full: bool,
     /// Bytes of the partitions that it leads, and of those that it is getting.
     pub partitions: BTreeMap<TopicPartition, u64>,
     /// Partitions that it is to lead and does not serve.
@@ -46,6 +49,7 @@ pub struct BrokerLoads {
     node_id: i32,
     data_dir: PathBuf,
     metadata: Metadata,
+    journal: Arc<Journal>,
     partitions: Arc<Partitions>,
     link: Option<Arc<dyn Link>>,
 }
@@ -55,10 +59,16 @@ impl BrokerLoads {
     pub fn new(
         (node_id, data_dir): (i32, PathBuf),
         metadata: Metadata,
+        journal: Arc<Journal>,
         partitions: Arc<Partitions>,
         link: Option<Arc<dyn Link>>,
     ) -> Self {
-        Self { node_id, data_dir, metadata, partitions, link }
+        Self { node_id, data_dir, metadata, journal, partitions, link }
+    }
+
+    /// Whether the disk of this broker is too full for producers.
+    pub(super) fn is_full(&self) -> bool {
+        self.journal.space() >= DiskLevel::ProduceRefused
     }
 
     /// Serves requests from other brokers until the link closes.
@@ -77,6 +87,7 @@ impl BrokerLoads {
         let answer = LoadAnswer {
             disk_bytes: bytes(load.disk_bytes),
             free_bytes: bytes(load.free_bytes),
+            is_full: load.is_full,
             partitions: partitions
                 .map(|(tp, size)| PartitionLoad {
                     topic_id: tp.topic_id,
@@ -120,6 +131,7 @@ impl BrokerLoads {
         Ok(BrokerLoad {
             disk_bytes: bytes(answer.disk_bytes),
             free_bytes: bytes(answer.free_bytes),
+            is_full: answer.is_full,
             partitions: answer.partitions.into_iter().map(partition).collect(),
             refused: refused
                 .map(|r| TopicPartition { topic_id: r.topic_id, partition: r.partition })
@@ -149,6 +161,7 @@ impl BrokerLoads {
                 let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
                 (bytes(used + space.f_bavail), bytes(space.f_bavail))
             });
-        BrokerLoad { disk_bytes, free_bytes, partitions: partitions.collect(), refused }
+        let (is_full, partitions) = (self.is_full(), partitions.collect());
+        BrokerLoad { disk_bytes, free_bytes, is_full, partitions, refused }
     }
 }

@@ -6,6 +6,7 @@
 //! | controlled shutdown of this broker | the next in-sync replica |
 //! | reassignment away from the leader, or a requested preferred election | the one that the metadata names |
 //! | the preferred replica is in sync again, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
+//! | this broker's disk is full | the next in-sync replica with space: see `full_disk` |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,11 +29,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Producers wait during a transfer. If it takes longer, the leader stays and tries again with twice the timeout: disks may be
 /// slow.
 const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
-const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
+pub(super) const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Concurrent transfers share entries of the metadata log.
-const CONCURRENT_TRANSFERS: usize = 100;
+pub(super) const CONCURRENT_TRANSFERS: usize = 100;
 
 impl Replication {
     /// Stops appends and waits until the in-sync replicas have all records, so that they can lead after the shutdown.
@@ -70,7 +71,8 @@ impl Replication {
         while let Some(partition) = self.partitions().get(&tp)
             && let Some(successor) = partition.successor()
         {
-            if !self.transfer_leadership(&partition, successor, timeout).await {
+            let is_wanted = || partition.is_transferring_to(successor);
+            if !self.transfer_leadership(&partition, successor, timeout, is_wanted).await {
                 timeout = (timeout * 2).min(TRANSFER_TIMEOUT_MAX);
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
@@ -85,10 +87,13 @@ impl Replication {
         let interval = self.settings().get(&LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS);
         loop {
             tokio::time::sleep(Duration::from_secs(interval)).await;
-            let elections = self
-                .pending_preferred_elections()
-                .into_iter()
-                .map(|election| self.metadata().propose(election));
+            let mut pending = self.pending_preferred_elections();
+            if !pending.is_empty() {
+                let loads = self.loads().read().await;
+                pending.retain(|(id, _)| loads.get(id).is_none_or(|load| !load.is_full));
+            }
+            let elections =
+                pending.into_iter().map(|(_, election)| self.metadata().propose(election));
             let outcomes: Vec<_> =
                 stream::iter(elections).buffer_unordered(CONCURRENT_TRANSFERS).collect().await;
             let count = outcomes.iter().filter(|outcome| outcome.is_ok()).count();
@@ -98,8 +103,8 @@ impl Replication {
         }
     }
 
-    /// Elections for the partitions that this broker leads while their preferred replica is in sync.
-    fn pending_preferred_elections(&self) -> Vec<ElectLeader> {
+    /// The partitions that this broker leads while their preferred replica is in sync: that replica, and its election.
+    fn pending_preferred_elections(&self) -> Vec<(i32, ElectLeader)> {
         let topology = self.metadata().topology();
         let mut elections = Vec::new();
         if !topology.supports_reassignment() {
@@ -114,23 +119,22 @@ impl Replication {
                     && partition.isr.contains(&preferred)
                     && topology.live_broker(preferred).is_some();
                 if is_pending {
-                    elections.push(ElectLeader {
-                        topic_id: topic.id,
-                        partition: number,
-                        unclean: false,
-                    });
+                    let election =
+                        ElectLeader { topic_id: topic.id, partition: number, unclean: false };
+                    elections.push((preferred, election));
                 }
             }
         }
         elections
     }
 
-    /// Makes an in-sync replica the leader of a partition. Returns whether it leads now.
-    async fn transfer_leadership(
+    /// Makes an in-sync replica the leader of a partition, as long as that `is_wanted`. Returns whether it leads now.
+    pub(super) async fn transfer_leadership(
         &self,
         partition: &Partition,
         successor: i32,
         timeout: Duration,
+        is_wanted: impl Fn() -> bool + Send + Sync,
     ) -> bool {
         let Some(leader_epoch) = partition.stop_appends() else {
             return false;
@@ -140,7 +144,7 @@ impl Replication {
             HandOver { topic_id: tp.topic_id, partition: tp.partition, leader_epoch, successor };
         let transferred = async {
             while !partition.is_ready_for(successor) {
-                if !partition.is_transferring_to(successor) {
+                if !is_wanted() {
                     return Err(ProposeError::Refused(Refusal::IneligibleReplica));
                 }
                 tokio::time::sleep(POLL_INTERVAL).await;

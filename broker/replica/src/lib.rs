@@ -40,6 +40,7 @@ pub mod epoch_history;
 pub mod follower;
 mod follower_session;
 mod follower_stream;
+mod full_disk;
 mod high_watermarks;
 pub mod leader;
 mod leader_stream;

@@ -20,6 +20,7 @@ use strandline_transport::{Link, Service};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::broker_loads::BrokerLoads;
 use super::follower_stream::FollowerStream;
 use super::leader::{Event, IsrProposal};
 use super::leader_stream::LeaderStream;
@@ -44,6 +45,7 @@ pub struct Replication {
     partitions: Arc<Partitions>,
     metadata: Metadata,
     clock: Arc<dyn Clock>,
+    loads: BrokerLoads,
     throttles: Throttles,
     /// Number of connections to each leader.
     connections: u8,
@@ -62,6 +64,7 @@ impl Replication {
         partitions: Arc<Partitions>,
         metadata: Metadata,
         clock: Arc<dyn Clock>,
+        loads: BrokerLoads,
     ) -> Arc<Self> {
         let connections = u8::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
         let replication = Arc::new(Self {
@@ -71,6 +74,7 @@ impl Replication {
             partitions,
             metadata,
             clock,
+            loads,
             throttles: Throttles::default(),
             connections,
             leader_streams: Mutex::default(),
@@ -82,6 +86,7 @@ impl Replication {
         replication.spawn(Arc::clone(&replication).change_isrs());
         replication.spawn(Arc::clone(&replication).transfer_requested_leaderships());
         replication.spawn(Arc::clone(&replication).elect_preferred_leaders());
+        replication.spawn(Arc::clone(&replication).transfer_leaderships_while_full());
         replication
     }
 
@@ -112,6 +117,10 @@ impl Replication {
 
     pub(super) fn metadata(&self) -> &Metadata {
         &self.metadata
+    }
+
+    pub(super) fn loads(&self) -> &BrokerLoads {
+        &self.loads
     }
 
     pub(super) fn throttles(&self) -> &Throttles {

@@ -481,6 +481,10 @@ impl Partition {
         self.state.lock().replica.is_ready_for(successor, end)
     }
 
+    pub(super) fn has_in_sync_follower(&self, replica: i32) -> bool {
+        self.with_leader(|leader| leader.follower_end(replica).is_some())
+    }
+
     pub(super) fn is_transferring_to(&self, successor: i32) -> bool {
         self.with_leader(|leader| leader.successor() == Some(successor))
     }

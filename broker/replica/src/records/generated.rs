@@ -70,6 +70,7 @@ pub struct LoadAnswer {
     pub free_bytes: i64,
     pub partitions: Vec<PartitionLoad>,
     pub refused: Vec<RefusedPartition>,
+    pub is_full: bool,
 }
 
 impl LoadAnswer {
@@ -83,6 +84,7 @@ impl LoadAnswer {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.refused = r.array(f, "refused", |r| Ok(RefusedPartition::read(r, v)?))?,
+                    1 => s.is_full = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -98,8 +100,9 @@ impl LoadAnswer {
         w.i64(s.free_bytes);
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.refused.is_empty()));
+            w.unsigned_varint(u32::from(!s.refused.is_empty()) + u32::from(s.is_full));
             if !s.refused.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.refused, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+            if s.is_full { w.tagged_field(1, |w| { w.bool(s.is_full); Ok(()) })?; }
         }
         Ok(())
     }
@@ -113,6 +116,7 @@ impl LoadAnswer {
         s.free_bytes = g.i64();
         s.partitions = (0..g.count()).map(|_| PartitionLoad::sample(g, v)).collect();
         s.refused = (0..g.count()).map(|_| RefusedPartition::sample(g, v)).collect();
+        s.is_full = g.bool();
         let _ = (g, v);
         s
     }

@@ -5,6 +5,8 @@
 mod fault;
 mod stage;
 
+use std::time::{Duration, Instant};
+
 use anyhow::Result;
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -31,6 +33,9 @@ pub(crate) const SUITE: Suite = Suite {
 /// Milliseconds without a fault, so that clients are served in between.
 const CALM: std::ops::Range<u64> = 200..4_000;
 
+/// Two checks of the broker, and the clients' retries, on a busy machine.
+const FULL_DISK_PAUSE_MAX: Duration = Duration::from_secs(20);
+
 /// Local data goes soon after its upload, so that readers need the store.
 const CONFIGS: [(&str, &str); 2] = [("retention.ms", "-1"), ("local.retention.ms", "2000")];
 
@@ -40,6 +45,7 @@ fn run(run: &mut Run) -> Result<()> {
     }
     let mut stage = Stage::start(run.dir())?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
+    run.check("producers go on beside a full disk", full_leader(run, &stage, &witnesses));
     let mut random = run.rng(1);
     let episodes = run.amount(20, 60);
     let faults = (0..episodes).try_for_each(|number| {
@@ -63,6 +69,19 @@ fn run(run: &mut Run) -> Result<()> {
         apache_kafka(run, &mut random)?;
     }
     Ok(())
+}
+
+/// A broker with a full disk transfers its leaderships. Right after the start, every broker has some.
+fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
+    stage.fill(NODES[0])?;
+    let began = Instant::now();
+    // What the broker had accepted is acknowledged within this time.
+    pause(200);
+    let went_on = witnesses.wait_for_all_partitions(FULL_DISK_PAUSE_MAX);
+    run.note(format_args!("producers went on {:.1?} after a disk was full", began.elapsed()));
+    stage.empty(NODES[0])?;
+    went_on?;
+    stage.cluster.wait_for_sync()
 }
 
 /// One fault, or two at the same time.
