@@ -20,6 +20,7 @@ mod links;
 mod maintenance;
 mod metering;
 mod metrics;
+mod predecessor;
 mod start_error;
 
 use std::net::SocketAddr;
@@ -379,6 +380,7 @@ fn prepare_directory(dir: &Path, is_read_only: bool) -> Result<(), StartError> {
 }
 
 async fn bind(settings: &Settings) -> Result<Vec<BoundListener>, StartError> {
+    predecessor::wait_for_exit(settings).await;
     let mut bound = Vec::new();
     for address in settings.listeners() {
         let listener = BoundListener::bind(settings, &address).await;

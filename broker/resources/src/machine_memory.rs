@@ -1,4 +1,6 @@
-//! The memory of the whole machine, as reported by the kernel.
+//! The memory of the whole machine and of the container, as reported by the kernel.
+
+use strandline_settings::ControlGroup;
 
 /// Bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -9,9 +11,13 @@ pub(crate) struct MachineMemory {
 }
 
 impl MachineMemory {
-    /// The memory now; `None` where the system does not tell.
-    pub(crate) fn read() -> Option<Self> {
-        Self::parse(&std::fs::read_to_string("/proc/meminfo").ok()?)
+    /// The memory of the machine, and of each control group that limits this process.
+    pub(crate) fn read() -> impl Iterator<Item = Self> {
+        let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+        let groups = ControlGroup::of_this_process().into_iter().filter_map(|group| {
+            Some(Self { total: group.limit_bytes, available: group.available_bytes()? })
+        });
+        groups.chain(Self::parse(&meminfo))
     }
 
     fn parse(meminfo: &str) -> Option<Self> {
@@ -22,7 +28,7 @@ impl MachineMemory {
         Some(Self { total: bytes("MemTotal:")?, available: bytes("MemAvailable:")? })
     }
 
-    /// How large a cache that has `cached` bytes may be, so that a fifth of the machine stays available. Unlike the page
+    /// How large a cache that has `cached` bytes may be, so that a fifth of the memory stays available. Unlike the page
     /// cache, the kernel cannot take it back by itself.
     pub(crate) fn spares(self, cached: u64) -> u64 {
         (cached + self.available).saturating_sub(self.total / 5)

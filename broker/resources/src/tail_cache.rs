@@ -27,8 +27,8 @@ pub async fn limit_tail_cache(journal: Arc<Journal>, memory: MemoryBudget) {
             let anonymous = ProcessMemory::read().map_or(0, |memory| memory.anonymous);
             limit = memory.tail_cache_bytes(anonymous.saturating_sub(cached));
         }
-        let spared = MachineMemory::read().map_or(u64::MAX, |machine| machine.spares(cached));
-        journal.limit_tail_cache(usize::try_from(limit.min(spared)).unwrap_or(usize::MAX));
+        let limit = MachineMemory::read().map(|of| of.spares(cached)).fold(limit, u64::min);
+        journal.limit_tail_cache(usize::try_from(limit).unwrap_or(usize::MAX));
         tokio::time::sleep(if borrows { BORROWING_INTERVAL } else { INTERVAL }).await;
     }
 }

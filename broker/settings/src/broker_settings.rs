@@ -25,7 +25,9 @@ const PROTOCOL_MAP: Validator = Validator::Rule("NAME:PROTOCOL,...", |value| mat
 
 fn names_protocol(item: &str) -> bool {
     item.split_once(':').is_some_and(|(name, protocol)| {
-        !name.is_empty() && matches!(protocol, "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL")
+        let protocol = protocol.to_ascii_uppercase();
+        !name.is_empty()
+            && matches!(&*protocol, "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL")
     })
 }
 
@@ -66,7 +68,7 @@ settings! {
     BROKER;
     ADVERTISED_LISTENERS: Option<Vec<String>> = BrokerStatic "advertised.listeners",
         "The addresses advertised to clients, by listener name. Port 0 stands for the listener's \
-         port. If not set, a client is given the address that it connected to." {
+         port, and an empty host for the name of this machine. If not set, a client is given the address that it connected to." {
             validator: LISTENERS_RULE,
         };
     ALLOW_EVERYONE_IF_NO_ACL_FOUND: bool = BrokerStatic "allow.everyone.if.no.acl.found",
@@ -328,7 +330,8 @@ settings! {
             validator: PROTOCOL_MAP,
         };
     LISTENERS: Vec<String> = BrokerStatic "listeners",
-        "The addresses for clients, as NAME://HOST:PORT. An empty host stands for all interfaces; port 0 \
+        "The addresses for clients, as NAME://HOST:PORT. An empty host or 0.0.0.0 stands for all \
+         interfaces, with IPv4 and IPv6; port 0 \
          picks a free port." {
             default: Fallback::Text("PLAINTEXT://:9092"),
             dev: Some("PLAINTEXT://127.0.0.1:9092"),

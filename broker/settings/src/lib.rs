@@ -27,6 +27,7 @@
 mod address_range;
 pub mod broker_settings;
 pub mod change;
+mod control_group;
 pub mod describe;
 mod destinations;
 pub mod docs;
@@ -36,6 +37,7 @@ pub mod group_settings;
 mod java_regex;
 mod kafka_listeners;
 mod kafka_only;
+mod kafka_variables;
 pub mod listeners;
 mod loader;
 mod machine;
@@ -54,6 +56,7 @@ mod validator;
 mod value;
 
 pub use address_range::AddressRange;
+pub use control_group::ControlGroup;
 pub use destinations::allows_destination;
 pub use java_regex::whole_match_regex;
 pub use kafka_only::reason_without_meaning;

@@ -1,16 +1,18 @@
 //! Combining the settings of a broker: file, environment, command line.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::broker_settings::{
     ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, GROUP_MAX_SESSION_TIMEOUT_MS,
-    GROUP_MIN_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP,
+    GROUP_MIN_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP, LISTENERS,
 };
 use super::file;
 use super::kafka_only::{is_kafka_only, reason_without_meaning};
-use super::listeners::ADMIN;
+use super::kafka_variables::{self, Meaning};
+use super::listeners::{ADMIN, ListenerAddress};
 use super::machine::Machine;
 use super::own_settings::{
     AUDIT_TOPIC, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_DEFAULT_ENABLE, TIER_READ_ONLY, TIER_URL,
@@ -20,6 +22,7 @@ use super::registry::{
 };
 use super::setting::{InvalidValue, Setting};
 use super::settings::{AllGiven, Given, Profile, Settings};
+use super::value::Value;
 
 /// Prefix of environment variables that are settings: `num.partitions` is
 /// `STRANDLINE_NUM_PARTITIONS`.
@@ -30,6 +33,8 @@ pub(super) const ENVIRONMENT_PREFIX: &str = "STRANDLINE_";
 pub enum Place {
     /// A line of a file.
     File(PathBuf, usize),
+    /// An environment variable of Kafka's container images.
+    KafkaVariable(String),
     /// An environment variable.
     Environment(String),
     Set,
@@ -41,9 +46,10 @@ impl Place {
     fn rank(&self) -> u8 {
         match self {
             Self::File(..) => 0,
-            Self::Environment(_) => 1,
-            Self::Set => 2,
-            Self::Flag(_) => 3,
+            Self::KafkaVariable(_) => 1,
+            Self::Environment(_) => 2,
+            Self::Set => 3,
+            Self::Flag(_) => 4,
         }
     }
 }
@@ -52,7 +58,9 @@ impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path, line) => write!(f, "{}:{line}", path.display()),
-            Self::Environment(name) => write!(f, "environment variable {name}"),
+            Self::KafkaVariable(name) | Self::Environment(name) => {
+                write!(f, "environment variable {name}")
+            }
             Self::Set => f.write_str("--set"),
             Self::Flag(name) => f.write_str(name),
         }
@@ -85,7 +93,7 @@ pub enum ConfigError {
     /// The setting does not accept the value.
     #[error("{place}: {invalid}")]
     Invalid { place: Place, invalid: InvalidValue },
-    /// One setting under two of its names.
+    /// One setting with different values under two of its names.
     #[error("{place}: `{name}` was already set at {first}")]
     Twice {
         /// The second place.
@@ -108,12 +116,14 @@ pub struct Loader {
     machine: Machine,
     given: AllGiven,
     warnings: Vec<String>,
+    /// The variable of Kafka that makes this broker one of several.
+    kafka_cluster: Option<Place>,
 }
 
 impl Loader {
     /// Starts from the defaults of `profile` on `machine`.
     pub fn new(profile: Profile, machine: Machine) -> Self {
-        Self { profile, machine, given: AllGiven::new(), warnings: Vec::new() }
+        Self { profile, machine, given: AllGiven::new(), warnings: Vec::new(), kafka_cluster: None }
     }
 
     /// Takes the assignments of a TOML file. `path` is only for messages.
@@ -144,7 +154,8 @@ impl Loader {
     }
 
     /// Reads the environment variables that begin with [`ENVIRONMENT_PREFIX`]. Unknown ones cause a
-    /// warning and not an error: orchestrators define variables of their own with this prefix.
+    /// warning and not an error: orchestrators define variables of their own with this prefix. In our
+    /// container images, it also reads Kafka's variables.
     ///
     /// # Errors
     /// The first invalid value.
@@ -152,15 +163,46 @@ impl Loader {
         &mut self,
         variables: impl IntoIterator<Item = (String, String)>,
     ) -> Result<(), ConfigError> {
-        for (variable, text) in variables {
+        let mut variables: BTreeMap<String, String> = variables.into_iter().collect();
+        let switch = variables.remove(kafka_variables::SWITCH);
+        for (variable, text) in &variables {
             let Some(name) = variable.strip_prefix(ENVIRONMENT_PREFIX) else {
                 continue;
             };
             let place = Place::Environment(variable.clone());
             match find_variable(name) {
-                Some((name, setting)) => self.give(name, setting, &text, place)?,
+                Some((name, setting)) => self.give(name, setting, text, place)?,
                 None => self.warnings.push(format!("{place} is not a setting and is ignored")),
             }
+        }
+        if switch.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+            self.kafka_variables(&variables)?;
+        }
+        Ok(())
+    }
+
+    fn kafka_variables(&mut self, variables: &BTreeMap<String, String>) -> Result<(), ConfigError> {
+        for (variable, text) in variables {
+            let place = Place::KafkaVariable(variable.clone());
+            match kafka_variables::meaning(variable, text) {
+                Some(Meaning::Setting((name, setting))) => self.give(name, setting, text, place)?,
+                Some(Meaning::Ignored(reason)) => {
+                    self.warnings.push(format!("{place} has no effect: {reason}"));
+                }
+                Some(Meaning::Cluster) => self.kafka_cluster = Some(place),
+                None => {}
+            }
+        }
+        // Kafka's images listen on the advertised ports unless they are given listeners.
+        if !self.given.contains_key(LISTENERS.name)
+            && let Some(advertised) = self.given.get(ADVERTISED_LISTENERS.name)
+            && let (Value::List(items), Place::KafkaVariable(_)) =
+                (&advertised.value, &advertised.place)
+        {
+            let addresses = items.iter().filter_map(|item| item.parse::<ListenerAddress>().ok());
+            let listeners = addresses.map(|of| format!("{}://:{}", of.name, of.port)).collect();
+            let given = Given { value: Value::List(listeners), place: advertised.place.clone() };
+            self.given.insert(LISTENERS.name.into(), given);
         }
         Ok(())
     }
@@ -219,6 +261,14 @@ impl Loader {
     /// The first contradiction.
     pub fn finish(self) -> Result<Settings, ConfigError> {
         let settings = Settings::new(self.profile, self.machine, self.given);
+        if let Some(place) = self.kafka_cluster
+            && settings.get(&CLUSTER_LISTENER).is_none()
+        {
+            return Err(ConfigError::Conflict(format!(
+                "{place} names several controllers, but this broker would run alone: set \
+                 STRANDLINE_CLUSTER_LISTENER and STRANDLINE_CLUSTER_JOIN to form a cluster"
+            )));
+        }
         check_together(&settings).map_err(ConfigError::Conflict)?;
         Ok(settings)
     }
@@ -246,8 +296,8 @@ impl Loader {
             .parse_humane(text)
             .map_err(|invalid| ConfigError::Invalid { place: place.clone(), invalid })?;
         if let Some(before) = self.given.get(&name) {
-            let repeated = matches!(place, Place::File(..) | Place::Environment(_));
-            if before.place.rank() == place.rank() && repeated {
+            let is_unordered = !matches!(place, Place::Set | Place::Flag(_));
+            if before.place.rank() == place.rank() && is_unordered && before.value != value {
                 let first = before.place.clone();
                 return Err(ConfigError::Twice { place, name: name.into_owned(), first });
             }
@@ -266,7 +316,7 @@ pub(super) fn environment_name(name: &str) -> String {
 }
 
 /// A setting, and the name under which its value is kept.
-type Found = (Cow<'static, str>, &'static Setting);
+pub(super) type Found = (Cow<'static, str>, &'static Setting);
 
 fn found(listener: Option<&str>, setting: &'static Setting) -> Found {
     let name = listener.map(|listener| name_of_listener(listener, setting.name).into());
@@ -286,7 +336,7 @@ fn find(name: &str, place: &Place) -> Result<Found, ConfigError> {
 }
 
 /// The setting of an environment variable, whose prefix is gone.
-fn find_variable(variable: &str) -> Option<Found> {
+pub(super) fn find_variable(variable: &str) -> Option<Found> {
     let is_named = |setting: &&Setting| setting.names().any(|n| environment_name(n) == variable);
     if let Some(setting) = broker_settings().find(is_named) {
         return Some(found(None, setting));
@@ -300,7 +350,8 @@ fn find_variable(variable: &str) -> Option<Found> {
     }
     // Names of listeners can have underscores as well: the longest setting leaves the right one.
     let (listener, setting) = fits.into_iter().min_by_key(|(listener, _)| listener.len())?;
-    Some(found(Some(listener), setting))
+    // Kafka's images write `-` as `___` and `_` as `__`.
+    Some(found(Some(&listener.replace("___", "-").replace("__", "_")), setting))
 }
 
 fn check_together(settings: &Settings) -> Result<(), String> {
@@ -312,7 +363,7 @@ fn check_together(settings: &Settings) -> Result<(), String> {
         ));
     }
     for (i, listener) in listeners.iter().enumerate() {
-        let taken = |other: &super::ListenerAddress| {
+        let taken = |other: &ListenerAddress| {
             other.port == listener.port && other.host == listener.host && other.port != 0
         };
         if listeners[..i].iter().any(taken) {
@@ -324,7 +375,7 @@ fn check_together(settings: &Settings) -> Result<(), String> {
             let name = &advertised.name;
             return Err(format!("{}: there is no listener {name}", ADVERTISED_LISTENERS.name));
         }
-        if matches!(advertised.host.as_str(), "" | "0.0.0.0" | "::") {
+        if matches!(advertised.host.as_str(), "0.0.0.0" | "::") {
             return Err(format!(
                 "{}: `{advertised}` is not an address that clients can connect to",
                 ADVERTISED_LISTENERS.name
@@ -346,7 +397,7 @@ fn check_together(settings: &Settings) -> Result<(), String> {
     }
     for (name, ..) in settings.of_listeners() {
         let Some((of, _)) = setting_of_listener(name) else { continue };
-        let is_it = |listener: &super::ListenerAddress| listener.name.eq_ignore_ascii_case(of);
+        let is_it = |listener: &ListenerAddress| listener.name.eq_ignore_ascii_case(of);
         let is_other = of.eq_ignore_ascii_case(ADMIN) || settings.is_controller_listener(of);
         if !is_other && !listeners.iter().any(is_it) {
             return Err(format!("{name}: there is no listener {}", of.to_ascii_uppercase()));

@@ -133,7 +133,10 @@ ssl.client.auth = "requested"
 client.auth = "required"
 "#;
     loader.file(Path::new("f"), text).unwrap();
-    let variables = [("STRANDLINE_LISTENER_NAME_SSL_A_SSL_KEYSTORE_LOCATION", "/k.pem")];
+    let variables = [
+        ("STRANDLINE_LISTENER_NAME_SSL_A_SSL_KEYSTORE_LOCATION", "/k.pem"),
+        ("STRANDLINE_LISTENER_NAME_SSL__A_SSL_KEYSTORE_LOCATION", "/k.pem"),
+    ];
     loader.environment(environment(&variables)).unwrap();
     loader.set("listener.name.plaintext.ssl.keystore.key=secret").unwrap();
     let error = loader.set("listener.name.ssl_a.num.partitions=3").unwrap_err();

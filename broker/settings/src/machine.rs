@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use super::control_group::ControlGroup;
+
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
@@ -22,7 +24,8 @@ impl Machine {
             .ok()
             .and_then(|text| installed_memory(&text))
             .unwrap_or(512 * MIB);
-        let limit = control_group_limits().into_iter().min().unwrap_or(u64::MAX);
+        let groups = ControlGroup::of_this_process();
+        let limit = groups.iter().map(|group| group.limit_bytes).min().unwrap_or(u64::MAX);
         let cpus = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
         Self { memory_bytes: installed.min(limit), cpus }
     }
@@ -44,33 +47,6 @@ fn installed_memory(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find(|line| line.starts_with("MemTotal:"))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
     kib.checked_mul(1024)
-}
-
-/// Limits of the control group of this process and of all above it, version 2 and version 1.
-fn control_group_limits() -> Vec<u64> {
-    let mut limits = Vec::new();
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    for line in groups.lines() {
-        let mut parts = line.splitn(3, ':');
-        let (_, controllers, path) = (parts.next(), parts.next(), parts.next().unwrap_or("/"));
-        let (root, file) = match controllers {
-            Some("") => ("/sys/fs/cgroup", "memory.max"),
-            Some(names) if names.split(',').any(|name| name == "memory") => {
-                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
-            }
-            _ => continue,
-        };
-        let mut path = path.trim_end_matches('/');
-        loop {
-            let limit = fs::read_to_string(format!("{root}{path}/{file}"));
-            limits.extend(limit.ok().and_then(|text| text.trim().parse::<u64>().ok()));
-            match path.rfind('/') {
-                Some(parent) => path = &path[..parent],
-                None => break,
-            }
-        }
-    }
-    limits
 }
 
 #[cfg(test)]

@@ -450,7 +450,7 @@ settings! {
          parts are uploaded at once. It is used only while segments wait for upload. If not set: \
          an eighth of `memory`, 128 MiB to 4 GiB." {
             unit: Unit::Bytes,
-            validator: Validator::AtLeast(64 << 20),
+            validator: Validator::Between(64 << 20, 64 << 30),
         };
     TIER_URL: Option<String> = BrokerStatic "tier.url",
         "The object store for sealed segments: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=R. \

@@ -78,7 +78,7 @@ impl Listener {
         let advertised =
             settings.advertised_listeners().into_iter().find(|a| a.name == address.name).map(|a| {
                 AdvertisedAddress {
-                    host: a.host,
+                    host: if a.host.is_empty() { machine_name() } else { a.host },
                     port: if a.port == 0 { bound.port() } else { a.port },
                 }
             });
@@ -101,6 +101,10 @@ impl Listener {
             port: local.port(),
         })
     }
+}
+
+pub(crate) fn machine_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 /// The certificates and the mechanisms of a listener.
@@ -129,7 +133,7 @@ pub(crate) fn security_protocol(
         .iter()
         .filter_map(|item| item.split_once(':'))
         .find(|(listener, _)| listener.eq_ignore_ascii_case(name))
-        .and_then(|(_, protocol)| SecurityProtocol::from_name(protocol));
+        .and_then(|(_, protocol)| SecurityProtocol::from_name(&protocol.to_ascii_uppercase()));
     protocol.ok_or_else(|| {
         format!("listener `{name}` has no protocol in {}", LISTENER_SECURITY_PROTOCOL_MAP.name)
     })
@@ -161,5 +165,15 @@ mod tests {
         let set = listener(&["advertised.listeners=PLAINTEXT://kafka.example:0"], "0.0.0.0:7");
         let told = set.unwrap().advertised_to("10.0.0.7:7".parse().unwrap());
         assert_eq!((told.host.as_str(), told.port), ("kafka.example", 7));
+    }
+
+    #[test]
+    fn settings_are_accepted_as_containers_have_them() {
+        let sets = [
+            "advertised.listeners=PLAINTEXT://:9092",
+            "listener.security.protocol.map=PLAINTEXT:plaintext",
+        ];
+        let advertised = listener(&sets, "0.0.0.0:9092").unwrap().advertised.unwrap();
+        assert_eq!((advertised.host, advertised.port), (machine_name(), 9092));
     }
 }

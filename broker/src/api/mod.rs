@@ -115,7 +115,7 @@ pub use context::{RequestContext, Software};
 use dispatch::{Reply, ResponseTo};
 pub use forwarding::{Forwarding, Identity};
 pub use listener::{AdvertisedAddress, Listener, SecurityProtocol};
-pub(crate) use listener::{secured, security_protocol};
+pub(crate) use listener::{machine_name, secured, security_protocol};
 use request::{Incoming, RequestError};
 use streams_groups::{
     streams_group_describe, streams_group_heartbeat, streams_group_topology_description_update,

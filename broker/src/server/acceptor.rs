@@ -162,10 +162,11 @@ impl BoundListener {
     pub async fn bind(settings: &Settings, address: &ListenerAddress) -> Result<Self, String> {
         let failed =
             |e: io::Error| format!("cannot listen on {address}: {}", bind_error_reason(&e));
-        let host = if address.host.is_empty() { "::" } else { &address.host };
+        let is_dual_stack = is_dual_stack(settings, address);
+        let host = if is_dual_stack { "::" } else { &address.host };
         let targets = tokio::net::lookup_host((host, address.port)).await;
         let mut targets: Vec<SocketAddr> = targets.map_err(failed)?.collect();
-        if address.host.is_empty() {
+        if is_dual_stack {
             // For hosts without IPv6.
             targets.push(SocketAddr::from(([0, 0, 0, 0], address.port)));
         }
@@ -381,6 +382,15 @@ async fn authenticate_and_serve<S: AsyncRead + AsyncWrite + Unpin + Send>(
     (ended, connection.context().clone())
 }
 
+/// As in Java, 0.0.0.0 includes IPv6, unless another listener has the same port there.
+fn is_dual_stack(settings: &Settings, address: &ListenerAddress) -> bool {
+    let has_its_port = |other: &ListenerAddress| {
+        other.name != address.name && other.port == address.port && other.port != 0
+    };
+    address.host.is_empty()
+        || (address.host == "0.0.0.0" && !settings.listeners().iter().any(has_its_port))
+}
+
 fn bind_socket(settings: &Settings, target: SocketAddr) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(target), Type::STREAM, Some(Protocol::TCP))?;
     if target.is_ipv6() {
@@ -452,6 +462,19 @@ mod tests {
         let received = peer.try_read(&mut vec![0; taken]).unwrap();
         let held = taken - received;
         assert!(held <= 2 * UNSENT_BYTES as usize, "{held}");
+    }
+
+    #[test]
+    fn any_address_includes_ipv6_unless_another_listener_has_the_port() {
+        let of = |listeners: &str| {
+            let mut loader = Loader::new(Profile::Server, Machine::default());
+            loader.set(&format!("listeners={listeners}")).unwrap();
+            let settings = loader.finish().unwrap();
+            is_dual_stack(&settings, &settings.listeners()[0])
+        };
+        assert!(of("PLAINTEXT://0.0.0.0:1,SSL://[::1]:2"));
+        assert!(!of("PLAINTEXT://0.0.0.0:1,SSL://[::1]:1"));
+        assert!(!of("PLAINTEXT://127.0.0.1:1"));
     }
 
     #[test]

@@ -10,6 +10,8 @@ use axum::http::HeaderMap;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_HOSTS};
 
+use crate::api::machine_name;
+
 #[derive(Debug)]
 pub(super) struct Origins {
     /// `console.hosts`.
@@ -20,10 +22,10 @@ pub(super) struct Origins {
 
 impl Origins {
     pub(super) fn new(settings: &Settings) -> Self {
-        let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let bound = settings.get(&ADMIN_LISTENER).map(|address| name_of(&address).to_owned());
         let advertised = settings.advertised_listeners().into_iter().map(|address| address.host);
-        let own = advertised.chain(bound).chain([machine, "localhost".to_owned()]);
+        let own = advertised.filter(|host| !host.is_empty()).chain(bound);
+        let own = own.chain([machine_name(), "localhost".to_owned()]);
         Self { named: settings.get(&CONSOLE_HOSTS), own: own.collect() }
     }
 

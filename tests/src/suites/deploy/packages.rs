@@ -5,8 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use strandline_harness::batch::batch;
 use strandline_harness::command::Cmd;
+use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
+use strandline_harness::wire::Wire;
 use strandline_harness::workspace;
 
 /// Version of the package that the first one is upgraded to.
@@ -14,6 +17,36 @@ const NEXT: &str = "9.0.0";
 
 /// The highest exposure that `systemd-analyze security` may find, in tenths.
 const EXPOSURE: &str = "20";
+
+/// What compose files give to Kafka's images. Clients connect to `{port}`.
+const KAFKA_ENVIRONMENTS: [(&str, &str); 3] = [
+    (
+        "apache",
+        "KAFKA_NODE_ID=1 KAFKA_PROCESS_ROLES=broker,controller
+        KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{other}
+        KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://127.0.0.1:{port}
+        KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+        KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:{other} KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1
+        KAFKA_TRANSACTION_STATE_LOG_MIN_ISR=1 KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS=0
+        KAFKA_LOG_DIRS=/tmp/kraft-combined-logs",
+    ),
+    (
+        "confluent",
+        "KAFKA_BROKER_ID=1 KAFKA_NODE_ID=1 KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT
+        KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://broker:{other},PLAINTEXT_HOST://127.0.0.1:{port}
+        KAFKA_INTER_BROKER_LISTENER_NAME=PLAINTEXT KAFKA_JMX_PORT=9101 KAFKA_HEAP_OPTS=-Xmx1g",
+    ),
+    (
+        "bitnami",
+        "KAFKA_CFG_NODE_ID=1 KAFKA_CFG_PROCESS_ROLES=controller,broker ALLOW_PLAINTEXT_LISTENER=yes
+        KAFKA_CFG_LISTENERS=PLAINTEXT://127.0.0.1:{port},CONTROLLER://:{other}
+        KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:plaintext
+        KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER KAFKA_CFG_AUTO_CREATE_TOPICS_ENABLE=true
+        KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@kafka:{other} KAFKA_PORT=tcp://10.0.0.1:9092",
+    ),
+];
 
 /// Link-time optimization takes long.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(3_600);
@@ -78,17 +111,32 @@ impl Packages {
         let devices = bundle.join("rootfs/dev");
         std::fs::create_dir_all(&devices)?;
         Cmd::new("cp").args(["--archive", "/dev/urandom"]).arg(&devices).output()?;
-        let mut command = Cmd::new("env").arg("--ignore-environment").args(words("Env"));
-        command = command
-            .args(["PATH=/usr/sbin:/usr/bin", "STRANDLINE_LISTENERS=PLAINTEXT://127.0.0.1:0"]);
-        command =
-            command.arg("chroot").arg(format!("--userspec={user}")).arg(bundle.join("rootfs"));
-        command = command.args(words("Entrypoint")).args(words("Cmd"));
-        command = command.args(["--set", "admin.listener=127.0.0.1:0"]);
-        let mut broker = Process::start("the container", command)?;
-        let wait = Duration::from_secs(30);
-        broker.wait_for("ready", wait, |line| line.starts_with("ready").then_some(()))?;
-        ensure!(broker.stop(wait)?.success(), "it does not stop cleanly");
+        let run = |variables: &[String], serves: &dyn Fn() -> Result<()>| {
+            let command = Cmd::new("env").arg("--ignore-environment").args(words("Env"));
+            let command = command.arg("PATH=/usr/sbin:/usr/bin").args(variables).arg("chroot");
+            let command = command.arg(format!("--userspec={user}")).arg(bundle.join("rootfs"));
+            let command = command.args(words("Entrypoint")).args(words("Cmd"));
+            let command = command.args(["--set", "admin.listener=127.0.0.1:0"]);
+            let mut broker = Process::start("the container", command)?;
+            let wait = Duration::from_secs(30);
+            broker.wait_for("ready", wait, |line| line.starts_with("ready").then_some(()))?;
+            serves()?;
+            ensure!(broker.stop(wait)?.success(), "it does not stop cleanly");
+            Ok(())
+        };
+        run(&["STRANDLINE_LISTENERS=PLAINTEXT://127.0.0.1:0".to_owned()], &|| Ok(()))?;
+        for (style, block) in KAFKA_ENVIRONMENTS {
+            let (port, other) = (free_port()?.to_string(), free_port()?.to_string());
+            let block = block.replace("{port}", &port).replace("{other}", &other);
+            let variables: Vec<String> = block.split_whitespace().map(str::to_owned).collect();
+            let serves = || {
+                let mut wire = Wire::connect(&format!("127.0.0.1:{port}"))?;
+                wire.create_topic(style, 1, &[])?;
+                wire.produce_anywhere(style, 0, &batch(1, 10, 1)).map(drop)
+            };
+            run(&variables, &serves)
+                .with_context(|| format!("variables in the style of {style}"))?;
+        }
         Ok(())
     }
 }
