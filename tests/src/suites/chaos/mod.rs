@@ -13,6 +13,8 @@ use rand::rngs::SmallRng;
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::NODES;
+use strandline_harness::wait::wait_until;
+use strandline_harness::wire::Wire;
 
 use self::fault::Fault;
 use self::stage::Stage;
@@ -71,15 +73,23 @@ fn run(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
-/// A broker with a full disk transfers its leaderships. Right after the start, every broker has some.
+/// A broker with a full disk transfers its leaderships.
 fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
-    stage.fill(NODES[0])?;
+    let leaders = || -> Result<Vec<i32>> {
+        let placements = Wire::connect(stage.cluster.bootstrap())?.placements("chaos")?;
+        Ok(placements.iter().map(|placement| placement.leader).collect())
+    };
+    let broker = leaders()?[0];
+    stage.fill(broker)?;
     let began = Instant::now();
-    // What the broker had accepted is acknowledged within this time.
-    pause(200);
-    let went_on = witnesses.wait_for_all_partitions(FULL_DISK_PAUSE_MAX);
+    let went_on = wait_until("the full broker leads nothing", FULL_DISK_PAUSE_MAX, || {
+        // Uploads free some space again and again.
+        stage.fill(broker)?;
+        Ok(!leaders()?.contains(&broker))
+    })
+    .and_then(|()| witnesses.wait_for_all_partitions(FULL_DISK_PAUSE_MAX));
     run.note(format_args!("producers went on {:.1?} after a disk was full", began.elapsed()));
-    stage.empty(NODES[0])?;
+    stage.empty(broker)?;
     went_on?;
     stage.cluster.wait_for_sync()
 }
