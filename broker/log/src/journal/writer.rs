@@ -17,7 +17,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use strandline_protocol::{TopicPartition, panics};
 
@@ -40,10 +40,6 @@ use crate::store::space::FilePurpose;
 
 /// How long a writer without space waits before it checks again.
 const STALLED_INTERVAL: Duration = Duration::from_millis(50);
-
-/// How long the writer polls for the next entry before it sleeps, as long as entries have come
-/// that quickly. This saves a wake-up per small request.
-const POLL_MAX: Duration = Duration::from_micros(200);
 
 /// What a step did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,9 +103,8 @@ impl Writer {
     /// Writes until the queue is closed and empty, or the journal stops. Answers the writer, which has its
     /// last file open.
     pub(crate) fn run(mut self, core: &JournalCore) -> Self {
-        let (mut stalled, mut idle_since) = (None, Instant::now());
+        let mut stalled = None;
         while core.queue.wait(stalled) && !core.is_stopped() {
-            let polls = idle_since.elapsed() < POLL_MAX;
             let mut progress = self.step(core);
             while progress == Progress::Made {
                 core.set_stalled(false);
@@ -117,10 +112,6 @@ impl Writer {
             }
             core.set_stalled(progress == Progress::Stalled);
             stalled = (progress == Progress::Stalled).then_some(STALLED_INTERVAL);
-            idle_since = Instant::now();
-            while polls && !core.queue.has_logs() && idle_since.elapsed() < POLL_MAX {
-                std::thread::yield_now();
-            }
         }
         self
     }

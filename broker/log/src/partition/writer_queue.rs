@@ -70,10 +70,6 @@ impl WriterQueue {
         state.roll
     }
 
-    pub(crate) fn has_logs(&self) -> bool {
-        !self.state.lock().logs.is_empty()
-    }
-
     /// Sleeps until there is something to write; false when the queue was closed and is empty.
     /// `timeout` bounds the sleep of a writer that holds back entries for lack of space.
     pub(crate) fn wait(&self, timeout: Option<Duration>) -> bool {
