@@ -35,8 +35,7 @@ pub(crate) struct Schedule {
 impl Schedule {
     pub(crate) fn start(rate: Option<u64>, batch_records: usize, duration: Duration) -> Self {
         let batch_records = batch_records as u64;
-        let planned =
-            rate.map(|rate| (duration.as_nanos() * u128::from(rate) / NANOS_PER_SECOND) as u64);
+        let planned = rate.map(|rate| records_in(duration.as_nanos(), rate));
         Self { started: Instant::now(), rate, batch_records, planned, taken: Mutex::new(0) }
     }
 
@@ -62,7 +61,7 @@ impl Schedule {
     }
 
     fn due(&self, taken: u64, rate: u64, now_ns: u64) -> Due {
-        let planned = (u128::from(now_ns) * u128::from(rate) / NANOS_PER_SECOND) as u64 + 1;
+        let planned = records_in(now_ns.into(), rate) + 1;
         let records = planned.saturating_sub(taken).clamp(1, self.batch_records);
         let left = self.planned.unwrap_or(u64::MAX) - taken;
         Due { planned_ns: planned_ns(taken, rate), records: records.min(left) }
@@ -78,6 +77,10 @@ impl Schedule {
             record(of_first.saturating_sub((index as f64 * interval_ns) as u64), 1);
         }
     }
+}
+
+fn records_in(nanos: u128, rate: u64) -> u64 {
+    (nanos * u128::from(rate) / NANOS_PER_SECOND) as u64
 }
 
 fn planned_ns(record: u64, rate: u64) -> u64 {

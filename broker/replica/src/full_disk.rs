@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream;
-use strandline_metadata::NO_BROKER;
 use strandline_protocol::TopicPartition;
 
 use super::leadership_transfer::{CONCURRENT_TRANSFERS, TRANSFER_TIMEOUT_MAX};
@@ -58,22 +57,12 @@ impl Replication {
     /// The partitions that this broker leads, with their in-sync followers in order of preference.
     fn led_with_followers(&self) -> Vec<(TopicPartition, Vec<i32>)> {
         let (topology, own) = (self.metadata().topology(), self.node_id());
-        let mut led = Vec::new();
-        if !topology.supports_reassignment() {
-            return led;
-        }
-        for topic in topology.topics() {
-            for (number, partition) in (0..).zip(&topic.partitions) {
-                // One with a successor is being transferred already.
-                let stays = partition.leader == own && partition.successor == NO_BROKER;
-                if stays && partition.isr.len() > 1 {
-                    let replicas = partition.replicas.iter().copied();
-                    let followers = replicas.filter(|id| *id != own && partition.isr.contains(id));
-                    let tp = TopicPartition { topic_id: topic.id, partition: number };
-                    led.push((tp, followers.collect()));
-                }
-            }
-        }
-        led
+        let replicated =
+            self.transferable(&topology).filter(|(_, partition)| partition.isr.len() > 1);
+        let led = replicated.map(|(tp, partition)| {
+            let replicas = partition.replicas.iter().copied();
+            (tp, replicas.filter(|id| *id != own && partition.isr.contains(id)).collect())
+        });
+        led.collect()
     }
 }

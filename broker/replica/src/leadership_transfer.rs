@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::{self, FuturesUnordered};
 use strandline_metadata::records::{ElectLeader, HandOver};
-use strandline_metadata::{NO_BROKER, ProposeError, Refusal};
+use strandline_metadata::{NO_BROKER, PartitionRegistration, ProposeError, Refusal, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_settings::broker_settings::{
     AUTO_LEADER_REBALANCE_ENABLE, LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS,
@@ -90,10 +90,12 @@ impl Replication {
             let mut pending = self.pending_preferred_elections();
             if !pending.is_empty() {
                 let loads = self.loads().read().await;
-                pending.retain(|(id, _)| loads.get(id).is_none_or(|load| !load.is_full));
+                pending.retain(|(_, id)| loads.get(id).is_none_or(|load| !load.is_full));
             }
             let elections =
-                pending.into_iter().map(|(_, election)| self.metadata().propose(election));
+                pending.into_iter().map(|(TopicPartition { topic_id, partition }, _)| {
+                    self.metadata().propose(ElectLeader { topic_id, partition, unclean: false })
+                });
             let outcomes: Vec<_> =
                 stream::iter(elections).buffer_unordered(CONCURRENT_TRANSFERS).collect().await;
             let count = outcomes.iter().filter(|outcome| outcome.is_ok()).count();
@@ -103,32 +105,37 @@ impl Replication {
         }
     }
 
-    /// The partitions that this broker leads while their preferred replica is in sync: that replica, and its election.
-    fn pending_preferred_elections(&self) -> Vec<(i32, ElectLeader)> {
+    /// The partitions that this broker leads while their preferred replica is in sync, each with that replica.
+    fn pending_preferred_elections(&self) -> Vec<(TopicPartition, i32)> {
         let topology = self.metadata().topology();
-        let mut elections = Vec::new();
-        if !topology.supports_reassignment() {
-            return elections;
-        }
-        for topic in topology.topics() {
-            for (number, partition) in (0..).zip(&topic.partitions) {
-                let preferred = partition.replicas[0];
-                let is_pending = partition.leader == self.node_id()
-                    && preferred != self.node_id()
-                    && partition.successor == NO_BROKER
-                    && partition.isr.contains(&preferred)
-                    && topology.live_broker(preferred).is_some();
-                if is_pending {
-                    let election =
-                        ElectLeader { topic_id: topic.id, partition: number, unclean: false };
-                    elections.push((preferred, election));
-                }
-            }
-        }
-        elections
+        let pending = self.transferable(&topology).filter_map(|(tp, partition)| {
+            let preferred = partition.replicas[0];
+            let is_pending = preferred != self.node_id()
+                && partition.isr.contains(&preferred)
+                && topology.live_broker(preferred).is_some();
+            is_pending.then_some((tp, preferred))
+        });
+        pending.collect()
     }
 
-    /// Makes an in-sync replica the leader of a partition, as long as that `is_wanted`. Returns whether it leads now.
+    /// The partitions that this broker leads and is not transferring yet.
+    pub(super) fn transferable<'a>(
+        &self,
+        topology: &'a Topology,
+    ) -> impl Iterator<Item = (TopicPartition, &'a PartitionRegistration)> + use<'a> {
+        let own = self.node_id();
+        let topics = topology.topics().take_while(|_| topology.supports_reassignment());
+        let partitions = topics.flat_map(|topic| {
+            let tp = |partition| TopicPartition { topic_id: topic.id, partition };
+            (0..).map(tp).zip(&topic.partitions)
+        });
+        partitions.filter(move |(_, partition)| {
+            partition.leader == own && partition.successor == NO_BROKER
+        })
+    }
+
+    /// Makes an in-sync replica the leader of a partition. Returns whether it leads now. The wait for that
+    /// replica ends early if `is_wanted` becomes false.
     pub(super) async fn transfer_leadership(
         &self,
         partition: &Partition,

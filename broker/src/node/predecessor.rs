@@ -10,7 +10,7 @@ use socket2::{Domain, Socket, Type};
 use strandline_settings::own_settings::{ADMIN_LISTENER, CLUSTER_LISTENER};
 use strandline_settings::{Settings, split_host_port};
 
-/// After this time the start goes on, and reports what is in use.
+/// After this time, startup continues and fails on whatever is still in use.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

@@ -35,7 +35,7 @@ pub(crate) const SUITE: Suite = Suite {
 /// Milliseconds without a fault, so that clients are served in between.
 const CALM: std::ops::Range<u64> = 200..4_000;
 
-/// Two checks of the broker, and the clients' retries, on a busy machine.
+/// Allows for the broker's two disk checks and the clients' retries on a busy machine.
 const FULL_DISK_PAUSE_MAX: Duration = Duration::from_secs(20);
 
 /// Local data goes soon after its upload, so that readers need the store.
@@ -47,7 +47,10 @@ fn run(run: &mut Run) -> Result<()> {
     }
     let mut stage = Stage::start(run.dir())?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
-    run.check("producers go on beside a full disk", full_leader(run, &stage, &witnesses));
+    run.check(
+        "producers continue when a leader's disk is full",
+        full_leader(run, &stage, &witnesses),
+    );
     let mut random = run.rng(1);
     let episodes = run.amount(20, 60);
     let faults = (0..episodes).try_for_each(|number| {
@@ -82,15 +85,15 @@ fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
     let broker = leaders()?[0];
     stage.fill(broker)?;
     let began = Instant::now();
-    let went_on = wait_until("the full broker leads nothing", FULL_DISK_PAUSE_MAX, || {
+    let resumed = wait_until("the full broker leads nothing", FULL_DISK_PAUSE_MAX, || {
         // Uploads free some space again and again.
         stage.fill(broker)?;
         Ok(!leaders()?.contains(&broker))
     })
     .and_then(|()| witnesses.wait_for_all_partitions(FULL_DISK_PAUSE_MAX));
-    run.note(format_args!("producers went on {:.1?} after a disk was full", began.elapsed()));
+    run.note(format_args!("producers resumed {:.1?} after a disk was full", began.elapsed()));
     stage.empty(broker)?;
-    went_on?;
+    resumed?;
     stage.cluster.wait_for_sync()
 }
 
