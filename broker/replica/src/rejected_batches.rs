@@ -13,7 +13,8 @@ const PRODUCERS_MAX: usize = 100;
 /// A producer has up to five batches in flight. When one is refused, those after it are out of
 /// order by no fault of the producer. Some clients react to that error with a new epoch and send
 /// batches of all partitions again, of which some may have been written. With the error of the
-/// first batch they repeat these batches only.
+/// first batch they repeat these batches only. Entries outlive a change of the leader, because a
+/// follower that refuses one batch may lead by the time that the next one arrives.
 #[derive(Debug, Default)]
 pub(super) struct RejectedBatches(VecDeque<RejectedBatch>);
 
@@ -26,8 +27,19 @@ struct RejectedBatch {
 }
 
 impl RejectedBatches {
+    /// The error to send for a batch that is refused because of `error`.
+    pub(super) fn reject(&mut self, batch: &BatchHeader, error: ErrorCode) -> ErrorCode {
+        if error == ErrorCode::OutOfOrderSequenceNumber {
+            return self.error_of_previous(batch).unwrap_or(error);
+        }
+        if error.is_retriable() {
+            self.add(batch, error);
+        }
+        error
+    }
+
     /// Remembers a batch that its producer will send again.
-    pub(super) fn add(&mut self, batch: &BatchHeader, error: ErrorCode) {
+    fn add(&mut self, batch: &BatchHeader, error: ErrorCode) {
         if !batch.has_producer() {
             return;
         }
@@ -44,17 +56,13 @@ impl RejectedBatches {
     }
 
     /// The error for a batch that is out of order only because the one before it was refused.
-    pub(super) fn error_of_previous(&mut self, batch: &BatchHeader) -> Option<ErrorCode> {
+    fn error_of_previous(&mut self, batch: &BatchHeader) -> Option<ErrorCode> {
         let producer = (batch.producer_id, batch.producer_epoch);
         let mut known = self.0.iter_mut();
         let rejected =
             known.find(|r| r.producer == producer && r.next_sequence == batch.base_sequence)?;
         rejected.next_sequence = next_sequence(batch.last_sequence());
         Some(rejected.error)
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.0 = VecDeque::new();
     }
 }
 
@@ -95,6 +103,21 @@ mod tests {
         );
         batches.add(&batch(7, 10, 5), ERROR);
         assert_eq!(batches.error_of_previous(&batch(7, 15, 5)), Some(ERROR), "refused again");
+    }
+
+    #[test]
+    fn only_errors_that_producers_retry_are_repeated() {
+        let gap = ErrorCode::OutOfOrderSequenceNumber;
+        for (first, second) in [
+            (ErrorCode::NotLeaderOrFollower, ErrorCode::NotLeaderOrFollower),
+            (ErrorCode::KafkaStorageError, ErrorCode::KafkaStorageError),
+            (ErrorCode::InvalidRecord, gap),
+            (gap, gap),
+        ] {
+            let mut batches = RejectedBatches::default();
+            assert_eq!(batches.reject(&batch(7, 10, 5), first), first);
+            assert_eq!(batches.reject(&batch(7, 15, 5), gap), second);
+        }
     }
 
     #[test]

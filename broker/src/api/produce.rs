@@ -150,8 +150,15 @@ impl<'a> Append<'a> {
             let result = match resolved {
                 Ok(topic_id) => {
                     let tp = TopicPartition { topic_id, partition: index };
+                    let header = data.records.as_ref().and_then(first_header);
                     let appended = self.partition(tp, data).await;
-                    appended.map_err(|rejected| (Some(tp), rejected))
+                    appended.map_err(|mut rejected| {
+                        if let Some((header, replica)) = header.zip(self.broker.partitions.get(&tp))
+                        {
+                            rejected.code = replica.rejection_error(&header, rejected.code);
+                        }
+                        (Some(tp), rejected)
+                    })
                 }
                 Err(code @ ErrorCode::PolicyViolation) => {
                     Err((None, Rejected::new(code, authorization::READ_ONLY)))
@@ -208,18 +215,14 @@ impl<'a> Append<'a> {
         let records = data.records;
         let decompresses = records.as_ref();
         let decompresses = decompresses.is_some_and(|r| batch_validation::decompresses(r, &config));
-        let refusable = records.as_ref().filter(|_| decompresses);
-        let refusable = refusable.and_then(|r| r.slices().first().cloned()).unwrap_or_default();
         let validate = move || {
             let rules = Rules { config: &config, produce_version, now_ms };
             batch_validation::validate(records.as_ref(), rules)
         };
         let valid = if decompresses {
             let validated = self.broker.decompress(self.context, validate).await;
-            let validated = validated.map_err(|error| {
-                let code = partition.rejection_error(&refusable, ErrorCode::KafkaStorageError);
-                Rejected::new(code, error.to_string())
-            })?;
+            let validated = validated
+                .map_err(|error| Rejected::new(ErrorCode::KafkaStorageError, error.to_string()))?;
             validated.unwrap_or_else(|| Err(Rejected::new(ErrorCode::UnknownServerError, "")))?
         } else {
             validate()?
@@ -254,7 +257,7 @@ impl<'a> Append<'a> {
         let admitted = account.store(valid.batch.len() as u64, is_uploaded, began).await;
         admitted.map(Some).map_err(|refused| {
             let code = match refused.is_temporary() {
-                true => partition.rejection_error(&valid.batch, ErrorCode::KafkaStorageError),
+                true => ErrorCode::KafkaStorageError,
                 false => ErrorCode::PolicyViolation,
             };
             Rejected::new(code, refused.to_string())
@@ -330,10 +333,13 @@ impl<'a> Append<'a> {
     }
 }
 
+fn first_header(records: &Records) -> Option<BatchHeader> {
+    BatchHeader::parse(records.slices().first()?).ok()
+}
+
 /// Whether the first batch claims to be part of a transaction.
 fn is_transactional(records: &Records) -> bool {
-    let first = records.slices().first().and_then(|bytes| BatchHeader::parse(bytes).ok());
-    first.is_some_and(|header| header.attributes.is_transactional())
+    first_header(records).is_some_and(|header| header.attributes.is_transactional())
 }
 
 /// The message of an error from the log.

@@ -268,16 +268,14 @@ impl Partition {
     ) -> Result<Appended, ErrorCode> {
         let epoch = self.leader_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
         if self.is_behind_store() {
-            return Err(self.rejection_error(&batch, ErrorCode::KafkaStorageError));
+            return Err(ErrorCode::KafkaStorageError);
         }
         let lacks_replicas = self.lacks_replicas.load(Ordering::Relaxed);
         if acks == Acks::All && (lacks_replicas || !self.with_leader(Leader::has_min_isr)) {
-            return Err(self.rejection_error(&batch, ErrorCode::NotEnoughReplicas));
+            return Err(ErrorCode::NotEnoughReplicas);
         }
-        let appended = self
-            .log
-            .append(batch.clone(), epoch, origin, log_append_time)
-            .map_err(|error| self.rejection_error(&batch, self.append_error(&error)))?;
+        let appended = self.log.append(batch, epoch, origin, log_append_time);
+        let appended = appended.map_err(|error| self.append_error(&error))?;
         self.wait(acks, (epoch, appended.end_offset), wait);
         Ok(appended)
     }
@@ -317,21 +315,8 @@ impl Partition {
     }
 
     /// The error with which a batch is refused because of `error`: the one of the batch before it if that is the cause.
-    pub fn rejection_error(&self, batch: &[u8], error: ErrorCode) -> ErrorCode {
-        let Ok(header) = BatchHeader::parse(batch) else {
-            return error;
-        };
-        let rejected_batches = &mut self.state.lock().rejected_batches;
-        match error {
-            ErrorCode::NotEnoughReplicas | ErrorCode::KafkaStorageError => {
-                rejected_batches.add(&header, error);
-                error
-            }
-            ErrorCode::OutOfOrderSequenceNumber => {
-                rejected_batches.error_of_previous(&header).unwrap_or(error)
-            }
-            _ => error,
-        }
+    pub fn rejection_error(&self, batch: &BatchHeader, error: ErrorCode) -> ErrorCode {
+        self.state.lock().rejected_batches.reject(batch, error)
     }
 
     /// Writes the marker of a transaction. `wait` is completed when it is committed.
@@ -696,7 +681,6 @@ fn update_followers(state: &mut State) {
 fn end_role(state: &mut State) {
     state.leader_stream = None;
     state.leadership_refused = false;
-    state.rejected_batches.clear();
     state.unmetered.clear();
     let error = ErrorCode::NotLeaderOrFollower;
     state.durable.complete_up_to(i64::MAX, error);
