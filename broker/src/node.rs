@@ -63,8 +63,9 @@ use strandline_security::{Audit, AuditLines, Authorizer, check_super_users};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{BROKER_RACK, NODE_ID};
 use strandline_settings::own_settings::{
-    AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE,
-    JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_READ_ONLY, TIME_RESET,
+    AUDIT_TOPIC, CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, CLUSTER_SLOT, JOURNAL_DIRECT_IO,
+    JOURNAL_FILE_SIZE, JOURNAL_PREALLOC, METADATA_RESERVE, METRICS_SERIES_MAX, TIER_READ_ONLY,
+    TIME_RESET,
 };
 
 use self::discovery_reconciler::DiscoveryReconciler;
@@ -278,7 +279,7 @@ impl Node {
             ));
         }
         let keeping =
-            Arc::clone(&broker.gate).close_while_relieved(broker.metadata.fenced_by_disk_stall());
+            Arc::clone(&broker.gate).close_while_relieved(broker.metadata.refuses_clients());
         self.background.spawn(self.stop_background.clone().run_until_cancelled_owned(keeping));
         self.readiness.set(!broker.is_read_only);
     }
@@ -568,6 +569,7 @@ impl Parts {
         let listeners = bound.iter().map(listener).collect();
         let registration = Registration {
             rack,
+            slot: self.settings.get(&CLUSTER_SLOT).map(StrBytes::from).unwrap_or_default(),
             listeners,
             journal_id: Uuid(journal.id().0),
             journal_sequence: report.last_sequence,

@@ -67,6 +67,12 @@ pub enum MetadataError {
         /// The node.
         node: u64,
     },
+    /// The node was drained and then removed from its slot, so nothing in its directory is needed.
+    #[error("broker {node} was drained and removed from its cluster")]
+    Drained {
+        /// The node.
+        node: u64,
+    },
     /// The cluster does not want this node.
     #[error("the cluster rejected this node: {0}")]
     Refused(String),

@@ -19,7 +19,7 @@ const SECOND: i32 = 2;
 const THIRD: i32 = 3;
 
 /// Since this level restore points belong to a life of the cluster, linked topics have a state,
-/// and tenants have plans and can be erased.
+/// tenants have plans and can be erased, and brokers have slots.
 pub const FOURTH: i32 = 4;
 
 /// The level of a cluster that this build cannot serve.
@@ -58,7 +58,6 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         | Command::ForgetTopic(_)
         | Command::SetTierStore(_)
         | Command::FenceBroker(_)
-        | Command::RemoveBroker(_)
         | Command::AlterPartition(_)
         | Command::InitTransactionalId(_)
         | Command::AddToTransaction(_)
@@ -66,6 +65,8 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         | Command::EndTransaction(_)
         | Command::CompleteTransaction(_)
         | Command::ExpireTransactionalIds(_) => MIN,
+        Command::RemoveBroker(c) if c.is_automatic => FOURTH,
+        Command::RemoveBroker(_) => MIN,
         Command::SetConfigs(c)
             if c.resource_type == resource_type::LINK && !c.tenant.is_empty() =>
         {
@@ -153,6 +154,11 @@ pub(crate) const fn leader_ends_reassignment(level: i32) -> bool {
 /// Whether the metadata has the progress of each broker at a level.
 pub(crate) const fn stores_broker_progress(level: i32) -> bool {
     allows(level, THIRD)
+}
+
+/// Whether brokers are registered with their slots at a level.
+pub(crate) const fn stores_slots(level: i32) -> bool {
+    allows(level, FOURTH)
 }
 
 /// Whether the metadata has what a deleted topic needs to come back, at a level.

@@ -57,8 +57,8 @@ pub use image::{
     DeletedTopic, DeletedTopics, DrillRecord, EPOCHS_PER_LIFE, FormerTopic, Listener,
     ManifestEntry, ManifestRoot, ModernGroup, MoveReason, NO_BROKER, PartitionRegistration,
     PartitionState, PatternType, Progress, QuotaEntity, QuotaLimits, Quotas, Reassignment,
-    ResourcePattern, ScramCredential, ShardKey, ShardOwner, ShardedMap, Tables, Topic, Topology,
-    TransactionState, WILDCARD, coordinator_shard,
+    ResourcePattern, RetiredBroker, ScramCredential, ShardKey, ShardOwner, ShardedMap, Tables,
+    Topic, Topology, TransactionState, WILDCARD, coordinator_shard,
 };
 pub use image::{
     ERASURES_OPEN_MAX, Erasure, Limit, Plan, StoreErasure, TenantEntry, TenantState, TopicRule,

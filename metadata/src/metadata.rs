@@ -1,6 +1,7 @@
 //! [`Metadata`]: the handle through which a broker reads and changes the metadata.
 
 mod catch_up;
+mod registration;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,12 +11,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
-use strandline_protocol::codec::{StrBytes, Uuid};
+use strandline_protocol::codec::Uuid;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use self::catch_up::CaughtUp;
+pub use self::registration::Registration;
 use crate::command::Command;
 use crate::command::batch::BATCH_BYTES_MAX;
+use crate::controller::missing_voters;
 use crate::deletion_clock::{ClockProblem, DeletionClock};
 use crate::directory_lock::DirectoryLock;
 use crate::error::{MetadataError, ProposeError};
@@ -32,16 +35,13 @@ use crate::raft::proposal_queue::ProposalQueue;
 use crate::raft::proposals::QUEUE_LEN;
 use crate::raft::{LeaderContact, LeaseTimes, Request, ask};
 use crate::records::{
-    BrokerListener, FenceBroker, InitCluster, JoinAnswer, MemberProgress, ReadAnswer, ReadRequest,
-    RegisterBroker, RemoveBroker, RemoveRequest, SetLevel,
+    FenceBroker, InitCluster, JoinAnswer, MemberProgress, ReadAnswer, ReadRequest, RemoveBroker,
+    RemoveRequest, SetLevel,
 };
 use crate::snapshot::SnapshotStore;
 
 /// Time limit of a request to the leader.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Pause before a registration is tried again.
-const REGISTER_PAUSE: Duration = Duration::from_millis(100);
 
 /// The metadata of the cluster, as this node has it. A clone is a handle to the same.
 ///
@@ -63,23 +63,6 @@ struct Inner {
     snapshots: Arc<SnapshotStore>,
     caught_up: CaughtUp,
     incarnations: Incarnations,
-}
-
-/// What a broker registers with.
-#[derive(Debug, Clone, Default)]
-pub struct Registration {
-    /// Its rack.
-    pub rack: Option<StrBytes>,
-    /// Where clients reach it.
-    pub listeners: Vec<BrokerListener>,
-    /// Its journal: another one than before has lost its records.
-    pub journal_id: Uuid,
-    /// The last durable group that was found in it.
-    pub journal_sequence: i64,
-    /// Whether records of the journal are damaged.
-    pub journal_damaged: bool,
-    /// Tells its data directory from copies.
-    pub data_directory: Uuid,
 }
 
 /// A member of the metadata group.
@@ -286,10 +269,27 @@ impl Metadata {
         self.inner.shared.contact.is_recent()
     }
 
-    /// True while this broker is fenced because its disk finishes no write. Its image may not show that before the disk
-    /// works again.
-    pub fn fenced_by_disk_stall(&self) -> watch::Receiver<bool> {
-        self.inner.shared.contact.fenced_by_disk_stall()
+    /// True while other brokers may have taken over and this one's image cannot show it, because
+    /// its disk finishes no write or it is cut off from them.
+    pub fn refuses_clients(&self) -> watch::Receiver<bool> {
+        self.inner.shared.contact.refuses_clients()
+    }
+
+    /// Whether the voters are changing, or this node may be about to become one.
+    pub fn has_pending_vote(&self) -> bool {
+        let (Some(cluster), topology) = (&self.inner.options.cluster, self.topology()) else {
+            return false;
+        };
+        let [voters] = &self.inner.leadership.voters()[..] else {
+            return true;
+        };
+        let is_retired =
+            |id: &u64| i32::try_from(*id).is_ok_and(|id| topology.retired(id).is_some());
+        let live = topology.live_brokers().filter_map(|it| u64::try_from(it.broker_id).ok());
+        let learners: BTreeSet<u64> = live.filter(|id| !voters.contains(id)).collect();
+        voters.iter().any(is_retired)
+            || (learners.contains(&self.inner.options.node_id)
+                && !missing_voters(voters, &learners, cluster.voters).is_empty())
     }
 
     /// Waits for a late heartbeat, before a request that [`may_coordinate`](Self::may_coordinate) would refuse.
@@ -388,10 +388,11 @@ impl Metadata {
         let membership = self.inner.leadership.membership();
         let node = u64::try_from(broker_id).ok();
         let node = node.and_then(|node| membership.membership().get_node(&node));
-        match self.propose(RemoveBroker { broker_id }).await {
+        match self.propose(RemoveBroker { broker_id, is_automatic: false }).await {
             Ok(_) => {}
-            // Repeated after a failure half way.
-            Err(ProposeError::Refused(Refusal::UnknownBroker)) if node.is_some() => {}
+            // Repeated after a failure half way, or after the controller has finished the removal.
+            Err(ProposeError::Refused(Refusal::UnknownBroker))
+                if node.is_some() || self.topology().retired(broker_id).is_some() => {}
             Err(error) => return Err(error),
         }
         let request = RemoveRequest { node_id: broker_id.into() };
@@ -413,54 +414,6 @@ impl Metadata {
             reserve_bytes: self.inner.snapshots.reserve.bytes(),
             snapshot_index: at.map_or(0, |position| position.index),
             partitions: self.topology().partition_count(),
-        }
-    }
-
-    /// Registers this process start, which takes over from the former one: see
-    /// [`RegisterBroker`]. Called again it changes rack and listeners only. It waits for a majority as long as necessary.
-    ///
-    /// # Errors
-    /// As [`propose`](Self::propose), but for the time limit.
-    pub async fn register(&self, registration: Registration) -> Result<Reply, ProposeError> {
-        let options = &self.inner.options;
-        let topology = self.topology();
-        let former = topology.brokers.get(&options.broker_id);
-        let former = former.map_or(Uuid::ZERO, |broker| broker.incarnation);
-        let Registration {
-            rack,
-            listeners,
-            journal_id,
-            journal_sequence,
-            journal_damaged,
-            data_directory,
-        } = registration;
-        let command = RegisterBroker {
-            broker_id: options.broker_id,
-            incarnation: options.incarnation,
-            former_incarnation: former,
-            rack,
-            listeners,
-            level_min: level::MIN,
-            level_max: level::MAX,
-            journal_id,
-            journal_damaged,
-            data_directory,
-            journal_sequence,
-            continues: self.inner.incarnations.knows(former),
-        };
-        loop {
-            match self.propose(command.clone()).await {
-                Err(ProposeError::TimedOut) => tokio::time::sleep(REGISTER_PAUSE).await,
-                Ok(reply) => {
-                    *self.inner.shared.registration.lock() = Some(command);
-                    // Additional former incarnations in the file do no harm.
-                    if let Err(error) = self.inner.incarnations.forget_former() {
-                        tracing::debug!(%error, "cannot remove former incarnations from `starts`");
-                    }
-                    return Ok(reply);
-                }
-                refused => return refused,
-            }
         }
     }
 

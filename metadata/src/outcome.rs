@@ -159,11 +159,17 @@ pub enum Refusal {
     /// The tenant has as much of something as its plan allows.
     #[error("the tenant has reached its limit `{0}`")]
     TenantLimit(Limit),
+    /// The broker is new in a slot that another one still has.
+    #[error("a live broker has the same cluster.slot")]
+    SlotInUse,
+    /// The broker was removed from its slot.
+    #[error("the broker was removed from the cluster, and its id cannot be used again")]
+    BrokerRetired,
 }
 
 impl Refusal {
     /// Every refusal, in the order of its stored number. New ones go to the end (lasting).
-    pub(crate) const ALL: [Self; 44] = [
+    pub(crate) const ALL: [Self; 46] = [
         Self::Malformed,
         Self::StaleIncarnation,
         Self::OutOfOrder,
@@ -208,6 +214,8 @@ impl Refusal {
         Self::TenantLimit(Limit::TransactionalIds),
         Self::TenantLimit(Limit::Users),
         Self::TenantLimit(Limit::Acls),
+        Self::SlotInUse,
+        Self::BrokerRetired,
     ];
 
     /// Kafka's code for it.
@@ -233,7 +241,7 @@ impl Refusal {
             Self::IllegalGeneration => ErrorCode::IllegalGeneration,
             Self::InvalidUpdateVersion => ErrorCode::InvalidUpdateVersion,
             Self::InconsistentClusterId => ErrorCode::InconsistentClusterId,
-            Self::BrokerInUse => ErrorCode::InvalidRequest,
+            Self::BrokerInUse | Self::SlotInUse | Self::BrokerRetired => ErrorCode::InvalidRequest,
             Self::IneligibleReplica => ErrorCode::IneligibleReplica,
             Self::InvalidProducerIdMapping => ErrorCode::InvalidProducerIdMapping,
             Self::ProducerFenced => ErrorCode::ProducerFenced,

@@ -11,3 +11,6 @@ pub(crate) const TIER: i8 = 101;
 
 /// What the cluster remembers about its backup: see `image/backup_state.rs`.
 pub(crate) const BACKUP: i8 = 110;
+
+/// A broker that was removed from its slot: see `image/slots.rs`.
+pub(crate) const RETIRED_BROKER: i8 = 111;

@@ -100,6 +100,8 @@ impl Departing<'_> {
             let names = left.orphan_names();
             self.reporter
                 .note(format!("discarding the records of {names} that only broker {node} has"));
+            // A broker that counts as drained would delete these records if it ever returned.
+            set_drain(self.client, node, false).await?;
             left.discard(self.client).await?;
         }
         Ok(())

@@ -8,6 +8,7 @@
 
 pub mod acls;
 pub mod answer;
+pub mod availability;
 pub mod configs;
 pub mod departure;
 pub mod groups;

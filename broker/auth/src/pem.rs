@@ -1,7 +1,7 @@
 //! Keys and certificates in PEM files.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -18,10 +18,13 @@ use crate::certificate::version;
 const JAVA_KEYSTORE: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
 const PKCS12: &[u8] = &[0x30, 0x82];
 
+/// The files of a Kubernetes Secret of type `kubernetes.io/tls`.
+const SECRET_FILES: [&str; 2] = ["tls.key", "tls.crt"];
+
 /// Where PEM text comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PemSource {
-    /// A file.
+    /// A file, or a directory with `tls.key` and `tls.crt`.
     File(PathBuf),
     /// A setting with the text itself.
     Text(Secret),
@@ -84,7 +87,10 @@ impl PemSource {
     #[must_use]
     pub fn modified(&self) -> Option<SystemTime> {
         match self {
-            Self::File(path) => std::fs::metadata(path).and_then(|file| file.modified()).ok(),
+            Self::File(path) => {
+                let files = files(path).into_iter().map(|file| std::fs::metadata(file)?.modified());
+                files.filter_map(Result::ok).max()
+            }
             Self::Text(_) => None,
         }
     }
@@ -100,7 +106,11 @@ impl PemSource {
         let name = self.name();
         let bytes = match self {
             Self::File(path) => {
-                std::fs::read(path).map_err(|error| PemError::Unreadable(name.clone(), error))?
+                let read = |file: PathBuf| {
+                    std::fs::read(&file)
+                        .map_err(|error| PemError::Unreadable(file.display().to_string(), error))
+                };
+                files(path).into_iter().map(read).collect::<Result<Vec<_>, _>>()?.join(&b'\n')
             }
             Self::Text(text) => text.reveal().as_bytes().to_vec(),
         };
@@ -111,6 +121,13 @@ impl PemSource {
             return Err(PemError::Pkcs12(name));
         }
         Ok(bytes)
+    }
+}
+
+fn files(path: &Path) -> Vec<PathBuf> {
+    match path.is_dir() {
+        true => SECRET_FILES.map(|name| path.join(name)).into(),
+        false => vec![path.to_owned()],
     }
 }
 
@@ -212,6 +229,16 @@ mod tests {
             assert_eq!(KeyStore::read(&text(&both)).unwrap().chain.len(), 1);
             assert_eq!(TrustStore::read(&text(&both)).unwrap().roots.len(), 1);
         }
+    }
+
+    #[test]
+    fn a_mounted_secret_is_a_key_store() {
+        let (dir, (certificate, key)) = (tempfile::tempdir().unwrap(), certificate());
+        let source = PemSource::File(dir.path().to_owned());
+        std::fs::write(dir.path().join("tls.key"), key.trim_end()).unwrap();
+        assert!(KeyStore::read(&source).unwrap_err().to_string().contains("tls.crt"));
+        std::fs::write(dir.path().join("tls.crt"), certificate).unwrap();
+        assert_eq!(KeyStore::read(&source).unwrap().chain.len(), 1);
     }
 
     /// Made by `openssl x509 -req` without extensions.

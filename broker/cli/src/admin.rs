@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use strandline_admin_api::{Client, Http};
+use strandline_client::{Login, Security};
 
 use super::arguments::{ADMIN, CommandConfig, DataFormat};
 use super::output::text;
@@ -14,6 +15,7 @@ use super::output::text;
 pub(super) struct AdminPort {
     http: Arc<Http>,
     client: Client,
+    login: Option<String>,
 }
 
 impl Deref for AdminPort {
@@ -36,8 +38,25 @@ impl AdminPort {
              `strandline profile set`",
             profile.bootstrap
         );
-        let http = Arc::new(Http::new(address.unwrap_or_else(|| ADMIN.to_owned()), security)?);
-        Ok(Self { client: Client::new(Arc::clone(&http) as _), http })
+        Self::at(address.unwrap_or_else(|| ADMIN.to_owned()), security)
+    }
+
+    pub(super) fn at(address: String, security: Security) -> Result<Self> {
+        let login = match &security.login {
+            Some(Login::Password { user, .. }) => Some(user.clone()),
+            _ => None,
+        };
+        let http = Arc::new(Http::new(address, security)?);
+        Ok(Self { client: Client::new(Arc::clone(&http) as _), http, login })
+    }
+
+    /// The user whose password the requests have.
+    pub(super) fn login(&self) -> Option<&str> {
+        self.login.as_deref()
+    }
+
+    pub(super) async fn is_ready(&self) -> bool {
+        self.http.page("/readyz").await.is_ok()
     }
 
     /// Prints a page that the broker renders. Unlike `/v1`, these work with the older brokers

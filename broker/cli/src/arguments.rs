@@ -9,9 +9,12 @@ use strandline_client::{ACKS_ALL, ACKS_LEADER};
 use strandline_protocol::compression::Codec;
 
 mod access;
+mod apply;
 mod bench;
+mod cluster;
 mod erasure;
 mod filter;
+mod kubernetes;
 mod link;
 mod operation;
 mod replay;
@@ -22,8 +25,11 @@ mod tier;
 mod usage;
 
 pub(super) use self::access::*;
+pub(super) use self::apply::{Apply, Export};
 pub(super) use self::bench::Bench;
+pub(super) use self::cluster::{CanStop, Cluster, ClusterCommand, Configured, DepartureTarget};
 pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
+pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
 pub(super) use self::replay::{Position, Replay};
@@ -76,6 +82,13 @@ pub(super) enum Command {
     Tenant(Tenant),
     /// Manage plans: the limits and the topic policy of tenants
     Plan(Plan),
+    /// Make topics, users, ACLs, quotas, plans, tenants and links match a YAML file
+    ///
+    /// Prints a plan, changes only what differs, and deletes only with --prune. Exits with status 0
+    /// once the cluster matches the file.
+    Apply(Apply),
+    /// Print topics, users, ACLs, quotas, plans, tenants and links as a file for `apply`
+    Export(Export),
     /// Create certificates for tests and small installations
     Security(Security),
     /// Replicate topics from another cluster with the same offsets, for migration or failover
@@ -92,6 +105,12 @@ pub(super) enum Command {
     Status(Status),
     /// Create a cluster; add, drain, replace and upgrade its brokers
     Cluster(Cluster),
+    /// The steps that the Helm chart runs in its pods
+    #[command(hide = true)]
+    Kubernetes {
+        #[command(subcommand)]
+        command: KubernetesCommand,
+    },
     /// Inspect the journal of a stopped broker, or a copy of it
     Journal(Journal),
     /// Print a shell completion script
@@ -224,7 +243,7 @@ pub(super) struct Dev {
     pub(super) exec: Vec<String>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(super) struct Server {
     /// Configuration file in TOML
     #[arg(long, value_name = "FILE")]
@@ -581,155 +600,6 @@ pub(super) struct Status {
     #[command(flatten)]
     pub(super) config: CommandConfig,
     /// Admin port of the broker [default: 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT")]
-    pub(super) admin: Option<String>,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Cluster {
-    #[command(subcommand)]
-    pub(super) command: ClusterCommand,
-}
-
-/// The settings of a stopped broker.
-#[derive(Debug, Args)]
-pub(super) struct Configured {
-    /// Configuration file of the broker, in TOML
-    #[arg(long, value_name = "FILE")]
-    pub(super) config: Option<PathBuf>,
-    /// Override a setting by its Kafka or Strandline name
-    #[arg(long = "set", value_name = "NAME=VALUE")]
-    pub(super) set: Vec<String>,
-}
-
-#[derive(Debug, Subcommand)]
-pub(super) enum ClusterCommand {
-    /// Initialize a cluster on this machine's broker, before its first start or while it is stopped
-    Init {
-        #[command(flatten)]
-        configured: Configured,
-        /// Add an initial user who can create others, in the syntax of kafka-storage:
-        /// SCRAM-SHA-256=[name=NAME,password=PASSWORD]
-        #[arg(long, value_name = "MECHANISM=[...]")]
-        add_scram: Vec<String>,
-    },
-    /// Issue the certificate for another broker; run this on the broker where the cluster was
-    /// created
-    Certificate {
-        /// The new broker's node.id, which must never have been used before
-        node: u64,
-        /// Output directory for the files to copy to the new broker
-        #[arg(long, value_name = "DIR")]
-        out: PathBuf,
-        #[command(flatten)]
-        configured: Configured,
-    },
-    /// Show the brokers and the metadata leader
-    Status {
-        #[command(flatten)]
-        output: Output,
-        #[command(flatten)]
-        config: CommandConfig,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
-    },
-    /// Show the replicas that are moving between brokers, with reason and progress
-    Moves {
-        #[command(flatten)]
-        output: Output,
-        #[command(flatten)]
-        config: CommandConfig,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
-    },
-    /// Watch a new broker join the cluster and receive its share of the replicas
-    ///
-    /// Returns when no more replicas are moving to the broker. The cluster rebalances
-    /// automatically, with or without this command.
-    Add {
-        /// The broker's node.id
-        node: i32,
-        #[command(flatten)]
-        bootstrap: Bootstrap,
-    },
-    /// Move all replicas off a broker, for example before removing it
-    ///
-    /// Returns when the broker has no replicas left. If you interrupt the command, the drain
-    /// continues; run it again to see the progress.
-    Drain {
-        /// The broker's node.id
-        node: i32,
-        /// Cancel the drain, so that the broker can be assigned partitions again
-        #[arg(long)]
-        undo: bool,
-        #[command(flatten)]
-        target: DepartureTarget,
-    },
-    /// Remove a drained and stopped broker from the cluster
-    Remove {
-        /// The broker's node.id
-        node: i32,
-        #[command(flatten)]
-        target: DepartureTarget,
-    },
-    /// Remove a permanently lost broker and recreate its replicas on other brokers, for example on
-    /// a new one
-    ///
-    /// Returns when every partition is fully replicated again. If you interrupt the command, the
-    /// replacement continues; run it again to see the progress. Partitions with records that only
-    /// this broker has remain assigned to it until it returns.
-    Replace {
-        /// The broker's node.id
-        node: i32,
-        /// Discard records that only this broker has
-        #[arg(long)]
-        unclean: bool,
-        #[command(flatten)]
-        target: DepartureTarget,
-    },
-    /// Recover the cluster from this broker after a majority of the metadata voters is permanently
-    /// lost
-    ///
-    /// The broker must be stopped. The command shows what may be lost and asks for confirmation
-    /// before it changes anything.
-    Recover {
-        /// Ids of the brokers whose data directories are gone
-        #[arg(long, required = true, value_delimiter = ',', value_name = "NODE,...")]
-        lost: Vec<u64>,
-        /// Skip the confirmation
-        #[arg(long)]
-        yes: bool,
-        #[command(flatten)]
-        configured: Configured,
-    },
-    /// Restore a cluster from its object store alone
-    ///
-    /// Restores topics, settings, records, group offsets, users, ACLs and quotas. This broker gets
-    /// a replica of every partition; other brokers then join as usual. If you interrupt the
-    /// command, run it again.
-    Restore(Restore),
-    /// Show whether all brokers are upgraded, so that the upgrade can be finalized
-    Upgrade {
-        /// Enable the features of the new version. After that, no broker can be downgraded to the
-        /// previous version
-        #[arg(long)]
-        finalize: bool,
-        #[command(flatten)]
-        config: CommandConfig,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
-    },
-}
-
-/// The cluster that a broker leaves.
-#[derive(Debug, Args)]
-pub(super) struct DepartureTarget {
-    #[command(flatten)]
-    pub(super) bootstrap: Bootstrap,
-    /// Admin port of another broker, which then does the work instead of this command
     #[arg(long, value_name = "HOST:PORT")]
     pub(super) admin: Option<String>,
 }

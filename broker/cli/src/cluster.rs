@@ -15,7 +15,7 @@ use super::arguments::{Cluster, ClusterCommand, Configured, DataFormat};
 use super::directory_owner::give_to_owner;
 use super::output::{line, note};
 use super::server::settings;
-use super::{add_scram, client, cluster_drain, join, recover, restore};
+use super::{add_scram, can_stop, client, cluster_drain, join, recover, restore};
 
 pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
     match arguments.command {
@@ -29,6 +29,7 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         ClusterCommand::Moves { output, config, admin } => {
             client(AdminPort::new(admin, &config)?.show("/cluster/moves", output.output))
         }
+        ClusterCommand::CanStop(arguments) => client(can_stop::run(arguments)),
         ClusterCommand::Add { node, bootstrap } => client(join::watch(node, bootstrap)),
         ClusterCommand::Drain { node, undo: true, target } => {
             client(cluster_drain::undo(node, target))

@@ -8,8 +8,10 @@
 mod acl;
 mod add_scram;
 mod admin;
+mod apply;
 mod arguments;
 mod bench;
+mod can_stop;
 mod cluster;
 mod cluster_drain;
 mod command_config;
@@ -19,12 +21,14 @@ mod descriptors;
 mod dev;
 mod dev_cluster;
 mod directory_owner;
+mod drained;
 mod erasure;
 mod group;
 mod heap;
 mod home;
 mod join;
 mod journal;
+mod kubernetes;
 mod lines;
 mod link;
 mod operation;
@@ -122,6 +126,9 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Quota(quota) => client(quota::run(quota)),
         Command::Tenant(tenant) => client(tenant::run(tenant)),
         Command::Plan(plan) => client(plan::run(plan)),
+        Command::Apply(apply) => client(apply::run(apply)),
+        Command::Export(export) => client(apply::export(export)),
+        Command::Kubernetes { command } => kubernetes::run(command),
         Command::Security(security) => security::run(security).map(|()| ExitCode::SUCCESS),
         Command::Link(link) => client(link::run(link)),
         Command::Import(import) => client(link::import(import)),

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use strandline_client::ClientProperties;
 
 use super::arguments::{DataFormat, ProfileCommand};
 use super::output::{note, table};
@@ -78,6 +79,24 @@ pub(super) fn selected(name: Option<&str>) -> Result<Option<Profile>> {
     let found = found
         .with_context(|| format!("there is no profile `{name}`; see: strandline profile list"));
     found.map(|profile| Some(profile.clone()))
+}
+
+/// Replaces all profiles with one that has these client properties, and selects it.
+pub(super) fn save_as_only(
+    name: &str,
+    bootstrap: String,
+    admin: String,
+    properties: &ClientProperties,
+) -> Result<()> {
+    let path = Profiles::path().context("cannot save a profile: XDG_CONFIG_HOME is not set")?;
+    let file = path.with_file_name(format!("{name}.properties"));
+    let profile = Profile { bootstrap, command_config: Some(file.clone()), admin: Some(admin) };
+    Profiles { current: Some(name.to_owned()), profiles: [(name.to_owned(), profile)].into() }
+        .write(&path)?;
+    let lines =
+        properties.iter().map(|(key, value)| format!("{key}={}\n", value.replace('\\', "\\\\")));
+    write_whole(&file, &lines.collect::<String>())
+        .with_context(|| format!("cannot write {}", file.display()))
 }
 
 pub(super) fn run(command: ProfileCommand) -> Result<()> {

@@ -145,7 +145,11 @@ pub(super) async fn finish(
 
 /// A restore takes over the prefix in `cluster.join`, so that must not be in use by a cluster that
 /// keeps running.
-async fn check_join(settings: &Settings, store: &dyn ObjectStore, is_copy: bool) -> Result<()> {
+pub(super) async fn check_join(
+    settings: &Settings,
+    store: &dyn ObjectStore,
+    is_copy: bool,
+) -> Result<()> {
     let Some(joined) = Box::pin(joined_cluster(settings)).await? else {
         return Ok(());
     };

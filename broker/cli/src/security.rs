@@ -77,13 +77,34 @@ fn authority(dir: &Path) -> Result<Issuer<'static, KeyPair>> {
         return issuer
             .with_context(|| format!("{} is not a CA certificate", certificate.display()));
     }
-    let own = KeyPair::generate()?;
+    let (issuer, pem) = new_authority()?;
+    write(&key, 0o600, &issuer.key().serialize_pem())?;
+    write(&certificate, 0o644, &pem)?;
+    Ok(issuer)
+}
+
+/// A new authority, and its certificate.
+fn new_authority() -> Result<(Issuer<'static, KeyPair>, String)> {
+    let key = KeyPair::generate()?;
     let mut params = params("Strandline authority", AUTHORITY_DAYS);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    write(&key, 0o600, &own.serialize_pem())?;
-    write(&certificate, 0o644, &params.self_signed(&own)?.pem())?;
-    Ok(Issuer::new(params, own))
+    let certificate = params.self_signed(&key)?.pem();
+    Ok((Issuer::new(params, key), certificate))
+}
+
+/// A key, its certificate and that of the authority, as PEM.
+pub(super) struct Issued {
+    pub(super) authority: String,
+    pub(super) certificate: String,
+    pub(super) key: String,
+}
+
+/// A certificate for `hosts` from a new authority, whose key is then discarded.
+pub(super) fn issue_once(hosts: Vec<String>) -> Result<Issued> {
+    let (issuer, authority) = new_authority()?;
+    let (key, certificate) = sign(&issuer, "Strandline broker", hosts, AUTHORITY_DAYS)?;
+    Ok(Issued { authority, certificate, key })
 }
 
 /// Writes a new key with its certificate.
@@ -94,6 +115,17 @@ fn issue(
     hosts: Vec<String>,
     days: i64,
 ) -> Result<()> {
+    let (key, certificate) = sign(authority, name, hosts, days)?;
+    write(path, 0o600, &format!("{key}{certificate}"))
+}
+
+/// A new key and its certificate.
+fn sign(
+    authority: &Issuer<'_, KeyPair>,
+    name: &str,
+    hosts: Vec<String>,
+    days: i64,
+) -> Result<(String, String)> {
     let key = KeyPair::generate()?;
     let mut params = params(name, days);
     params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
@@ -102,7 +134,7 @@ fn issue(
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let certificate = params.signed_by(&key, authority)?;
-    write(path, 0o600, &format!("{}{}", key.serialize_pem(), certificate.pem()))
+    Ok((key.serialize_pem(), certificate.pem()))
 }
 
 fn params(name: &str, days: i64) -> CertificateParams {

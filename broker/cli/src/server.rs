@@ -9,6 +9,7 @@ use strandline_settings::own_settings::{TIER_READ_ONLY, TIER_URL};
 use strandline_settings::{Loader, Machine, Profile, Settings};
 
 use super::arguments::{Configured, Server};
+use super::drained;
 use super::output::note;
 use super::serve::{ServeOptions, serve};
 
@@ -31,7 +32,13 @@ pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
     }
     let options =
         ServeOptions { ready_file: arguments.ready_file.clone(), ..ServeOptions::default() };
-    serve(loader.finish()?, &options)
+    let settings = loader.finish()?;
+    if !drained::can_start_over(&settings) {
+        return serve(settings, &options);
+    }
+    let data = settings.data_dir();
+    drained::delete_files(&data)?;
+    serve(settings, &options).map_err(|error| drained::start_over(&data, error))
 }
 
 /// The settings before flags: the configuration file, if there is one, and the environment.

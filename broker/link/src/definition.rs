@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use strandline_admin_api::types::LinkDefinition;
 use strandline_client::{Client, ClientOptions, ClientProperties, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::resource_type;
@@ -17,6 +18,19 @@ const ACLS: &str = "link.acls";
 /// The time until which a cutover is in progress, in milliseconds since 1970. This is runtime
 /// state, not part of the definition.
 pub(crate) const CUTOVER_UNTIL: &str = "link.cutover.until";
+
+/// The client properties that are known not to be secret.
+const PUBLIC: [&str; 9] = [
+    "sasl.mechanism",
+    "security.protocol",
+    "ssl.endpoint.identification.algorithm",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.location",
+    "ssl.keystore.type",
+    "ssl.truststore.certificates",
+    "ssl.truststore.location",
+    "ssl.truststore.type",
+];
 
 /// A link.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -79,6 +93,25 @@ impl Definition {
             tenant: tenant.into(),
             resource_name: self.name.as_str().into(),
             changes: own.into_iter().chain(client).map(change).collect(),
+        }
+    }
+
+    /// The definition as the admin API shows it.
+    #[must_use]
+    pub fn without_secrets(&self) -> LinkDefinition {
+        let texts = |all: &[NamePattern]| all.iter().map(|it| it.as_str().to_owned()).collect();
+        let properties = self.client.iter().filter(|(name, _)| *name != BOOTSTRAP);
+        let shown = |(name, value): (&str, &str)| {
+            (name.to_owned(), PUBLIC.contains(&name).then(|| value.to_owned()))
+        };
+        LinkDefinition {
+            name: self.name.clone(),
+            bootstrap: self.bootstrap().to_owned(),
+            topics: texts(&self.topics),
+            groups: texts(&self.groups),
+            prefix: self.prefix.clone(),
+            acls: self.copies_acls,
+            properties: properties.map(shown).collect(),
         }
     }
 

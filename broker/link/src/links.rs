@@ -134,6 +134,32 @@ impl Links {
         self.check(definition)?;
         // The link must not inherit the import of a deleted link with its name.
         self.inner.attend_cutovers().await?;
+        self.inner.options.metadata.propose(self.command(definition)?).await?;
+        Ok(())
+    }
+
+    /// The definitions of all links.
+    #[must_use]
+    pub fn definitions(&self) -> Vec<Definition> {
+        self.inner.definitions().into_values().collect()
+    }
+
+    /// The names of the settings that [`Self::set`] would change.
+    ///
+    /// # Errors
+    /// If the link is too large for a tenant.
+    pub fn changes(&self, definition: &Definition) -> Result<Vec<String>, OpenError> {
+        let topology = self.inner.options.metadata.topology();
+        let stored =
+            topology.configs(resource_type::LINK, self.inner.tenant.name(), &definition.name);
+        let changes = self.command(definition)?.changes.into_iter().filter(|change| {
+            stored.and_then(|it| it.get(&*change.name)).map(String::as_str)
+                != change.value.as_deref()
+        });
+        Ok(changes.map(|change| change.name.to_string()).collect())
+    }
+
+    fn command(&self, definition: &Definition) -> Result<SetConfigs, OpenError> {
         // A topic that the link writes stays selected. Otherwise it would stop being copied.
         let (mut definition, former) = (definition.clone(), self.inner.definitions());
         let former = former.get(&definition.name);
@@ -154,8 +180,7 @@ impl Links {
             let removal = |(name, _): (&str, _)| ConfigChange { name: name.into(), value: None };
             command.changes.extend(dropped.map(removal));
         }
-        self.inner.options.metadata.propose(command).await?;
-        Ok(())
+        Ok(command)
     }
 
     /// Deletes a link. Its topics stay unchanged, and reject producers until they are made

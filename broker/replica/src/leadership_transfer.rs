@@ -124,11 +124,7 @@ impl Replication {
         topology: &'a Topology,
     ) -> impl Iterator<Item = (TopicPartition, &'a PartitionRegistration)> + use<'a> {
         let own = self.node_id();
-        let topics = topology.topics().take_while(|_| topology.supports_reassignment());
-        let partitions = topics.flat_map(|topic| {
-            let tp = |partition| TopicPartition { topic_id: topic.id, partition };
-            (0..).map(tp).zip(&topic.partitions)
-        });
+        let partitions = topology.partitions().take_while(|_| topology.supports_reassignment());
         partitions.filter(move |(_, partition)| {
             partition.leader == own && partition.successor == NO_BROKER
         })

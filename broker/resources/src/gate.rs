@@ -20,7 +20,7 @@ impl Gate {
     }
 
     /// Sends clients to other brokers while those stand in for this one: its own metadata, by which clients find other
-    /// brokers, is as old as the last write of its disk.
+    /// brokers, is out of date.
     pub async fn close_while_relieved(self: Arc<Self>, mut relieved: watch::Receiver<bool>) {
         while relieved.changed().await.is_ok() {
             if *relieved.borrow_and_update() {

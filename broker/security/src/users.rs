@@ -77,6 +77,23 @@ impl Users {
         self.new_passwords.run(work).await.ok_or(HashingError::Stopping)
     }
 
+    /// Whether this is the current password of `user`, for an administrator of `tenant`.
+    ///
+    /// # Errors
+    /// See [`HashingError`].
+    pub async fn has_password(
+        &self,
+        tenant: &Tenant,
+        user: &str,
+        password: Secret,
+    ) -> Result<bool, HashingError> {
+        self.catch_up().await;
+        let hash = self.hash_of(user);
+        let stored = self.passwords(user, hash).0.credential;
+        let compare = move || stored.is_same(&stored.for_password(hash, password.reveal()));
+        self.hash_new_password(tenant, compare).await
+    }
+
     /// Waits until users that were created before this moment are known. Every login waits, so that
     /// the timing does not reveal which users exist.
     pub async fn catch_up(&self) {

@@ -171,6 +171,18 @@ settings! {
             ),
             validator: Validator::Between(1, 8),
         };
+    CLUSTER_SLOT: Option<String> = BrokerStatic "cluster.slot",
+        "A name for this broker's place in the cluster that outlives its disk, such as the name of \
+         its pod. A new broker in the slot of a dead one replaces it automatically, if each of its \
+         partitions has another live in-sync replica. Every broker needs a different slot." {
+            validator: Validator::Rule("1 to 253 letters, digits, `.`, `-` and `_`", |value| {
+                let is_valid = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
+                match value {
+                    Value::Text(slot) if (1..=253).contains(&slot.len()) && slot.chars().all(is_valid) => Ok(()),
+                    _ => Err("must have 1 to 253 letters, digits, `.`, `-` and `_`".to_owned()),
+                }
+            }),
+        };
     CONSOLE_ENABLE: bool = BrokerStatic "console.enable",
         "Whether the admin port serves the web console." {
             default: Fallback::Text("true"),
@@ -362,7 +374,7 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     TIER_CREATE_BUCKET: bool = BrokerStatic "tier.create.bucket",
-        "Whether a bucket that does not exist is created when it is first needed." {
+        "Whether the buckets of tier.url and cluster.join are created if they do not exist." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };

@@ -155,8 +155,8 @@ settings! {
         };
     SSL_KEYSTORE_LOCATION: Option<String> = BrokerStatic "ssl.keystore.location",
         "A PEM file with the private key of the broker, its certificate, and any intermediate CA \
-         certificates. A new file is used without a restart. `strandline security create-certs` \
-         makes one for a test." {
+         certificates, or a directory with tls.key and tls.crt. New files are used without a \
+         restart. `strandline security create-certs` makes one for a test." {
             validator: Validator::NonEmpty,
             per_listener: true,
         };

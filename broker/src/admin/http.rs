@@ -1,23 +1,21 @@
 //! The HTTP server of the admin port.
 
-use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Json, Router, middleware};
 use strandline_admin_api::openapi;
-use strandline_metadata::{Metadata, NO_BROKER};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::guard::Guard;
 use super::listener::{AdminListener, Peer};
 use super::state::AdminState;
-use super::{console, pages, v1};
+use super::{console, pages, probes, v1};
 
 /// The admin port. Bound before the broker is ready, so that `/readyz` can report it.
 #[derive(Debug)]
@@ -39,8 +37,9 @@ impl AdminServer {
         let address = listener.local_addr()?;
         // These have no rights of their own: see `Guard::check`.
         let plain = Router::new()
-            .route("/healthz", get(healthz))
-            .route("/readyz", get(readyz))
+            .route("/healthz", get(probes::healthy))
+            .route("/readyz", get(probes::ready))
+            .route("/readyz/synced", get(probes::synced))
             .route("/metrics", get(metrics_text))
             .route("/version", get(|| async { concat!(env!("CARGO_PKG_VERSION"), "\n") }))
             .route("/v1/openapi.json", get(|| async { Json(openapi()) }))
@@ -66,27 +65,6 @@ impl AdminServer {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
-    }
-}
-
-/// The process runs. It also does while its disk hangs, which a restart would not change.
-async fn healthz(State(state): State<Arc<AdminState>>) -> String {
-    let problem = state.disk.problem(&*state.clock);
-    problem.map_or_else(|| "ok\n".to_owned(), |problem| format!("ok, but {problem}"))
-}
-
-async fn readyz(State(state): State<Arc<AdminState>>) -> impl IntoResponse {
-    if let Some(problem) = state.disk.problem(&*state.clock) {
-        return (StatusCode::SERVICE_UNAVAILABLE, Cow::Owned(problem));
-    }
-    let metadata = state.metadata.get().filter(|_| state.readiness.is_ready());
-    match metadata.map(Metadata::controller_id) {
-        None => (StatusCode::SERVICE_UNAVAILABLE, "starting\n".into()),
-        Some(NO_BROKER) => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "there is no majority of the metadata voters: see strandline cluster status\n".into(),
-        ),
-        Some(_) => (StatusCode::OK, "ready\n".into()),
     }
 }
 

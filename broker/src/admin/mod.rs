@@ -18,6 +18,7 @@ mod listener;
 mod operations;
 mod pages;
 mod peers;
+mod probes;
 mod session;
 mod state;
 mod v1;

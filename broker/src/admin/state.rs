@@ -63,6 +63,8 @@ pub struct AdminState {
     pub settings: Arc<Settings>,
     pub metrics: Arc<Metrics>,
     pub readiness: Readiness,
+    /// Whether the broker has caught up since its start.
+    pub has_synced: AtomicBool,
     pub disk: DiskWatch,
     /// The latest warnings.
     pub warnings: Warnings,

@@ -66,6 +66,7 @@ impl Parts {
             settings: Arc::clone(&self.settings),
             metrics: Arc::clone(&self.metrics),
             readiness: readiness.clone(),
+            has_synced: false.into(),
             disk: DiskWatch {
                 writing: Arc::clone(&self.writing),
                 write_timeout: self.settings.get(&BROKER_SESSION_TIMEOUT_MS),

@@ -76,6 +76,35 @@ pub async fn init_restored(settings: &Settings) -> Result<(), StartError> {
     }
 }
 
+/// The object in the store of `cluster.join` which records that a restore is done.
+#[derive(Debug)]
+pub struct RestoreRecord {
+    store: Discovery,
+    key: String,
+}
+
+impl RestoreRecord {
+    /// # Errors
+    /// If `cluster.join` names no store, or the store cannot be used.
+    pub async fn open(settings: &Settings, id: &str) -> Result<Self, StartError> {
+        let store = Discovery::open(settings, Arc::new(SystemClock::default())).await?;
+        let missing = || StartError::Cluster("cluster.join must name an object store".to_owned());
+        Ok(Self { store: store.ok_or_else(missing)?, key: format!("restores/{id}") })
+    }
+
+    /// # Errors
+    /// If the store cannot be used.
+    pub async fn exists(&self) -> Result<bool, StartError> {
+        Ok(self.store.read(&self.key.as_str().into()).await?.is_some())
+    }
+
+    /// # Errors
+    /// If the store cannot be used.
+    pub async fn create(&self) -> Result<(), StartError> {
+        self.store.create(&self.key, "done\n".to_owned()).await.map(drop)
+    }
+}
+
 /// Creates the metadata and the authority where they are missing, and issues this broker's
 /// certificate.
 async fn certify(

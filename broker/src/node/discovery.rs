@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `authority` | `founder N`, then certificate and key of the cluster's authority | by the founder; by any member if it is missing |
 //! | `nodes/N` | address of broker N for other brokers | when the id is taken, at every start, and if it is missing |
+//! | `restores/ID` | `done` | when the Helm chart's restore with this id is done or not needed |
 //!
 //! The broker whose `authority` is stored first founds the cluster. All others wait for its `nodes/N`, take the next id,
 //! issue their own certificate and join. A broker that is a member starts without the store.
@@ -24,13 +25,16 @@ use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, PutMode};
 use strandline_protocol::Uuid;
-use strandline_protocol::clock::Clock;
+use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_resources::random_id;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::NODE_ID;
-use strandline_settings::own_settings::{CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER};
+use strandline_settings::own_settings::{
+    CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_CREATE_BUCKET,
+};
 use strandline_tiering::store::classify::classify;
 use strandline_tiering::store::get_all;
+use strandline_tiering::transfer::open_new;
 use strandline_tiering::{StoreFaultClass, StoreLocation, StoreOptions, TierError, open_store};
 use strandline_transport::{Authority, Certificates};
 
@@ -112,11 +116,19 @@ impl Discovery {
         }
     }
 
+    async fn create_bucket(&self) -> Result<(), TierError> {
+        let location @ StoreLocation::S3 { .. } = self.url.parse()? else { return Ok(()) };
+        Box::pin(open_new(&location, true, Arc::new(SystemClock::default()))).await.map(drop)
+    }
+
     async fn try_to_join(&self, settings: &mut Settings) -> Result<(), StartError> {
         let dir = certificates_dir(settings);
         let is_member = strandline_metadata::has_log(&settings.data_dir().join("metadata"));
         let mut join = Vec::new();
         if !is_member {
+            if settings.get(&TIER_CREATE_BUCKET) {
+                self.create_bucket().await.map_err(|error| failed(&self.url, error))?;
+            }
             self.check_conditions().await?;
             let founded = self.founded(settings).await?;
             if !founded.authority.has_issued(&dir) {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use strandline_protocol::codec::Uuid;
+use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::Image;
 use crate::controller;
 use crate::image::{
-    BrokerRegistration, Brokers, Listener, PartitionRegistration, Progress, Topology,
+    BrokerRegistration, Brokers, Listener, PartitionRegistration, Progress, RetiredBroker, Topology,
 };
 use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
@@ -31,6 +31,7 @@ impl Image {
         if !(levels.0..=levels.1).contains(&self.topology.level) {
             return Err(Refusal::InvalidUpdateVersion);
         }
+        let slot = self.admitted_slot(&command)?;
         let progress = registered.as_ref().and_then(|broker| broker.progress);
         // Level 2 does not know how far a broker has come.
         let is_older = !repeated
@@ -46,6 +47,7 @@ impl Image {
                 _ => index,
             },
             rack: command.rack,
+            slot,
             listeners: listeners.ok_or(Refusal::Malformed)?,
             levels,
             is_fenced: false,
@@ -87,6 +89,21 @@ impl Image {
         });
         self.assign_shards((!repeated).then_some(broker_id));
         Ok(if is_older { Reply::OlderData } else { Reply::Done })
+    }
+
+    /// The slot that a broker gets, if it may register.
+    fn admitted_slot(&self, command: &RegisterBroker) -> Result<Option<StrBytes>, Refusal> {
+        let topology = &self.topology;
+        if topology.retired(command.broker_id).is_some() {
+            return Err(Refusal::BrokerRetired);
+        }
+        if command.slot.is_empty() || !level::stores_slots(topology.level) {
+            return Ok(None);
+        }
+        match topology.slot_holder(command.broker_id, &command.slot) {
+            Some(_) => Err(Refusal::SlotInUse),
+            None => Ok(Some(command.slot.clone())),
+        }
     }
 
     /// Remembers how far the data of brokers have come, so that an older copy is recognised.
@@ -140,8 +157,16 @@ impl Image {
             needed.contains(&command.broker_id)
         };
         let is_needed = self.topology.topics().any(|topic| topic.partitions.iter().any(needed));
-        if !broker.is_fenced || is_needed {
+        let is_due = !command.is_automatic
+            || controller::next_replacement(&self.topology) == Some(command.broker_id);
+        if !broker.is_fenced || is_needed || !is_due {
             return Err(Refusal::BrokerInUse);
+        }
+        if let Some(slot) = broker.slot.clone() {
+            let id = command.broker_id;
+            let was_drained = self.topology.is_draining(id)
+                && !self.topology.partitions().any(|(_, it)| it.replicas.contains(&id));
+            self.topology.retire(id, RetiredBroker { slot: &slot, was_drained });
         }
         self.topology.brokers.remove(&command.broker_id);
         self.proposers.retire_broker(command.broker_id);

@@ -298,7 +298,7 @@ fn leaders_are_elected_on_request() {
 fn a_broker_is_removed_unless_it_has_the_last_replica_in_sync() {
     let mut metadata = cluster();
     let remove = |metadata: &mut SimulatedMetadata, broker_id| {
-        metadata.apply(4, incarnation(4), RemoveBroker { broker_id }.into())
+        metadata.apply(4, incarnation(4), RemoveBroker { broker_id, is_automatic: false }.into())
     };
     assert_eq!(remove(&mut metadata, 3), Err(Refusal::BrokerInUse), "it is alive");
     fence(&mut metadata, 3);

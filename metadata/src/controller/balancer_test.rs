@@ -202,7 +202,7 @@ fn nothing_moves_while_a_broker_is_unavailable_or_an_operator_moves_partitions()
     world.apply(1, fence.into());
     assert_eq!(balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true), vec![]);
     // Its replicas are replaced when it is removed.
-    world.apply(1, RemoveBroker { broker_id: 3 }.into());
+    world.apply(1, RemoveBroker { broker_id: 3, is_automatic: false }.into());
     let partition = ReassignPartition {
         topic_id: TOPIC,
         partition_epoch: 0,
@@ -224,7 +224,7 @@ fn a_move_whose_target_was_removed_gets_another_one() {
     assert_eq!(next(&world), vec![]);
     let fence = FenceBroker { broker_id: target, incarnation: incarnation(target) };
     world.apply(1, fence.into());
-    world.apply(1, RemoveBroker { broker_id: target }.into());
+    world.apply(1, RemoveBroker { broker_id: target, is_automatic: false }.into());
     let again = next(&world).remove(0);
     assert_eq!((&*again.replicas, again.reason), (&[5 - target][..], MoveReason::Removed));
 }

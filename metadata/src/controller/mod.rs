@@ -12,6 +12,9 @@ mod liveness;
 mod placement;
 mod racks;
 mod reassignment;
+mod replacement;
+#[cfg(test)]
+mod replacement_test;
 mod voters;
 
 pub use balancer::{Disk, Load, Move, balance};
@@ -23,7 +26,9 @@ pub(crate) use leadership::{
 pub(crate) use liveness::{Liveness, Suspicion};
 pub use placement::{PlacementError, assign_replicas, place_on_live, place_partitions};
 pub(crate) use reassignment::{reassign, settle};
-pub(crate) use voters::missing_voters;
+pub(crate) use replacement::next_replacement;
+pub use replacement::{Replacement, is_rebuilding, replacements};
+pub(crate) use voters::{exchange_voter, missing_voters};
 
 /// A registered broker for tests.
 #[cfg(test)]
@@ -34,6 +39,7 @@ pub(crate) fn broker(broker_id: i32) -> crate::image::BrokerRegistration {
         incarnation: Uuid([1; 16]),
         broker_epoch: 0,
         rack: None,
+        slot: None,
         listeners: Vec::new(),
         levels: (1, 1),
         is_fenced: false,

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::image::Topology;
+
 /// Learners that become voters now: the group has 1, 3 or 5 voters and at most `wanted`. An even number is no safer than
 /// the odd one below it.
 pub(crate) fn missing_voters(
@@ -14,9 +16,52 @@ pub(crate) fn missing_voters(
     learners.iter().copied().take(target.saturating_sub(voters.len())).collect()
 }
 
+/// A voter, and the learner that should take its vote: the voter is drained, or its rack has at
+/// least two votes more than that of the learner. `learners` have caught up.
+pub(crate) fn exchange_voter(
+    topology: &Topology,
+    voters: &BTreeSet<u64>,
+    learners: &BTreeSet<u64>,
+) -> Option<(u64, u64)> {
+    let broker = |id: u64| topology.brokers.get(&i32::try_from(id).ok()?);
+    let is_draining = |id: u64| broker(id).is_some_and(|it| topology.is_draining(it.broker_id));
+    let rack = |id: u64| broker(id)?.rack.as_ref();
+    let votes =
+        |id: u64| rack(id).map(|of| voters.iter().filter(|it| rack(**it) == Some(of)).count());
+    let stays = |id: &u64| broker(*id).is_some() && !is_draining(*id);
+    let best =
+        learners.iter().copied().filter(stays).min_by_key(|id| votes(*id).unwrap_or(usize::MAX));
+    if let Some(drained) = voters.iter().copied().find(|id| is_draining(*id)) {
+        // Any learner is better than a dead voter.
+        let is_dead = broker(drained).is_some_and(|it| it.is_fenced);
+        return Some((drained, best.or_else(|| learners.first().copied().filter(|_| is_dead))?));
+    }
+    let (crowded, best) = (voters.iter().copied().max_by_key(|id| votes(*id))?, best?);
+    (votes(crowded)? >= votes(best)? + 2).then_some((crowded, best))
+}
+
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+    use crate::image::BrokerRegistration;
+
+    #[test]
+    fn votes_spread_over_racks() {
+        let exchange = |racks: &str| {
+            let brokers = (1..).zip(racks.chars()).map(|(id, rack)| {
+                let rack = (rack != '-').then(|| rack.to_string().into());
+                (id, Arc::new(BrokerRegistration { rack, ..crate::controller::broker(id) }))
+            });
+            let topology = Topology { brokers: brokers.collect(), ..Topology::default() };
+            exchange_voter(&topology, &[1, 2, 3].into(), &[4, 5].into())
+        };
+        assert_eq!(exchange("aabbc"), Some((2, 5)));
+        for settled in ["abcab", "aabab", "-----", "aab--"] {
+            assert_eq!(exchange(settled), None, "{settled}");
+        }
+    }
 
     #[test]
     fn the_number_of_voters_is_odd() {

@@ -13,6 +13,7 @@ mod plans;
 pub(crate) mod quotas;
 pub(crate) mod reassignment;
 pub(crate) mod sharded;
+mod slots;
 pub(crate) mod table_usage;
 pub(crate) mod tables;
 pub(crate) mod tenant_counts;
@@ -31,6 +32,7 @@ pub use plans::{Limit, Plan, TopicRule};
 pub use quotas::{QuotaEntity, QuotaLimits, Quotas};
 pub use reassignment::{MoveReason, Reassignment};
 pub use sharded::{ShardKey, ShardedMap};
+pub use slots::RetiredBroker;
 pub use tables::{
     CommittedOffset, DeletedTopic, DeletedTopics, FormerTopic, ManifestEntry, ManifestRoot,
     PartitionState, Tables,

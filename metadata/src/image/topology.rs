@@ -16,7 +16,7 @@ use super::reassignment::Reassignment;
 use super::sharded::{ShardKey, ShardedMap, stable_hash};
 use super::tenant_counts::TenantCounts;
 use super::tenants::TenantEntry;
-use crate::level;
+use crate::{level, resource_type};
 
 /// Coordinator shards: groups, later transactional ids and share partitions, hash into them.
 pub const COORDINATOR_SHARDS: usize = 64;
@@ -86,6 +86,8 @@ pub struct BrokerRegistration {
     pub broker_epoch: u64,
     /// Its rack.
     pub rack: Option<StrBytes>,
+    /// Its slot, in which a new broker replaces it once it is dead.
+    pub slot: Option<StrBytes>,
     /// Where clients reach it.
     pub listeners: Vec<Listener>,
     /// Lowest and highest level that its binary supports.
@@ -291,7 +293,9 @@ impl Topology {
     /// Forgets the settings of single brokers, whose ids a restored cluster assigns again.
     pub(crate) fn forget_brokers(&mut self) {
         self.brokers.clear();
-        self.configs.retain(|key, _| key.resource_type != BROKER_RESOURCE || key.name.is_empty());
+        let of_brokers = [BROKER_RESOURCE, resource_type::RETIRED_BROKER];
+        self.configs
+            .retain(|key, _| !of_brokers.contains(&key.resource_type) || key.name.is_empty());
     }
 
     /// The topic with this id.
@@ -329,13 +333,17 @@ impl Topology {
         self.topic(topic_id)?.partition(partition)
     }
 
+    /// The partitions of all topics.
+    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionRegistration)> {
+        self.topics().flat_map(|topic| {
+            let tp = |partition| TopicPartition { topic_id: topic.id, partition };
+            (0..).map(tp).zip(&topic.partitions)
+        })
+    }
+
     /// Partitions that no broker leads.
     pub fn leaderless(&self) -> impl Iterator<Item = TopicPartition> {
-        self.topics().flat_map(|topic| {
-            let partitions = (0..).zip(&topic.partitions);
-            let leaderless = partitions.filter(|(_, partition)| partition.leader == NO_BROKER);
-            leaderless.map(|(partition, _)| TopicPartition { topic_id: topic.id, partition })
-        })
+        self.partitions().filter(|(_, partition)| partition.leader == NO_BROKER).map(|(tp, _)| tp)
     }
 
     /// Settings of a resource that is no topic, by Kafka's type number and name. The name of all

@@ -19,8 +19,10 @@ use super::proposals::EntryWriter;
 use super::types::Member;
 use crate::command::batch::{self, NumberedCommand};
 use crate::command::{Command, ProposerId};
-use crate::controller::{Clocks, Liveness, Suspicion, missing_voters};
+use crate::controller::{Clocks, Liveness, Suspicion, exchange_voter, missing_voters};
 use crate::deletion_clock::comparison;
+use crate::error::MetadataError;
+use crate::image::NO_BROKER;
 use crate::published::Published;
 use crate::records::*;
 
@@ -119,8 +121,15 @@ impl ActiveController {
     }
 
     /// The index that a read at this moment has to see, and how far the members are.
-    pub(super) async fn read(&self) -> ReadAnswer {
-        let none = ReadAnswer { index: -1, members: Vec::new() };
+    pub(super) async fn read(&self, request: &ReadRequest) -> ReadAnswer {
+        let (topology, sender) = (self.published.topology(), broker_id(request.node_id));
+        let none = ReadAnswer {
+            index: -1,
+            members: Vec::new(),
+            fenced: topology.brokers.get(&sender).is_some_and(|broker| broker.is_fenced),
+            drained: sender >= 0 && topology.retired(sender).is_some_and(|it| it.was_drained),
+        };
+        drop(topology);
         // What former leaders have committed may be missing here still. That includes a former process of this node,
         // whose term it continues.
         if !self.contact.is_ready_leader(&self.leadership) {
@@ -136,6 +145,7 @@ impl ActiveController {
             members: members
                 .map(|(id, index)| MemberProgress { node_id: signed(id), index: signed(index) })
                 .collect(),
+            ..none
         }
     }
 
@@ -161,6 +171,9 @@ impl ActiveController {
             return answer(NOT_LEADER, member.unwrap_or_default().address);
         };
         let node_id = unsigned(join.node_id);
+        if self.published.topology().retired(broker_id(join.node_id)).is_some() {
+            return answer(REFUSED, MetadataError::Removed { node: node_id }.to_string());
+        }
         let member = Member { address: join.address.to_string(), directory_id: join.directory_id };
         let known = membership.membership().get_node(&node_id);
         let changed = match known {
@@ -221,8 +234,15 @@ impl ActiveController {
         }
     }
 
+    /// Starts the controller's tasks.
+    pub(super) fn start(self: Arc<Self>, link: &Arc<dyn Link>) {
+        tokio::spawn(Arc::clone(&self).note_progress());
+        tokio::spawn(Arc::clone(&self).replace_lost_brokers());
+        tokio::spawn(self.run(Arc::clone(link)));
+    }
+
     /// Fences silent brokers and adds voters whenever this node leads.
-    pub(super) async fn run(self: Arc<Self>, link: Arc<dyn Link>) {
+    async fn run(self: Arc<Self>, link: Arc<dyn Link>) {
         let mut leadership = self.leadership.clone();
         loop {
             let leader = leadership.leader();
@@ -342,32 +362,22 @@ impl ActiveController {
         if membership.membership().nodes().count() <= voters.len() {
             return;
         }
-        if let Some(exchanged) = self.without_drained(voters) {
-            tracing::info!(voters = ?exchanged, "promoting another node to voter to replace a drained one");
-            self.change_voters(ChangeMembers::ReplaceAllVoters(exchanged));
+        let learners = self.caught_up();
+        if let Some((from, to)) = exchange_voter(&self.published.topology(), voters, &learners) {
+            tracing::info!(from, to, "moving a vote off a drained broker or a crowded rack");
+            let exchanged = voters.iter().copied().filter(|id| *id != from).chain([to]);
+            self.change_voters(ChangeMembers::ReplaceAllVoters(exchanged.collect()));
             return;
         }
         if voters.len() >= self.voters {
             return;
         }
-        let missing = missing_voters(voters, &self.caught_up(), self.voters);
+        let missing = missing_voters(voters, &learners, self.voters);
         if missing.is_empty() {
             return;
         }
         tracing::info!(?missing, "adding voters to the metadata group");
         self.change_voters(ChangeMembers::AddVoterIds(missing));
-    }
-
-    /// The voters with a live node in the place of one that is dead and drained: it may never come back.
-    fn without_drained(&self, voters: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
-        let topology = self.published.topology();
-        let is_over = |id: &u64| {
-            let broker = i32::try_from(*id).ok().and_then(|id| topology.brokers.get(&id));
-            broker.is_some_and(|b| b.is_fenced && topology.is_draining(b.broker_id))
-        };
-        let dead = voters.iter().copied().find(is_over)?;
-        let next = *self.caught_up().first()?;
-        Some(voters.iter().copied().filter(|id| *id != dead).chain([next]).collect())
     }
 
     fn change_voters(&self, change: ChangeMembers<u64, Member>) {
@@ -379,4 +389,8 @@ impl ActiveController {
             }
         });
     }
+}
+
+fn broker_id(node_id: i64) -> i32 {
+    i32::try_from(node_id).unwrap_or(NO_BROKER)
 }

@@ -150,6 +150,8 @@ enum PeerAnswer {
     Known,
     /// The leader does not know this node.
     Unknown,
+    /// This node was drained, and then removed from its slot.
+    Drained,
     /// The leader refuses this node.
     Refused(String),
 }
@@ -186,6 +188,7 @@ impl Peers<'_> {
                     // One is enough, unless it is in a part of the cluster that was abandoned.
                     PeerAnswer::Known => (is_known, timeout) = (true, REJOIN_PAUSE),
                     PeerAnswer::Refused(reason) => return Err(MetadataError::Refused(reason)),
+                    PeerAnswer::Drained => return Err(MetadataError::Drained { node: self.own }),
                     PeerAnswer::Unknown => is_unknown = true,
                     PeerAnswer::Silent => {}
                     PeerAnswer::Follows { node, at, leader } => {
@@ -216,9 +219,12 @@ impl Peers<'_> {
             Target::Node(node) => (node, None),
             Target::Address(at) => (self.link.find(&at).await.ok()?, Some(at)),
         };
-        let request = Request::ReadRequest(ReadRequest::default());
+        let own = self.own.cast_signed();
+        let request = Request::ReadRequest(ReadRequest { node_id: own });
         let answer = network::ask::<ReadAnswer>(self.link, node, &request).await.ok()?;
-        let own = i64::from_ne_bytes(self.own.to_ne_bytes());
+        if answer.drained {
+            return Some(PeerAnswer::Drained);
+        }
         if answer.index >= 0 && answer.members.iter().all(|member| member.node_id != own) {
             return Some(PeerAnswer::Unknown);
         }

@@ -21,6 +21,7 @@ use super::snapshot_trigger::SnapshotTrigger;
 use super::types::Raft;
 use crate::deletion_clock::DeletionClock;
 use crate::fatal::fatal;
+use crate::level;
 use crate::records::{BeatAnswer, BeatRequest, RegisterBroker};
 
 /// Longest wait for the answer to a heartbeat.
@@ -184,7 +185,7 @@ impl Heartbeats {
         true
     }
 
-    /// Registers this broker again if it was fenced.
+    /// Registers this broker again if it was fenced, or if its slot is missing.
     fn register_if_fenced(&self) {
         let topology = self.queue.published.topology();
         let own = topology.brokers.get(&self.queue.broker_id);
@@ -194,11 +195,24 @@ impl Heartbeats {
             tracing::warn!("the disk has recovered, and this broker is registered again");
             self.contact.set_fenced_by_disk_stall(false);
         }
+        if !is_fenced && self.contact.is_isolated() && self.contact.is_recent() {
+            tracing::info!("this broker has contact with the metadata leader again");
+            self.contact.set_isolated(false);
+        }
         let Some(registration) = self.registration.lock().clone() else {
             return;
         };
-        if is_fenced && self.contact.is_recent() {
-            tracing::warn!("this broker was fenced because it did not respond; registering again");
+        // Before the upgrade was finalized, the slot could not be stored.
+        let lacks_slot = own.is_some_and(|broker| broker.slot.is_none())
+            && !registration.slot.is_empty()
+            && level::stores_slots(topology.level)
+            && topology.slot_holder(registration.broker_id, &registration.slot).is_none();
+        if (is_fenced || lacks_slot) && self.contact.is_recent() {
+            if is_fenced {
+                tracing::warn!(
+                    "this broker was fenced because it did not respond; registering again"
+                );
+            }
             let queue = self.queue.clone();
             tokio::spawn(async move {
                 if let Err(error) = queue.propose(registration.into()).await {

@@ -88,7 +88,11 @@ pub(crate) struct LeaderContact {
     ready_term: AtomicU64,
     changed: Notify,
     /// This broker was fenced because its disk stalls. Its own image may not show that.
-    fenced_by_disk_stall: watch::Sender<bool>,
+    fenced_by_disk_stall: AtomicBool,
+    /// Other brokers may have taken over, and cannot tell this one.
+    isolated: AtomicBool,
+    /// Either of those two, which only the metadata thread changes.
+    refuses_clients: watch::Sender<bool>,
 }
 
 fn micros(time: Duration) -> u64 {
@@ -110,7 +114,9 @@ impl LeaderContact {
             leadership: OnceLock::new(),
             ready_term: AtomicU64::new(0),
             changed: Notify::new(),
-            fenced_by_disk_stall: watch::Sender::new(false),
+            fenced_by_disk_stall: AtomicBool::new(false),
+            isolated: AtomicBool::new(false),
+            refuses_clients: watch::Sender::new(false),
         }
     }
 
@@ -215,16 +221,31 @@ impl LeaderContact {
     }
 
     pub(crate) fn is_fenced_by_disk_stall(&self) -> bool {
-        *self.fenced_by_disk_stall.borrow()
+        self.fenced_by_disk_stall.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn set_fenced_by_disk_stall(&self, is_fenced_by_disk_stall: bool) {
-        self.fenced_by_disk_stall.send_replace(is_fenced_by_disk_stall);
+    pub(crate) fn set_fenced_by_disk_stall(&self, is_fenced: bool) {
+        self.fenced_by_disk_stall.store(is_fenced, Ordering::Relaxed);
+        self.publish_refusal();
     }
 
-    /// True while this broker is fenced because its disk stalls.
-    pub(crate) fn fenced_by_disk_stall(&self) -> watch::Receiver<bool> {
-        self.fenced_by_disk_stall.subscribe()
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.isolated.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_isolated(&self, is_isolated: bool) {
+        self.isolated.store(is_isolated, Ordering::Relaxed);
+        self.publish_refusal();
+    }
+
+    fn publish_refusal(&self) {
+        let refuses = self.is_fenced_by_disk_stall() || self.is_isolated();
+        self.refuses_clients.send_if_modified(|old| std::mem::replace(old, refuses) != refuses);
+    }
+
+    /// True while this broker is isolated, or fenced because its disk stalls.
+    pub(crate) fn refuses_clients(&self) -> watch::Receiver<bool> {
+        self.refuses_clients.subscribe()
     }
 
     /// An AppendEntries request has come.

@@ -19,6 +19,7 @@ use super::bootstrap::{self, Peers};
 use super::elections::Elections;
 use super::entry_timestamps::EntryTimestamps;
 use super::heartbeats::Heartbeats;
+use super::isolation::Isolation;
 use super::leader_contact::{LeaderContact, LeaseTimes};
 use super::leadership::Leadership;
 use super::log_store::{LogGauge, LogStore};
@@ -317,6 +318,26 @@ struct ClusterTasks {
 }
 
 impl ClusterTasks {
+    /// Starts the tasks that act when the metadata leader is silent.
+    fn watch_leader(&self, cluster: &ClusterOptions, shared: &SharedState, interval: Duration) {
+        let elections = Elections {
+            own: self.own,
+            raft: self.writer.raft.clone(),
+            leadership: self.leadership.clone(),
+            contact: Arc::clone(&shared.contact),
+            timers: cluster.timers,
+        };
+        tokio::spawn(elections.run());
+        let isolation = Isolation {
+            link: Arc::clone(&cluster.link),
+            leadership: self.leadership.clone(),
+            contact: Arc::clone(&shared.contact),
+            registration: Arc::clone(&shared.registration),
+            interval,
+        };
+        tokio::spawn(isolation.run());
+    }
+
     /// Starts answering other members, sending heartbeats, and the controller.
     fn start(self, cluster: &ClusterOptions, shared: SharedState) {
         let link = &cluster.link;
@@ -325,6 +346,7 @@ impl ClusterTasks {
         let leases = LeaseTimes::new(cluster);
         let LeaseTimes { interval, session, grace, .. } = leases;
         let raft = self.writer.raft.clone();
+        self.watch_leader(cluster, &shared, interval);
         let controller = Arc::new(ActiveController {
             own: self.own,
             writer: self.writer,
@@ -350,14 +372,6 @@ impl ClusterTasks {
             last_error: Arc::default(),
         };
         service.start(link);
-        let elections = Elections {
-            own: self.own,
-            raft: raft.clone(),
-            leadership: self.leadership.clone(),
-            contact: Arc::clone(&shared.contact),
-            timers: cluster.timers,
-        };
-        tokio::spawn(elections.run());
         let processes = ProcessEvents {
             raft: raft.clone(),
             events: link.process_events(),
@@ -385,8 +399,7 @@ impl ClusterTasks {
             cluster_is_full: self.cluster_is_full,
         };
         tokio::spawn(heartbeats.run());
-        tokio::spawn(Arc::clone(&controller).note_progress());
-        tokio::spawn(controller.run(Arc::clone(link)));
+        controller.start(link);
     }
 }
 

@@ -102,6 +102,7 @@ impl RestoredMetadata {
             incarnation: Uuid::ZERO,
             broker_epoch: 0,
             rack: None,
+            slot: None,
             listeners: Vec::new(),
             levels: (level::MIN, level::MAX),
             is_fenced: true,

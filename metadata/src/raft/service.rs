@@ -120,7 +120,7 @@ impl PeerService {
                 encode(&self.controller.admit(&request).await)
             }
             Request::BeatRequest(request) => encode(&self.controller.heartbeat(&request)),
-            Request::ReadRequest(_) => encode(&self.controller.read().await),
+            Request::ReadRequest(request) => encode(&self.controller.read(&request).await),
             Request::RemoveRequest(request) => encode(&self.controller.remove(&request).await),
         };
         Ok(Some(answer))

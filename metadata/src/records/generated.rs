@@ -86,6 +86,7 @@ pub struct RegisterBroker {
     pub data_directory: Uuid,
     pub journal_sequence: i64,
     pub continues: bool,
+    pub slot: StrBytes,
 }
 
 impl RegisterBroker {
@@ -107,6 +108,7 @@ impl RegisterBroker {
                     2 => s.data_directory = r.uuid()?,
                     3 => s.journal_sequence = r.i64()?,
                     4 => s.continues = r.bool()?,
+                    5 => s.slot = r.string(f, "slot")?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -126,12 +128,13 @@ impl RegisterBroker {
         w.i32(s.level_min);
         w.i32(s.level_max);
         if f {
-            w.unsigned_varint(u32::from(!s.journal_id.is_zero()) + u32::from(s.journal_damaged) + u32::from(!s.data_directory.is_zero()) + u32::from(s.journal_sequence != 0) + u32::from(s.continues));
+            w.unsigned_varint(u32::from(!s.journal_id.is_zero()) + u32::from(s.journal_damaged) + u32::from(!s.data_directory.is_zero()) + u32::from(s.journal_sequence != 0) + u32::from(s.continues) + u32::from(!s.slot.is_empty()));
             if !s.journal_id.is_zero() { w.tagged_field(0, |w| { w.uuid(s.journal_id); Ok(()) })?; }
             if s.journal_damaged { w.tagged_field(1, |w| { w.bool(s.journal_damaged); Ok(()) })?; }
             if !s.data_directory.is_zero() { w.tagged_field(2, |w| { w.uuid(s.data_directory); Ok(()) })?; }
             if s.journal_sequence != 0 { w.tagged_field(3, |w| { w.i64(s.journal_sequence); Ok(()) })?; }
             if s.continues { w.tagged_field(4, |w| { w.bool(s.continues); Ok(()) })?; }
+            if !s.slot.is_empty() { w.tagged_field(5, |w| { w.string(f, &s.slot)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -153,6 +156,7 @@ impl RegisterBroker {
         s.data_directory = g.uuid();
         s.journal_sequence = g.i64();
         s.continues = g.bool();
+        s.slot = g.string();
         let _ = (g, v);
         s
     }
@@ -1707,6 +1711,7 @@ impl FenceBroker {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct RemoveBroker {
     pub broker_id: i32,
+    pub is_automatic: bool,
 }
 
 impl RemoveBroker {
@@ -1714,7 +1719,15 @@ impl RemoveBroker {
         let f = true;
         let mut s = Self::default();
         s.broker_id = r.i32()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.is_automatic = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -1722,7 +1735,10 @@ impl RemoveBroker {
         let f = true;
         let s = self;
         w.i32(s.broker_id);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.is_automatic));
+            if s.is_automatic { w.tagged_field(0, |w| { w.bool(s.is_automatic); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -1732,6 +1748,7 @@ impl RemoveBroker {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.broker_id = g.i32();
+        s.is_automatic = g.bool();
         let _ = (g, v);
         s
     }
@@ -5146,22 +5163,42 @@ impl BeatAnswer {
     pub const KIND: u16 = 142;
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct ReadRequest {
+    pub node_id: i64,
+}
+
+impl Default for ReadRequest {
+    fn default() -> Self {
+        Self {
+            node_id: -1,
+        }
+    }
 }
 
 impl ReadRequest {
     pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
         let f = true;
         let mut s = Self::default();
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.node_id = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
     pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
         let f = true;
         let s = self;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.node_id != -1));
+            if s.node_id != -1 { w.tagged_field(0, |w| { w.i64(s.node_id); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -5170,6 +5207,7 @@ impl ReadRequest {
 impl ReadRequest {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
+        s.node_id = g.i64();
         let _ = (g, v);
         s
     }
@@ -5204,6 +5242,8 @@ impl ReadRequest {
 pub struct ReadAnswer {
     pub index: i64,
     pub members: Vec<MemberProgress>,
+    pub fenced: bool,
+    pub drained: bool,
 }
 
 impl ReadAnswer {
@@ -5212,7 +5252,16 @@ impl ReadAnswer {
         let mut s = Self::default();
         s.index = r.i64()?;
         s.members = r.array(f, "members", |r| Ok(MemberProgress::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.fenced = r.bool()?,
+                    1 => s.drained = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -5221,7 +5270,11 @@ impl ReadAnswer {
         let s = self;
         w.i64(s.index);
         w.array(f, &s.members, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.fenced) + u32::from(s.drained));
+            if s.fenced { w.tagged_field(0, |w| { w.bool(s.fenced); Ok(()) })?; }
+            if s.drained { w.tagged_field(1, |w| { w.bool(s.drained); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -5232,6 +5285,8 @@ impl ReadAnswer {
         let mut s = Self::default();
         s.index = g.i64();
         s.members = (0..g.count()).map(|_| MemberProgress::sample(g, v)).collect();
+        s.fenced = g.bool();
+        s.drained = g.bool();
         let _ = (g, v);
         s
     }
@@ -5956,6 +6011,7 @@ pub struct SnapshotBroker {
     pub data_directory: Uuid,
     pub journal_sequence: i64,
     pub metadata_index: i64,
+    pub slot: StrBytes,
 }
 
 impl Default for SnapshotBroker {
@@ -5973,6 +6029,7 @@ impl Default for SnapshotBroker {
             data_directory: Default::default(),
             journal_sequence: -1,
             metadata_index: Default::default(),
+            slot: Default::default(),
         }
     }
 }
@@ -5996,6 +6053,7 @@ impl SnapshotBroker {
                     2 => s.data_directory = r.uuid()?,
                     3 => s.journal_sequence = r.i64()?,
                     4 => s.metadata_index = r.i64()?,
+                    5 => s.slot = r.string(f, "slot")?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -6015,12 +6073,13 @@ impl SnapshotBroker {
         w.i32(s.level_min);
         w.i32(s.level_max);
         if f {
-            w.unsigned_varint(u32::from(s.fenced) + u32::from(!s.journal_id.is_zero()) + u32::from(!s.data_directory.is_zero()) + u32::from(s.journal_sequence != -1) + u32::from(s.metadata_index != 0));
+            w.unsigned_varint(u32::from(s.fenced) + u32::from(!s.journal_id.is_zero()) + u32::from(!s.data_directory.is_zero()) + u32::from(s.journal_sequence != -1) + u32::from(s.metadata_index != 0) + u32::from(!s.slot.is_empty()));
             if s.fenced { w.tagged_field(0, |w| { w.bool(s.fenced); Ok(()) })?; }
             if !s.journal_id.is_zero() { w.tagged_field(1, |w| { w.uuid(s.journal_id); Ok(()) })?; }
             if !s.data_directory.is_zero() { w.tagged_field(2, |w| { w.uuid(s.data_directory); Ok(()) })?; }
             if s.journal_sequence != -1 { w.tagged_field(3, |w| { w.i64(s.journal_sequence); Ok(()) })?; }
             if s.metadata_index != 0 { w.tagged_field(4, |w| { w.i64(s.metadata_index); Ok(()) })?; }
+            if !s.slot.is_empty() { w.tagged_field(5, |w| { w.string(f, &s.slot)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -6042,6 +6101,7 @@ impl SnapshotBroker {
         s.data_directory = g.uuid();
         s.journal_sequence = g.i64();
         s.metadata_index = g.i64();
+        s.slot = g.string();
         let _ = (g, v);
         s
     }

@@ -266,6 +266,7 @@ impl Builder {
             incarnation: broker.incarnation,
             broker_epoch: unsigned(broker.broker_epoch),
             rack: broker.rack,
+            slot: Some(broker.slot).filter(|slot| !slot.is_empty()),
             listeners: listeners.ok_or_else(|| invalid("a port out of range"))?,
             levels: (broker.level_min, broker.level_max),
             is_fenced: broker.fenced,

@@ -246,6 +246,7 @@ fn broker_record(broker: &BrokerRegistration) -> SnapshotBroker {
         incarnation: broker.incarnation,
         broker_epoch: signed(broker.broker_epoch),
         rack: broker.rack.clone(),
+        slot: broker.slot.clone().unwrap_or_default(),
         listeners: listeners
             .map(|listener| BrokerListener {
                 name: listener.name.clone(),

@@ -59,6 +59,8 @@ routes! {
             needs [Alter Namespace], audit [name], errors [NotFound, Conflict];
         RotatePassword: Post "/v1/users/{name}/rotate" => 200 RotatedPassword,
             needs [Alter Namespace], audit [name, overlap_ms], errors [NotFound, Conflict];
+        CheckPassword: Post "/v1/users/{name}/check" => 200 PasswordCheck,
+            needs [Alter Namespace], audit [name];
         DeleteUser: Delete "/v1/users/{name}" => 204 (),
             needs [Alter Namespace], audit [name], errors [NotFound, Conflict];
         ListAcls: Get "/v1/acls" => 200 Page<Acl>,
@@ -132,6 +134,8 @@ routes! {
             needs [Describe Cluster], audit [];
         ListDepartures: Get "/v1/cluster/departures" => 200 Page<Departure>,
             needs [Describe Cluster], audit [];
+        CheckStop: Get "/v1/brokers/{broker}/can-stop" => 200 StopCheck,
+            needs [Describe Cluster], audit [broker], errors [NotFound];
         DrainBroker: Post "/v1/brokers/{broker}/drain" => 202 Operation,
             needs [AlterConfigs Cluster], audit [broker], errors [NotFound, Conflict];
         UndoDrain: Delete "/v1/brokers/{broker}/drain" => 204 (),
@@ -174,6 +178,10 @@ routes! {
         SetLink: Put "/v1/links/{name}" => 204 (),
             needs [Alter Namespace], audit [name, bootstrap, topics, tenant],
             errors [Conflict, SourceUnavailable];
+        ListLinkDefinitions: Get "/v1/link-definitions" => 200 Page<LinkDefinition>,
+            needs [Describe Namespace, Describe EveryTopic], audit [tenant];
+        CompareLink: Post "/v1/links/{name}/compare" => 200 LinkChanges,
+            needs [Alter Namespace], audit [name, tenant], errors [Conflict];
         DeleteLink: Delete "/v1/links/{name}" => 204 (),
             needs [Alter Namespace], audit [name, tenant], errors [NotFound, Conflict];
         ImportTopics: Post "/v1/links/{name}/import" => 202 Operation,

@@ -18,7 +18,7 @@ use crate::admin::state::AdminState;
 use crate::admin::{pages, v1};
 
 /// Pages without a login.
-const OPEN: [&str; 4] = ["/healthz", "/readyz", "/version", "/v1/openapi.json"];
+const OPEN: [&str; 5] = ["/healthz", "/readyz", "/readyz/synced", "/version", "/v1/openapi.json"];
 
 /// Maximum size of a body, for admitted visitors and for all others.
 const BODY_BYTES_MAX: usize = 2 << 20;

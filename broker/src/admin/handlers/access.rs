@@ -5,9 +5,9 @@ use std::time::Duration;
 use strandline_admin::acls::{self, ALLOW, DENY, LITERAL, OPERATIONS, PREFIXED, RESOURCE_TYPES};
 use strandline_admin::{quotas, users};
 use strandline_admin_api::types::{
-    Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CreateAcl, DeleteAcl, DeleteUser,
-    ListAcls, ListQuotas, ListUsers, Quota, QuotaKind, RotatePassword, RotatedPassword, SetUser,
-    User,
+    Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CheckPassword, CreateAcl, DeleteAcl,
+    DeleteUser, ListAcls, ListQuotas, ListUsers, PasswordCheck, Quota, QuotaKind, RotatePassword,
+    RotatedPassword, SetUser, User,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 use strandline_auth::Secret;
@@ -58,6 +58,18 @@ pub(super) async fn rotate_password(
     })?;
     let overlap_end = strandline_backup::date(overlap_end_ms).to_string();
     Ok(RotatedPassword { overlap_end, overlap_end_ms })
+}
+
+pub(super) async fn check_password(
+    cx: &Session,
+    CheckPassword { name, password }: CheckPassword,
+) -> Result<PasswordCheck> {
+    cx.visitor.identity()?;
+    let user = login_name(&cx.state.settings, cx.visitor.caller(), &name);
+    let user = user.map_err(|error| Code::Invalid.because(error))?;
+    let users = &serving(&cx.state.access)?.users;
+    let checked = users.has_password(cx.visitor.tenant(), &user, Secret::new(password.0)).await;
+    Ok(PasswordCheck { is_current: checked.map_err(|error| Code::Unavailable.because(error))? })
 }
 
 pub(super) async fn delete_user(cx: &Session, DeleteUser { name, acls }: DeleteUser) -> Result<()> {

@@ -70,7 +70,7 @@ async fn undone(metadata: &Metadata, broker: i32) {
     }
 }
 
-fn check_known(cx: &Session, broker: i32) -> Result<()> {
+pub(super) fn check_known(cx: &Session, broker: i32) -> Result<()> {
     match cx.metadata()?.topology().brokers.contains_key(&broker) {
         true => Ok(()),
         false => Err(Code::NotFound.because(format!("there is no broker {broker}"))),

@@ -1,8 +1,8 @@
 //! Links to other clusters.
 
 use strandline_admin_api::types::{
-    DeleteLink, FailBack, GetLink, LinkStatus, ListLinkedTopics, ListLinks, OpenTopic, SetLink,
-    TopicState,
+    CompareLink, DeleteLink, FailBack, GetLink, LinkChanges, LinkDefinition, LinkStatus,
+    ListLinkDefinitions, ListLinkedTopics, ListLinks, OpenTopic, SetLink, TopicState,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_link::failback::{Action, Step};
@@ -136,6 +136,22 @@ pub(super) async fn topics(cx: &Session, request: ListLinkedTopics) -> Result<Pa
 pub(super) async fn set(cx: &Session, request: SetLink) -> Result<()> {
     let (links, definition) = accepting(cx, &request)?;
     links.set(&definition).await.map_err(invalid)
+}
+
+pub(super) async fn definitions(
+    cx: &Session,
+    request: ListLinkDefinitions,
+) -> Result<Page<LinkDefinition>> {
+    cx.metadata()?.catch_up().await;
+    let definitions = links(cx, request.tenant.as_deref())?.definitions();
+    Ok(request.page(definitions.iter().map(Definition::without_secrets), |it| it.name.clone()))
+}
+
+pub(super) async fn compare(cx: &Session, request: CompareLink) -> Result<LinkChanges> {
+    let CompareLink { name, bootstrap, topics, groups, prefix, properties, tenant, acls } = request;
+    let link = SetLink { name, bootstrap, topics, groups, prefix, properties, tenant, acls };
+    let (links, definition) = accepting(cx, &link)?;
+    Ok(LinkChanges { settings: links.changes(&definition).map_err(invalid)? })
 }
 
 pub(super) async fn delete(cx: &Session, DeleteLink { name, tenant }: DeleteLink) -> Result<()> {

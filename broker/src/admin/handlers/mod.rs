@@ -9,6 +9,7 @@ mod clocks;
 mod cluster;
 mod cutover;
 mod erasures;
+mod faults;
 mod groups;
 mod links;
 mod moves;
@@ -16,6 +17,7 @@ mod operations;
 mod plan_admission;
 mod plans;
 mod status;
+mod stop_check;
 mod stored_topics;
 mod tenant_lists;
 mod tenant_restore;
@@ -65,6 +67,7 @@ handlers! {
     ListUsers => access::users,
     SetUser => access::set_user,
     RotatePassword => access::rotate_password,
+    CheckPassword => access::check_password,
     DeleteUser => access::delete_user,
     ListAcls => access::acls,
     CreateAcl => access::create_acl,
@@ -95,6 +98,7 @@ handlers! {
     FinalizeLevel => cluster::finalize,
     ListMoves => moves::list,
     ListDepartures => moves::departures,
+    CheckStop => stop_check::check,
     DrainBroker => brokers::drain,
     UndoDrain => brokers::undo_drain,
     RemoveBroker => brokers::remove,
@@ -112,6 +116,8 @@ handlers! {
     ListLinks => links::list,
     GetLink => links::get,
     SetLink => links::set,
+    ListLinkDefinitions => links::definitions,
+    CompareLink => links::compare,
     DeleteLink => links::delete,
     ImportTopics => cutover::import,
     FailBack => links::fail_back,

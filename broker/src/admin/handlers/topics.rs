@@ -9,6 +9,7 @@ use strandline_admin_api::types::{
 };
 use strandline_admin_api::{Page, Paged as _, Result};
 use strandline_client::Client;
+use strandline_metadata::Topology;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
 
 use super::{failed, key};
@@ -18,18 +19,22 @@ use crate::api::list_offsets::EARLIEST_ON_ALL_DISKS;
 
 pub(super) async fn list(cx: &Session, request: ListTopics) -> Result<Page<Topic>> {
     let topics = cx.kafka().await?.metadata(None).await.map_err(failed)?.topics;
-    Ok(request.page(topics.iter().map(topic), |topic| topic.name.clone()))
+    let topology = cx.metadata()?.topology();
+    Ok(request.page(topics.iter().map(|it| topic(&topology, it)), |topic| topic.name.clone()))
 }
 
 pub(super) async fn get(cx: &Session, request: GetTopic) -> Result<Topic> {
-    Ok(topic(&topics::describe(&cx.kafka().await?, &request.name).await.map_err(failed)?))
+    let described = topics::describe(&cx.kafka().await?, &request.name).await.map_err(failed)?;
+    Ok(topic(&cx.metadata()?.topology(), &described))
 }
 
-fn topic(described: &MetadataResponseTopic) -> Topic {
+fn topic(topology: &Topology, described: &MetadataResponseTopic) -> Topic {
+    let stored = topology.topic(&described.topic_id);
     Topic {
         name: described.name.as_deref().unwrap_or_default().to_owned(),
         id: described.topic_id.to_string(),
         partitions: described.partitions.len(),
+        replication_factor: stored.map(|topic| topology.wanted_replication_factor(topic)),
         is_internal: described.is_internal,
     }
 }

@@ -40,6 +40,8 @@ async fn cluster(api: Api, Query(format): Query<Format>) -> Page {
         behind: broker.behind,
         partitions: broker.partitions,
         groups: broker.groups_percent,
+        slot: broker.slot.clone(),
+        rack: broker.rack.clone(),
     });
     Ok(format.page(&ClusterStatus {
         broker: cluster.broker,
@@ -47,6 +49,8 @@ async fn cluster(api: Api, Query(format): Query<Format>) -> Page {
         metadata_leader: cluster.metadata_leader,
         brokers: brokers.collect(),
         offline: faults(FaultKind::Offline).collect(),
+        refusing_writes: faults(FaultKind::RefusesWrites).collect(),
+        replacements: faults(FaultKind::Replacement).collect(),
         majority: faults(FaultKind::NoMajority).next(),
         clocks: faults(FaultKind::Clock).collect(),
         upgrade: (!cluster.level.is_final()).then(|| format!("{}\n", cluster.level)),
@@ -77,6 +81,9 @@ struct ClusterStatus {
     brokers: Vec<BrokerStatus>,
     /// Partitions that nobody serves.
     offline: Vec<String>,
+    refusing_writes: Vec<String>,
+    /// Dead brokers in whose place others have started.
+    replacements: Vec<String>,
     /// What to do without a majority.
     majority: Option<String>,
     clocks: Vec<String>,
@@ -97,6 +104,8 @@ struct BrokerStatus {
     partitions: usize,
     /// Its share of the groups, in percent.
     groups: usize,
+    slot: Option<String>,
+    rack: Option<String>,
 }
 
 impl fmt::Display for ClusterStatus {
@@ -109,21 +118,26 @@ impl fmt::Display for ClusterStatus {
             Some(id) => format!("broker {id} leads the metadata"),
         };
         writeln!(f, "broker {} of cluster {}; {controller}\n", self.broker, self.cluster_id)?;
+        let addresses = self.brokers.iter().filter_map(|broker| broker.address.as_ref());
+        let width = addresses.map(String::len).fold(22, usize::max);
+        let slot = if self.brokers.iter().any(|it| it.slot.is_some()) { "  slot" } else { "" };
         writeln!(
             f,
-            "{:>6}  {:<22} {:<8} {:<9} {:>7}  {:>10}  {:>6}",
+            "{:>6}  {:<width$} {:<8} {:<9} {:>7}  {:>10}  {:>6}{slot}",
             "broker", "clients connect to", "state", "metadata", "behind", "partitions", "groups"
         )?;
         for broker in &self.brokers {
             let BrokerStatus { id, state, metadata, partitions, groups, .. } = broker;
             let address = broker.address.as_deref().unwrap_or("-");
             let behind = broker.behind.map_or_else(|| "-".to_owned(), |behind| behind.to_string());
+            let slot = broker.slot.as_ref().map(|slot| format!("  {slot}")).unwrap_or_default();
             writeln!(
                 f,
-                "{id:>6}  {address:<22} {state:<8} {metadata:<9} {behind:>7}  {partitions:>10}  {groups:>5}%"
+                "{id:>6}  {address:<width$} {state:<8} {metadata:<9} {behind:>7}  {partitions:>10}  {groups:>5}%{slot}"
             )?;
         }
-        for line in self.majority.iter().chain(&self.clocks) {
+        let faults = self.refusing_writes.iter().chain(&self.replacements).chain(&self.clocks);
+        for line in self.majority.iter().chain(faults) {
             writeln!(f, "\n{line}")?;
         }
         self.upgrade.iter().try_for_each(|page| write!(f, "\n{page}"))

@@ -124,6 +124,20 @@ objects! {
         overlap_end_ms: i64,
     }
 
+    /// Checks whether a user has a password. Setting it again would close the user's connections.
+    struct CheckPassword {
+        /// The user.
+        name: String,
+        /// The password.
+        password: Secret,
+    }
+
+    /// The result of a password check.
+    struct PasswordCheck {
+        /// Whether the user exists, and this is its current password.
+        is_current: bool,
+    }
+
     /// Deletes a user. Its ACLs stay unless `acls` is set, and apply to a new user of that name.
     struct DeleteUser {
         /// The user.

@@ -34,6 +34,10 @@ choices! {
         NoMajority = "no_majority",
         /// Partitions are not served.
         Offline = "offline",
+        /// Partitions refuse writes, or a disk is full.
+        RefusesWrites = "refuses_writes",
+        /// A dead broker has yet to be replaced by the one that started in its place.
+        Replacement = "replacement",
         /// A clock is wrong.
         Clock = "clock",
     }
@@ -58,6 +62,22 @@ objects! {
 
     /// Finalizes an upgrade. After that, no broker can be downgraded.
     struct FinalizeLevel {}
+
+    /// Checks whether a broker can stop now without interrupting writes or the metadata.
+    struct CheckStop {
+        /// The broker.
+        broker: i32,
+    }
+
+    /// What stopping a broker would interrupt.
+    struct StopCheck {
+        /// Whether both lists are empty.
+        can_stop: bool,
+        /// What waits for other brokers to start or catch up, for people.
+        blockers: Vec<String>,
+        /// What has too few replicas to ever do without the broker, for people.
+        unreplicated: Vec<String>,
+    }
 
     /// Moves all replicas off a broker. Cancelling the operation undoes the drain.
     struct DrainBroker {
@@ -112,6 +132,12 @@ objects! {
         state: BrokerState,
         /// Its role in the metadata group.
         metadata: Option<MetadataRole>,
+        /// Whether it is a voter. The leader is none for a while after its vote has moved.
+        votes: bool = default,
+        /// Its `cluster.slot`.
+        slot: Option<String>,
+        /// Its `broker.rack`.
+        rack: Option<String>,
         /// The number of metadata entries that it lacks.
         behind: Option<u64>,
         /// The number of partitions that it leads.

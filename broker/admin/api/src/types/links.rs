@@ -18,6 +18,12 @@ lists! {
         tenant: Option<String>,
     }
 
+    /// Lists the definitions of the links, without their secrets.
+    struct ListLinkDefinitions {
+        /// The tenant whose links are meant. Only the operator needs it.
+        tenant: Option<String>,
+    }
+
     /// Lists the topics that are or were linked, without asking a source.
     struct ListLinkedTopics {
         /// The tenant whose links are meant. Only the operator needs it.
@@ -72,6 +78,12 @@ definitions! {
         acls: bool = default,
     }
 
+    /// Returns what `SetLink` would change, without changing it or asking the source.
+    struct CompareLink {
+        /// Also copy all ACLs for topics, groups and transactional ids.
+        acls: bool = default,
+    }
+
     /// Copies topics and committed offsets once, makes the topics writable, and deletes its link.
     /// Cancelling the operation deletes the link too.
     struct ImportTopics {
@@ -113,6 +125,30 @@ objects! {
         /// For the second step: its logs are prefixes of the source's logs. If not, it is deleted
         /// and copied again.
         can_keep: bool = default,
+    }
+
+    /// A link as it was defined.
+    struct LinkDefinition {
+        /// Its name.
+        name: String,
+        /// Bootstrap servers of the source.
+        bootstrap: String,
+        /// Names or patterns of the source's topics.
+        topics: Vec<String>,
+        /// Names or patterns of the groups whose committed offsets are copied.
+        groups: Vec<String>,
+        /// Prefix for the names of the copied topics.
+        prefix: String,
+        /// Whether it copies ACLs.
+        acls: bool,
+        /// Its client properties; null for those that may be secret.
+        properties: BTreeMap<String, Option<String>>,
+    }
+
+    /// The differences between two definitions of a link.
+    struct LinkChanges {
+        /// The names of the settings and client properties that differ.
+        settings: Vec<String>,
     }
 
     /// A link and its topics.

@@ -106,6 +106,8 @@ objects! {
         id: String,
         /// The number of its partitions.
         partitions: usize,
+        /// The number of replicas that each partition has once all of them have moved or returned.
+        replication_factor: Option<usize>,
         /// Whether it is one of Kafka's internal topics.
         is_internal: bool,
     }

@@ -1,0 +1,105 @@
+//! One step of a plan.
+
+use std::fmt::{self, Display};
+
+use serde::Serialize;
+use serde_json::Value;
+use strandline_admin_api::{Client, Endpoint, Problem, Route};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    Create,
+    Change,
+    Delete,
+    /// A deletion that also removes the records from all backups.
+    Erase,
+}
+
+/// The change of one resource.
+#[derive(Serialize)]
+pub struct Change {
+    pub action: Action,
+    pub kind: &'static str,
+    pub name: String,
+    /// What differs, without secrets.
+    pub details: Vec<String>,
+    /// Where the file declares the resource.
+    pub line: Option<u64>,
+    #[serde(skip)]
+    requests: Vec<(&'static Route, Value)>,
+}
+
+impl Change {
+    pub(crate) fn new(action: Action, kind: &'static str, name: &str, line: Option<u64>) -> Self {
+        let name = name.to_owned();
+        Self { action, kind, name, details: Vec::new(), line, requests: Vec::new() }
+    }
+
+    /// Creates a resource or changes it, depending on whether it exists.
+    pub(crate) fn set(exists: bool, kind: &'static str, name: &str, line: u64) -> Self {
+        Self::new(if exists { Action::Change } else { Action::Create }, kind, name, Some(line))
+    }
+
+    pub(crate) fn delete(kind: &'static str, name: &str, request: impl Endpoint) -> Self {
+        Self::new(Action::Delete, kind, name, None).with(request)
+    }
+
+    pub(crate) fn with(mut self, request: impl Endpoint) -> Self {
+        self.request(request);
+        self
+    }
+
+    pub(crate) fn request<E: Endpoint>(&mut self, request: E) {
+        self.requests.push((E::ROUTE, request.encode()));
+    }
+
+    /// Describes a value that changes.
+    pub(crate) fn note(&mut self, field: &str, old: Option<impl Display>, new: impl Display) {
+        self.details.push(match old {
+            Some(old) => format!("{field}: {old} -> {new}"),
+            None => format!("{field}: {new}"),
+        });
+    }
+
+    /// `None` if it has nothing to do.
+    pub(crate) fn if_needed(self) -> Option<Self> {
+        (!self.requests.is_empty()).then_some(self)
+    }
+
+    pub fn is_deletion(&self) -> bool {
+        matches!(self.action, Action::Delete | Action::Erase)
+    }
+
+    pub(crate) async fn make(&self, admin: &Client) -> Result<(), Problem> {
+        for (route, request) in &self.requests {
+            admin.send(route, request.clone()).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Create => "create",
+            Self::Change => "change",
+            Self::Delete => "delete",
+            Self::Erase => "erase",
+        })
+    }
+}
+
+impl Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}", self.action, self.kind, self.name)?;
+        self.details.iter().try_for_each(|detail| write!(f, "\n    {detail}"))
+    }
+}
+
+/// The requests may contain passwords.
+impl fmt::Debug for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
+    }
+}

@@ -1,0 +1,120 @@
+//! `strandline apply` and `strandline export`: the resources of a cluster as a YAML file.
+//!
+//! A [`Declaration`] is a parsed file. [`plan()`] compares it with the cluster and returns the
+//! [`Change`]s that would make the two match; it changes nothing. [`execute`] makes these changes
+//! and compares again. Everything goes through the admin API, so the rights, limits and audit log of
+//! the user apply.
+//!
+//! Each kind of resource has a module with its part of the file, its comparison and its export.
+
+#![allow(missing_docs, reason = "the library of one binary, not of others")]
+
+mod acls;
+mod change;
+mod declaration;
+mod links;
+mod plans;
+mod quotas;
+mod secret;
+mod tenants;
+mod topics;
+mod users;
+mod yaml;
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, bail};
+use serde_json::{Value, json};
+use strandline_admin_api::Client;
+
+pub use self::change::{Action, Change};
+pub use self::declaration::Declaration;
+
+/// How long a broker may take to show the changes.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
+const VERIFY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Requests in flight while resources are read one by one.
+const CONCURRENT_READS: usize = 8;
+
+/// A cluster, as one user sees it.
+#[derive(Debug, Clone, Copy)]
+pub struct Target<'a> {
+    pub admin: &'a Client,
+    /// The name that the user has logged in with, if it has used a password.
+    pub login: Option<&'a str>,
+    /// A user whose ACLs are managed elsewhere, and are never pruned.
+    pub exempt: Option<&'a str>,
+    /// Whether to delete what the sections of the file omit.
+    pub prune: bool,
+}
+
+/// The changes that make the cluster match the file, in the order in which they can be made.
+pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+    let sections = [
+        plans::compare(target, file).await?,
+        tenants::compare(target, file).await?,
+        users::compare(target, file).await?,
+        topics::compare(target, file).await?,
+        acls::compare(target, file).await?,
+        quotas::compare(target, file).await?,
+        links::compare(target, file).await?,
+    ];
+    let (mut changes, mut deletions) = (Vec::new(), Vec::new());
+    for section in sections {
+        let (deleting, other): (Vec<_>, _) = section.into_iter().partition(Change::is_deletion);
+        changes.extend::<Vec<_>>(other);
+        deletions.push(deleting);
+    }
+    // Deletions come last, so that a failure deletes nothing, and a tenant goes before its plan.
+    changes.extend(deletions.into_iter().rev().flatten());
+    Ok(changes)
+}
+
+/// Makes the changes of a [`plan()`], and checks that the cluster matches the file afterwards.
+pub async fn execute(target: Target<'_>, file: &Declaration, changes: &[Change]) -> Result<()> {
+    for (done, change) in changes.iter().enumerate() {
+        change.make(target.admin).await.with_context(|| {
+            let (place, all) = (file.place(change.line), changes.len());
+            let Change { action, kind, name, .. } = change;
+            format!("{place}: cannot {action} {kind} {name} ({done} of {all} changes were made)")
+        })?;
+    }
+    let started = Instant::now();
+    loop {
+        let left = plan(target, file).await.context("the changes were made, but not verified")?;
+        let Some(first) = left.first() else { return Ok(()) };
+        if started.elapsed() >= VERIFY_TIMEOUT {
+            bail!(
+                "{}: the changes were made, but {} still differ; is something else changing the \
+                 cluster? The first is: {first}",
+                file.place(first.line),
+                left.len()
+            );
+        }
+        tokio::time::sleep(VERIFY_INTERVAL).await;
+    }
+}
+
+/// A file that describes the cluster as it is. It has no secrets.
+pub async fn export(target: Target<'_>) -> Result<String> {
+    let is_operator = target.tenant().is_none();
+    let sections = [
+        ("plans", if is_operator { plans::export(target).await? } else { Value::Null }),
+        ("tenants", if is_operator { tenants::export(target).await? } else { Value::Null }),
+        ("users", users::export(target).await?),
+        ("topics", topics::export(target).await?),
+        ("acls", acls::export(target).await?),
+        ("quotas", quotas::export(target).await?),
+        ("links", links::export(target).await?),
+    ];
+    let present = sections.into_iter().filter(|(_, content)| !content.is_null());
+    present.map(|(name, content)| yaml::write(json!({ name: content }))).collect()
+}
+
+impl Target<'_> {
+    /// The tenant that the user belongs to.
+    fn tenant(&self) -> Option<&str> {
+        Some(self.login?.split_once('/')?.0)
+    }
+}

@@ -1,0 +1,137 @@
+//! The section `tenants`. What is within a tenant belongs in a file that the tenant applies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use strandline_admin::plans::OF_PLAN;
+use strandline_admin_api::types::{
+    self, AlterTenant, CreateTenant, DeleteTenant, GetTenant, ListTenants, ResumeTenant,
+    SuspendTenant, TenantState,
+};
+use strandline_metadata::Plan;
+
+use crate::plans::{Texts, differences, limit_text, wanted_limits};
+use crate::secret::SecretSource;
+use crate::yaml::{Entries, Entry};
+use crate::{Action, CONCURRENT_READS, Change, Declaration, Target, users};
+
+const KIND: &str = "tenant";
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Tenant {
+    plan: Option<String>,
+    limits: Option<Entries<String>>,
+    administrators: Option<Vec<String>>,
+    /// That of the first administrator.
+    password: Option<SecretSource>,
+    suspended: Option<bool>,
+}
+
+pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+    let Some(declared) = &file.sections.tenants else { return Ok(Vec::new()) };
+    let (mut existing, mut changes) = (list(target).await?, Vec::new());
+    for entry in declared.iter() {
+        let Entry { line, name, value } = entry;
+        let old = existing.remove(name);
+        let mut change = Change::set(old.is_some(), KIND, name, *line);
+        let password =
+            value.password.as_ref().map(|source| source.read(file, *line)).transpose()?;
+        let first = value.administrators.iter().flatten().next().map_or("admin", String::as_str);
+        match (&old, password) {
+            (Some(_), None) => {}
+            (Some(_), Some(password)) => {
+                users::set_password(target, &mut change, &format!("{name}/{first}"), password)
+                    .await?;
+            }
+            (None, None) => {
+                let text = format!("tenant {name} does not exist yet, so it needs a password");
+                return Err(file.error(*line, text));
+            }
+            (None, password) => change.request(CreateTenant {
+                name: name.clone(),
+                plan: value.plan.clone(),
+                administrator: Some(first.to_owned()),
+                password,
+                ..Default::default()
+            }),
+        }
+        alter(&mut change, file, value, &old.unwrap_or_default(), target.prune)?;
+        changes.extend(change.if_needed());
+    }
+    let erasure = |tenant: types::Tenant| {
+        Change::new(Action::Erase, KIND, &tenant.name, None)
+            .with(DeleteTenant { tenant: tenant.name })
+    };
+    // A tenant that exists only through the names of its users was never declared.
+    let omitted = existing.into_values().filter(|it| target.prune && it.created_ms.is_some());
+    changes.extend(omitted.map(erasure));
+    Ok(changes)
+}
+
+pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
+    let exported = |(name, tenant): (String, types::Tenant)| {
+        let content = json!({
+            "plan": tenant.plan,
+            "limits": own_limits(&tenant),
+            "administrators": tenant.administrators,
+            "suspended": tenant.state == TenantState::Suspended,
+        });
+        (name, content)
+    };
+    Ok(list(target).await?.into_iter().map(exported).collect())
+}
+
+fn alter(
+    change: &mut Change,
+    file: &Declaration,
+    wanted: &Tenant,
+    old: &types::Tenant,
+    prune: bool,
+) -> Result<()> {
+    let tenant = change.name.clone();
+    let unchanged = AlterTenant { tenant: tenant.clone(), ..Default::default() };
+    let mut request = unchanged.clone();
+    request.plan =
+        wanted.plan.clone().filter(|plan| plan != old.plan.as_deref().unwrap_or(Plan::DEFAULT));
+    request.plan.iter().for_each(|plan| change.note("plan", old.plan.as_ref(), plan));
+    if let Some(declared) = &wanted.limits {
+        request.limits =
+            differences(change, wanted_limits(file, declared)?, &own_limits(old), OF_PLAN, prune);
+    }
+    let administrators = wanted.administrators.clone().map(BTreeSet::from_iter);
+    request.administrators = administrators.filter(|all| *all != old.administrators);
+    change
+        .details
+        .extend(request.administrators.iter().map(|all| format!("administrators: {}", json!(all))));
+    if request != unchanged {
+        change.request(request);
+    }
+    let was_suspended = old.state == TenantState::Suspended;
+    if let Some(suspended) = wanted.suspended.filter(|suspended| *suspended != was_suspended) {
+        change.note("suspended", Some(was_suspended), suspended);
+        match suspended {
+            true => change.request(SuspendTenant { tenant }),
+            false => change.request(ResumeTenant { tenant }),
+        }
+    }
+    Ok(())
+}
+
+fn own_limits(tenant: &types::Tenant) -> Texts {
+    let own = tenant.limits.iter().filter(|limit| limit.is_own);
+    own.map(|it| (it.name.clone(), limit_text(&it.name, it.limit))).collect()
+}
+
+async fn list(target: Target<'_>) -> Result<BTreeMap<String, types::Tenant>> {
+    let tenants = target.admin.all(ListTenants::default()).await.context("cannot list tenants")?;
+    let living = tenants.into_iter().filter(|it| it.state != TenantState::Deleted);
+    let described = stream::iter(living).map(async |it| {
+        let found = target.admin.call(GetTenant { tenant: it.tenant.clone() }).await;
+        anyhow::Ok((it.tenant, found.context("cannot describe a tenant")?))
+    });
+    described.buffered(CONCURRENT_READS).try_collect().await
+}

@@ -1,0 +1,39 @@
+//! `strandline apply` and `strandline export`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::{CommandConfig, Output};
+
+#[derive(Debug, Args)]
+pub(crate) struct Apply {
+    /// The YAML file, or - for standard input
+    #[arg(long, short, value_name = "FILE")]
+    pub(crate) file: PathBuf,
+    /// Also delete or reset what the sections of the file omit
+    #[arg(long)]
+    pub(crate) prune: bool,
+    /// Only show the plan
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Skip the confirmation before --prune erases a tenant
+    #[arg(long, requires = "prune")]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) output: Output,
+    #[command(flatten)]
+    pub(crate) config: CommandConfig,
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) admin: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Export {
+    #[command(flatten)]
+    pub(crate) config: CommandConfig,
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) admin: Option<String>,
+}

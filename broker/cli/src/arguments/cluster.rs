@@ -1,0 +1,181 @@
+//! `strandline cluster`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use super::{Bootstrap, CommandConfig, Output, Restore};
+
+#[derive(Debug, Args)]
+pub(crate) struct Cluster {
+    #[command(subcommand)]
+    pub(crate) command: ClusterCommand,
+}
+
+/// The settings of a stopped broker.
+#[derive(Debug, Args)]
+pub(crate) struct Configured {
+    /// Configuration file of the broker, in TOML
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Override a setting by its Kafka or Strandline name
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    pub(crate) set: Vec<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCommand {
+    /// Initialize a cluster on this machine's broker, before its first start or while it is stopped
+    Init {
+        #[command(flatten)]
+        configured: Configured,
+        /// Add an initial user who can create others, in the syntax of kafka-storage:
+        /// SCRAM-SHA-256=[name=NAME,password=PASSWORD]
+        #[arg(long, value_name = "MECHANISM=[...]")]
+        add_scram: Vec<String>,
+    },
+    /// Issue the certificate for another broker; run this on the broker where the cluster was
+    /// created
+    Certificate {
+        /// The new broker's node.id, which must never have been used before
+        node: u64,
+        /// Output directory for the files to copy to the new broker
+        #[arg(long, value_name = "DIR")]
+        out: PathBuf,
+        #[command(flatten)]
+        configured: Configured,
+    },
+    /// Show the brokers and the metadata leader
+    Status {
+        #[command(flatten)]
+        output: Output,
+        #[command(flatten)]
+        config: CommandConfig,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+    /// Show the replicas that are moving between brokers, with reason and progress
+    Moves {
+        #[command(flatten)]
+        output: Output,
+        #[command(flatten)]
+        config: CommandConfig,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+    /// Check whether a broker can stop now without interrupting writes or the metadata
+    ///
+    /// Exits with status 0 if it can. The answer reserves nothing, so stop one broker at a time.
+    CanStop(CanStop),
+    /// Watch a new broker join the cluster and receive its share of the replicas
+    ///
+    /// Returns when no more replicas are moving to the broker. The cluster rebalances
+    /// automatically, with or without this command.
+    Add {
+        /// The broker's node.id
+        node: i32,
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Move all replicas off a broker, for example before removing it
+    ///
+    /// Returns when the broker has no replicas left. If you interrupt the command, the drain
+    /// continues; run it again to see the progress.
+    Drain {
+        /// The broker's node.id
+        node: i32,
+        /// Cancel the drain, so that the broker can be assigned partitions again
+        #[arg(long)]
+        undo: bool,
+        #[command(flatten)]
+        target: DepartureTarget,
+    },
+    /// Remove a drained and stopped broker from the cluster
+    Remove {
+        /// The broker's node.id
+        node: i32,
+        #[command(flatten)]
+        target: DepartureTarget,
+    },
+    /// Remove a permanently lost broker and recreate its replicas on other brokers, for example on
+    /// a new one
+    ///
+    /// Returns when every partition is fully replicated again. If you interrupt the command, the
+    /// replacement continues; run it again to see the progress. Partitions with records that only
+    /// this broker has remain assigned to it until it returns.
+    Replace {
+        /// The broker's node.id
+        node: i32,
+        /// Discard records that only this broker has
+        #[arg(long)]
+        unclean: bool,
+        #[command(flatten)]
+        target: DepartureTarget,
+    },
+    /// Recover the cluster from this broker after a majority of the metadata voters is permanently
+    /// lost
+    ///
+    /// The broker must be stopped. The command shows what may be lost and asks for confirmation
+    /// before it changes anything.
+    Recover {
+        /// Ids of the brokers whose data directories are gone
+        #[arg(long, required = true, value_delimiter = ',', value_name = "NODE,...")]
+        lost: Vec<u64>,
+        /// Skip the confirmation
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        configured: Configured,
+    },
+    /// Restore a cluster from its object store alone
+    ///
+    /// Restores topics, settings, records, group offsets, users, ACLs and quotas. This broker gets
+    /// a replica of every partition; other brokers then join as usual. If you interrupt the
+    /// command, run it again.
+    Restore(Restore),
+    /// Show whether all brokers are upgraded, so that the upgrade can be finalized
+    Upgrade {
+        /// Enable the features of the new version. After that, no broker can be downgraded to the
+        /// previous version
+        #[arg(long)]
+        finalize: bool,
+        #[command(flatten)]
+        config: CommandConfig,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+}
+
+/// The cluster that a broker leaves.
+#[derive(Debug, Args)]
+pub(crate) struct DepartureTarget {
+    #[command(flatten)]
+    pub(crate) bootstrap: Bootstrap,
+    /// Admin port of another broker, which then does the work instead of this command
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) admin: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CanStop {
+    /// The broker's node.id
+    pub(crate) node: i32,
+    /// Wait up to this long for other brokers to catch up, for example 5m
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub(crate) wait: Option<Duration>,
+    /// Accept the interruption of partitions that need all of their replicas, and of metadata with
+    /// fewer than three voters
+    #[arg(long)]
+    pub(crate) allow_unreplicated: bool,
+    #[command(flatten)]
+    pub(crate) output: Output,
+    #[command(flatten)]
+    pub(crate) config: CommandConfig,
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) admin: Option<String>,
+}
