@@ -1,0 +1,61 @@
+{{/* Takes a prefix and a mapping, which `--set config.a.b=1` nests. Returns it flat, as YAML. */}}
+{{- define "strandline.flatten" -}}
+{{- $prefix := index . 0 -}}
+{{- range $key, $value := index . 1 }}
+{{- if kindIs "map" $value }}
+{{- include "strandline.flatten" (list (printf "%s%s." $prefix $key) $value) }}
+{{- else if not (kindIs "invalid" $value) }}
+{{ printf "%s%s" $prefix $key | quote }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the root context and a directory in the bucket. */}}
+{{- define "strandline.bucketUrl" -}}
+{{- $ := index . 0 -}}
+{{- $bucket := $.Values.bucket -}}
+{{- $prefix := trimAll "/" $bucket.prefix | default (printf "%s/%s" $.Release.Namespace (include "strandline.name" $)) -}}
+{{- $query := list -}}
+{{- with $bucket.endpoint }}{{ $query = append $query (printf "endpoint=%s" .) }}{{ end -}}
+{{- with $bucket.region }}{{ $query = append $query (printf "region=%s" .) }}{{ end -}}
+s3://{{ $bucket.name }}/{{ $prefix }}/{{ index . 1 }}{{ with $query }}?{{ join "&" . }}{{ end }}
+{{- end }}
+
+{{/*
+The configuration file. Beyond three brokers it does not depend on their number, so that scaling
+restarts nothing.
+*/}}
+{{- define "strandline.settings" -}}
+{{- $protocol := include "strandline.protocol" . -}}
+{{- $listeners := "CLIENT://:9092,TOOLS://:9094" -}}
+{{- $protocols := printf "CLIENT:%s,TOOLS:SASL_SSL,ADMIN:SASL_SSL" $protocol -}}
+{{- if ne .Values.external.type "none" -}}
+{{- $listeners = printf "%s,EXTERNAL://:9095" $listeners -}}
+{{- $protocols = printf "%s,EXTERNAL:%s" $protocols $protocol -}}
+{{- end -}}
+{{- $fixed := dict
+  "listeners" $listeners
+  "listener.security.protocol.map" $protocols
+  "listener.name.admin.ssl.keystore.location" "/etc/strandline/credentials"
+  "listener.name.tools.ssl.keystore.location" "/etc/strandline/credentials"
+  "listener.name.tools.sasl.enabled.mechanisms" "PLAIN"
+  "admin.listener" "0.0.0.0:9644"
+  "cluster.listener" ":9192"
+  "cluster.join" (include "strandline.bucketUrl" (list . "cluster"))
+  "tier.url" (include "strandline.bucketUrl" (list . "tier"))
+-}}
+{{- $config := include "strandline.flatten" (list "" .Values.config) | fromYaml -}}
+{{- $perPod := list "advertised.listeners" "broker.id" "broker.rack" "cluster.advertised.listener" "cluster.slot" "data.dir" "log.dir" "log.dirs" "node.id" -}}
+{{- range $name := concat (keys $fixed | sortAlpha) $perPod -}}
+{{- if hasKey $config $name }}{{ fail (printf "config: the chart sets %s itself; remove it" $name) }}{{ end -}}
+{{- end -}}
+{{- $isCluster := ge (int .Values.brokers) 3 -}}
+{{- $defaults := dict "default.replication.factor" (ternary 3 1 $isCluster) "min.insync.replicas" (ternary 2 1 $isCluster) -}}
+{{- if .Values.tls.enabled }}{{ $_ := set $defaults "ssl.keystore.location" "/etc/strandline/tls" }}{{ end -}}
+{{- if .Values.auth.enabled }}{{ $_ := set $defaults "authorizer.class.name" "acl" }}{{ end -}}
+{{- $_ := set $fixed "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") -}}
+{{- range $layer := list $config $fixed }}{{ range $name, $value := $layer }}{{ $_ := set $defaults $name $value }}{{ end }}{{ end -}}
+{{- range $name, $value := $defaults -}}
+{{ quote $name }} = {{ toJson $value }}
+{{ end -}}
+{{- end }}

@@ -1,0 +1,133 @@
+# docs/operations/kubernetes.md explains these values.
+
+# The number of brokers: 1, or at least 3. Change it with `helm upgrade`, never with `kubectl scale`.
+brokers: 3
+
+image:
+  # Required: where you have pushed the image that packaging/build makes.
+  repository: ""
+  # The chart's appVersion by default.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+bucket:
+  # Required. Anyone who can read the bucket can join the cluster.
+  name: ""
+  # NAMESPACE/NAME of the release by default. Each cluster needs its own.
+  prefix: ""
+  region: ""
+  # For stores other than Amazon S3, such as http://minio.minio:9000.
+  endpoint: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Omit it for workload identity.
+  existingSecret: ""
+
+serviceAccount:
+  # For workload identity, such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
+# Both are fixed after the installation.
+storage:
+  size: 50Gi
+  # A class of local or network volumes; the cluster's default if empty.
+  className: ""
+
+# A broker sizes its memory by the limit, and its threads by the CPUs that it may use.
+resources:
+  requests:
+    cpu: 500m
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# Broker settings by name, as in docs/config.md. A change restarts the brokers.
+config: {}
+
+racks:
+  # The label of a node that is the rack of its brokers. If empty, brokers do not read nodes.
+  label: topology.kubernetes.io/zone
+  # Leave a pod pending rather than put it on a node with another broker, or in a crowded zone.
+  strict: false
+
+# TLS for clients. The certificate comes from `existingSecret`, from cert-manager if `issuerRef` has
+# a name, or else from the credentials below, which cover only names within the cluster.
+tls:
+  enabled: false
+  existingSecret: ""
+  issuerRef:
+    name: ""
+    kind: ClusterIssuer
+
+# Clients log in with SCRAM, and need ACLs.
+auth:
+  enabled: false
+
+# The logins and the certificate of the admin port. A hook creates the Secret NAME-credentials once.
+credentials:
+  # Your own, with admin-password, prometheus-username, prometheus-password, ca.crt, tls.crt and tls.key.
+  existingSecret: ""
+
+# Access from outside the cluster, with one address for each broker.
+external:
+  # none, LoadBalancer, NodePort or TLSRoute.
+  type: none
+  # Brokers advertise POD.DOMAIN. Without it, they advertise the address of their load balancer or node.
+  domain: ""
+  # The port of the load balancers, or of the gateway.
+  port: 9095
+  # For the services.
+  annotations: {}
+  loadBalancerSourceRanges: []
+  # For TLSRoute: gateway listeners in passthrough mode.
+  parentRefs: []
+  tlsRouteApiVersion: gateway.networking.k8s.io/v1
+  # Allow access from outside without auth.enabled.
+  allowAnonymous: false
+
+networkPolicy:
+  enabled: true
+  # Peers that may connect as clients; all if empty.
+  clientsFrom: []
+  # Peers other than the release's own pods that may reach the admin port, such as Prometheus.
+  adminFrom: []
+
+# These need the resources of the Prometheus operator, and Grafana's sidecar for the dashboard.
+monitoring:
+  enabled: false
+  # The namespace of Prometheus, which the network policy admits.
+  namespace: monitoring
+  # Labels by which Prometheus selects the ServiceMonitor and the rules.
+  labels: {}
+
+# Topics, users, ACLs, quotas, plans, tenants and links, applied after each installation and upgrade.
+apply:
+  # The text of a file for `strandline apply`.
+  file: ""
+  prune: false
+  # Secrets to mount, for use as {file: /secrets/NAME/KEY}.
+  secrets: []
+
+# Restores a cluster whose volumes are lost from its bucket, once for each id.
+restore:
+  id: ""
+  # A date in UTC; the newest state if empty.
+  at: ""
+  allowIncomplete: false
+
+hooks:
+  # How long a hook waits for the first ready broker, or until a restart is safe.
+  timeout: 3m
+
+clusterDomain: cluster.local
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+extraEnv: []
+
+# OpenShift assigns the ids itself: set these three to null there.
+podSecurityContext:
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
