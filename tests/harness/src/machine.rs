@@ -2,10 +2,12 @@
 
 use std::collections::HashMap;
 use std::ffi::OsStr;
+use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::cgroup::Cgroup;
 use crate::command::Cmd;
@@ -69,6 +71,16 @@ impl Network {
     #[must_use]
     pub fn command(&self, program: impl AsRef<OsStr>) -> Cmd {
         inside(&self.name, program)
+    }
+
+    /// Moves the calling thread to the address [`HUB`], and with it the threads and processes that
+    /// it starts later.
+    ///
+    /// # Errors
+    /// When this process is not root.
+    pub fn enter(&self) -> Result<()> {
+        let namespace = std::fs::File::open(format!("/run/netns/{}", self.name))?;
+        Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
     }
 
     /// Its name, for [`inside`].

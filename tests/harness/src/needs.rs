@@ -23,7 +23,7 @@ pub enum Need {
     Kcat,
     /// The Java client.
     Java,
-    /// ruff, eslint and tsc. It is never unavailable: only their own checks are skipped.
+    /// ruff, shellcheck, eslint and tsc. It is never unavailable: only their own checks are skipped.
     Linters,
     /// The Python clients.
     Python,
@@ -47,6 +47,12 @@ pub enum Need {
     OtherStores,
     /// Packaging tools, systemd, Prometheus and Terraform.
     Deployment,
+    /// Helm.
+    Helm,
+    /// What builds the images, runc and Docker Compose.
+    Containers,
+    /// Those, Helm, and the programs of a Kubernetes control plane.
+    Kubernetes,
     /// cargo-fuzz.
     Fuzzer,
 }
@@ -73,8 +79,11 @@ impl Need {
             Self::Kcat => tools::kcat().map(drop),
             Self::Java => tools::java_client_classes().map(drop),
             Self::Linters => {
-                let linters =
-                    [tools::python().map(drop), tools::javascript_checker("tsc").map(drop)];
+                let linters = [
+                    tools::python().map(drop),
+                    tools::shellcheck().map(drop),
+                    tools::javascript_checker("tsc").map(drop),
+                ];
                 let is_fatal = |error: &anyhow::Error| Unavailable::reason(error).is_none();
                 linters.into_iter().filter_map(Result::err).find(is_fatal).map_or(Ok(()), Err)
             }
@@ -89,6 +98,9 @@ impl Need {
             Self::Minio => tools::minio().map(drop),
             Self::OtherStores => tools::versitygw().and_then(|_| tools::seaweedfs()).map(drop),
             Self::Deployment => tools::deployment(),
+            Self::Helm => tools::helm().map(drop),
+            Self::Containers => tools::containers(),
+            Self::Kubernetes => tools::control_plane(),
             Self::Fuzzer => tools::cargo_fuzz().map(drop),
         }
     }

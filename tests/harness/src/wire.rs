@@ -136,6 +136,17 @@ pub struct Answer {
 }
 
 impl Answer {
+    /// The list with which a Metadata response of version 1 begins.
+    fn brokers(&mut self) -> Result<BTreeMap<i32, String>> {
+        let count = self.i32()?;
+        let mut broker = || {
+            let (id, host, port, _rack) =
+                (self.i32()?, self.string()?, self.i32()?, self.string()?);
+            Ok((id, format!("{host}:{port}")))
+        };
+        (0..count).map(|_| broker()).collect()
+    }
+
     fn take(&mut self, length: usize) -> Result<&[u8]> {
         let end = self.at.checked_add(length).context("a length out of range")?;
         let taken = self.bytes.get(self.at..end).context("the answer is too short")?;
@@ -401,10 +412,7 @@ impl Wire {
     /// When the broker answers an error.
     pub fn placements(&mut self, topic: &str) -> Result<Vec<Placement>> {
         let mut answer = self.call(api::METADATA, 1, &Body::new().i32(1).string(topic))?;
-        for _broker in 0..answer.i32()? {
-            let (_id, _host) = (answer.i32()?, answer.string()?);
-            let (_port, _rack) = (answer.i32()?, answer.string()?);
-        }
+        answer.brokers()?;
         let (_controller, _topics, error) = (answer.i32()?, answer.i32()?, answer.i16()?);
         ensure!(error == 0, "Metadata {topic}: error {error}");
         let _name = answer.string()?;
@@ -418,6 +426,14 @@ impl Wire {
             placements.insert(number, Placement { leader, replicas, in_sync });
         }
         Ok(placements.into_values().collect())
+    }
+
+    /// The advertised addresses of the brokers, by id.
+    ///
+    /// # Errors
+    /// When the connection is lost.
+    pub fn brokers(&mut self) -> Result<BTreeMap<i32, String>> {
+        self.call(api::METADATA, 1, &Body::new().i32(0))?.brokers()
     }
 
     /// Sets `producer_byte_rate` of a client id. Gives the error code.

@@ -3,7 +3,7 @@
 
 mod cluster;
 mod monitoring;
-mod packages;
+pub(super) mod packages;
 mod terraform;
 
 use std::path::Path;

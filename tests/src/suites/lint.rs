@@ -11,17 +11,28 @@ use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "lint",
-    about: "cargo fmt --check, clippy -D warnings, codegen --check, eslint, tsc",
+    about: "cargo fmt --check, clippy -D warnings, codegen --check, ruff, shellcheck, eslint, tsc",
     when: When::Always,
     class: Class::Cpu,
     budget_seconds: 100,
     needs: &[Need::Linters],
-    inputs: &["bench", "clippy.toml", "rustfmt.toml", "tests/console", "tests/eslint.config.js"],
+    inputs: &[
+        "bench",
+        "clippy.toml",
+        "packaging",
+        "rustfmt.toml",
+        "tests/console",
+        "tests/containers",
+        "tests/eslint.config.js",
+    ],
     run,
 };
 
 /// The one script of the product.
 const SCRIPT: &str = "broker/console/assets/console.js";
+
+const SHELL_SCRIPTS: [&str; 3] =
+    ["packaging/build", "packaging/testcontainers/launch", "packaging/testcontainers/skip"];
 
 fn run(run: &mut Run) -> Result<()> {
     run.check("cargo fmt", cargo().args(["fmt", "--all", "--check"]).output().map(drop));
@@ -39,9 +50,12 @@ fn run(run: &mut Run) -> Result<()> {
     let ruff = tools::python().and_then(|python| {
         let check =
             Cmd::new(python).args(["-m", "ruff", "check", "--no-cache", "--select", "E4,E7,E9,F"]);
-        check.arg("tests/clients/python").dir(root()).output()
+        check.args(["tests/clients/python", "tests/containers"]).dir(root()).output()
     });
     run.check("ruff", ruff.map(drop));
+    let shellcheck = tools::shellcheck()
+        .and_then(|shellcheck| Cmd::new(shellcheck).args(SHELL_SCRIPTS).dir(root()).output());
+    run.check("shellcheck", shellcheck.map(drop));
     let eslint = javascript_checker("eslint").and_then(|eslint| {
         let eslint = eslint.args(["--config", "tests/eslint.config.js", "--max-warnings", "0"]);
         eslint.args([SCRIPT, "tests/console", "tests/eslint.config.js"]).output()

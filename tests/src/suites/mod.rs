@@ -12,6 +12,7 @@ mod cluster;
 mod compaction;
 mod connect;
 mod console;
+mod containers;
 mod crash;
 mod deploy;
 mod differential;
@@ -67,6 +68,7 @@ pub(crate) const SUITES: &[Suite] = &[
     logins::SUITE,
     console::SUITE,
     admin::SUITE,
+    admin::APPLY_SUITE,
     tenants::SUITE,
     tenants::PLANS_SUITE,
     cluster::SUITE,
@@ -95,6 +97,9 @@ pub(crate) const SUITES: &[Suite] = &[
     minio::SUITE,
     stores::SUITE,
     deploy::SUITE,
+    containers::CHART_SUITE,
+    containers::SUITE,
+    containers::KUBERNETES_SUITE,
     crash::SUITE,
     hostile::SUITE,
     quickstart::SUITE,

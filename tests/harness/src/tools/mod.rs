@@ -8,6 +8,7 @@
 //! [`Unavailable`].
 
 mod conda;
+mod containers;
 mod debian;
 mod frameworks;
 mod go;
@@ -19,6 +20,7 @@ mod previous;
 mod scripts;
 mod versions;
 
+pub use containers::{compose, containers, control_plane, helm, kubernetes, runc, shellcheck};
 pub use frameworks::{connect_plugins, framework_classes, mirror_maker_jars};
 pub use go::{go_client, minio, versitygw};
 pub use go_programs::franz_go_program;

@@ -1,6 +1,7 @@
 //! `admin`: the admin API, and who may use the admin port.
 
 mod api;
+mod apply;
 mod bench;
 mod forms;
 mod guard;
@@ -14,6 +15,7 @@ mod usage;
 use anyhow::Result;
 
 pub(super) use self::api::Api;
+pub(super) use self::apply::SUITE as APPLY_SUITE;
 use self::site::Site;
 use crate::suite::{Class, Run, Suite, When};
 

@@ -3,9 +3,8 @@
 //! power at once, while Java and librdkafka write and read: nothing that was acknowledged is lost, doubled or out of order.
 
 mod fault;
+mod pauses;
 mod stage;
-
-use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use rand::Rng;
@@ -13,8 +12,6 @@ use rand::rngs::SmallRng;
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::NODES;
-use strandline_harness::wait::wait_until;
-use strandline_harness::wire::Wire;
 
 use self::fault::Fault;
 use self::stage::Stage;
@@ -35,9 +32,6 @@ pub(crate) const SUITE: Suite = Suite {
 /// Milliseconds without a fault, so that clients are served in between.
 const CALM: std::ops::Range<u64> = 200..4_000;
 
-/// Allows for the broker's two disk checks and the clients' retries on a busy machine.
-const FULL_DISK_PAUSE_MAX: Duration = Duration::from_secs(20);
-
 /// Local data goes soon after its upload, so that readers need the store.
 const CONFIGS: [(&str, &str); 2] = [("retention.ms", "-1"), ("local.retention.ms", "2000")];
 
@@ -47,10 +41,10 @@ fn run(run: &mut Run) -> Result<()> {
     }
     let mut stage = Stage::start(run.dir())?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
-    run.check(
-        "producers continue when a leader's disk is full",
-        full_leader(run, &stage, &witnesses),
-    );
+    let full = pauses::full_leader(run, &stage, &witnesses);
+    run.check("producers continue when a leader's disk is full", full);
+    let isolated = pauses::isolated_leader(run, &stage, &witnesses);
+    run.check("producers continue when a leader is cut off from its peers", isolated);
     let mut random = run.rng(1);
     let episodes = run.amount(20, 60);
     let faults = (0..episodes).try_for_each(|number| {
@@ -74,27 +68,6 @@ fn run(run: &mut Run) -> Result<()> {
         apache_kafka(run, &mut random)?;
     }
     Ok(())
-}
-
-/// A broker with a full disk transfers its leaderships.
-fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
-    let leaders = || -> Result<Vec<i32>> {
-        let placements = Wire::connect(stage.cluster.bootstrap())?.placements("chaos")?;
-        Ok(placements.iter().map(|placement| placement.leader).collect())
-    };
-    let broker = leaders()?[0];
-    stage.fill(broker)?;
-    let began = Instant::now();
-    let resumed = wait_until("the full broker leads nothing", FULL_DISK_PAUSE_MAX, || {
-        // Uploads free some space again and again.
-        stage.fill(broker)?;
-        Ok(!leaders()?.contains(&broker))
-    })
-    .and_then(|()| witnesses.wait_for_all_partitions(FULL_DISK_PAUSE_MAX));
-    run.note(format_args!("producers resumed {:.1?} after a disk was full", began.elapsed()));
-    stage.empty(broker)?;
-    resumed?;
-    stage.cluster.wait_for_sync()
 }
 
 /// One fault, or two at the same time.

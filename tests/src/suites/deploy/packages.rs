@@ -66,7 +66,10 @@ impl Packages {
         build.arg(dir).output()?;
         let made = |end: &str| {
             let entries = std::fs::read_dir(dir)?.filter_map(|entry| Some(entry.ok()?.path()));
-            let mut found = entries.filter(|path| path.to_string_lossy().ends_with(end));
+            let is_wanted = |name: &str| name.starts_with("strandline_") && name.ends_with(end);
+            let mut found = entries.filter(|path| {
+                path.file_name().is_some_and(|name| is_wanted(&name.to_string_lossy()))
+            });
             found.next().with_context(|| format!("no {end} was made"))
         };
         Ok(Self { debian: made(".deb")?, image: made(".oci.tar")? })
@@ -91,21 +94,14 @@ impl Packages {
 
     /// A registry client reads the image, and a broker runs on its files alone, as its user.
     pub(super) fn check_image(&self, dir: &Path) -> Result<()> {
-        std::fs::create_dir(dir)?;
-        let archive = format!("oci-archive:{}", self.image.display());
-        let config = Cmd::new("skopeo").args(["inspect", "--config", &archive]).output()?;
-        let config: serde_json::Value = serde_json::from_str(&config)?;
+        let bundle = unpack(&self.image, dir)?;
+        let config: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(bundle.join("image.json"))?)?;
         let config = &config["config"];
         let words = |name: &str| {
             let list = config[name].as_array().into_iter().flatten();
             list.filter_map(|word| word.as_str().map(str::to_owned)).collect::<Vec<_>>()
         };
-        let layout = dir.join("layout");
-        let copied = format!("oci:{}:test", layout.display());
-        Cmd::new("skopeo").args(["copy", "--quiet", &archive, &copied]).output()?;
-        let bundle = dir.join("bundle");
-        let image = format!("{}:test", layout.display());
-        Cmd::new("umoci").args(["unpack", "--image", &image]).arg(&bundle).output()?;
         let user = config["User"].as_str().context("the image has a user")?;
         // Every container engine provides it.
         let devices = bundle.join("rootfs/dev");
@@ -139,6 +135,19 @@ impl Packages {
         }
         Ok(())
     }
+}
+
+/// Reads an image as a registry client does. Returns a bundle below `dir`, with the image's
+/// configuration in `image.json`.
+pub(crate) fn unpack(archive: &Path, dir: &Path) -> Result<PathBuf> {
+    std::fs::create_dir(dir)?;
+    let (archive, bundle) = (format!("oci-archive:{}", archive.display()), dir.join("bundle"));
+    let image = format!("{}:test", dir.join("layout").display());
+    Cmd::new("skopeo").args(["copy", "--quiet", &archive, &format!("oci:{image}")]).output()?;
+    Cmd::new("umoci").args(["unpack", "--image", &image]).arg(&bundle).output()?;
+    let config = Cmd::new("skopeo").args(["inspect", "--config", &archive]).output()?;
+    std::fs::write(bundle.join("image.json"), config)?;
+    Ok(bundle)
 }
 
 /// systemd accepts each line of the unit, and finds little that the broker may do beyond its work.

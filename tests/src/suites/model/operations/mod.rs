@@ -6,6 +6,7 @@
 
 mod add_partition;
 mod api;
+mod apply;
 mod clone;
 mod commit;
 mod compact;
@@ -29,6 +30,7 @@ mod grant;
 mod kill;
 mod limit;
 mod link;
+mod lose_disk;
 mod move_tier;
 mod older_disks;
 mod pause;
@@ -39,6 +41,7 @@ mod replace_broker;
 mod restore;
 mod restore_copy;
 mod restore_tenant;
+mod rolling_restart;
 mod snapshot;
 mod store_lost;
 mod store_outage;
@@ -87,6 +90,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
     erase::OPERATION,
     delete_tenant::OPERATION,
     restore_tenant::OPERATION,
+    apply::OPERATION,
+    rolling_restart::OPERATION,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,
@@ -95,6 +100,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     damage::OPERATION,
     wrong_clock::OPERATION,
     older_disks::OPERATION,
+    lose_disk::OPERATION,
     // Checks.
     follow::OPERATION,
     compare::OPERATION,

@@ -79,6 +79,15 @@ impl Cluster {
         self.start_nodes()
     }
 
+    /// Kills a broker, and starts one with an empty disk at its address and in its slot.
+    pub(crate) fn start_in_slot_of(&mut self, index: usize) -> Result<()> {
+        let mut lost = self.nodes.remove(index);
+        lost.kill()?;
+        // A new broker gets the first free ports.
+        self.ports.sort_by_key(|ports| *ports != lost.ports);
+        self.add_nodes(1)
+    }
+
     /// Starts all brokers that are down.
     pub(crate) fn start_nodes(&mut self) -> Result<()> {
         self.start_nodes_with(|command| command)
@@ -173,6 +182,7 @@ impl Cluster {
         let node = &self.nodes[index];
         let mut settings = vec![
             format!("cluster.listener={}", node.ports.cluster()),
+            format!("cluster.slot={}", node.ports.cluster().replace(':', "-")),
             format!("tier.trash.retention={}", self.retention_ms),
         ];
         if node.dir != self.founder {

@@ -1,0 +1,73 @@
+//! A leader that cannot do its work gives it up, so that producers pause only briefly.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use strandline_harness::broker::Broker;
+use strandline_harness::cluster::NODES;
+use strandline_harness::http;
+use strandline_harness::network::Lanes;
+use strandline_harness::wait::wait_until;
+use strandline_harness::wire::Wire;
+
+use super::stage::Stage;
+use crate::suite::Run;
+use crate::suites::witnesses::Witnesses;
+
+/// Allows for the broker's checks and the clients' retries on a busy machine.
+const PAUSE_MAX: Duration = Duration::from_secs(20);
+
+fn leaders(stage: &Stage) -> Result<Vec<i32>> {
+    let placements = Wire::connect(stage.cluster.bootstrap())?.placements("chaos")?;
+    Ok(placements.iter().map(|placement| placement.leader).collect())
+}
+
+/// A broker with a full disk transfers its leaderships, and the status names the partition that it
+/// cannot transfer.
+pub(super) fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
+    let broker = leaders(stage)?[0];
+    stage.fill(broker)?;
+    let began = Instant::now();
+    let resumed = wait_until("the full broker leads nothing", PAUSE_MAX, || {
+        // Uploads free some space again and again.
+        stage.fill(broker)?;
+        Ok(!leaders(stage)?.contains(&broker))
+    })
+    .and_then(|()| witnesses.wait_for_all_partitions(PAUSE_MAX));
+    run.note(format_args!("producers resumed {:.1?} after a disk was full", began.elapsed()));
+    let named = wait_until("the status names the partition", PAUSE_MAX, || {
+        stage.fill(broker)?;
+        let status = Broker::command_line()?.args(["cluster", "status", "--output", "json"]);
+        let status = status.args(["--admin", stage.cluster.admin_address(broker)?]).finish()?;
+        let status: Value = serde_json::from_str(&status.stdout)?;
+        let mut faults = status["faults"].as_array().into_iter().flatten();
+        let partition = format!("ballast-{broker}-0");
+        Ok(faults.any(|it| it["kind"] == "refuses_writes" && it.to_string().contains(&partition)))
+    });
+    stage.empty(broker)?;
+    resumed.and(named)?;
+    stage.cluster.wait_for_sync()
+}
+
+/// A broker that reaches its clients but not its peers sends the clients away.
+pub(super) fn isolated_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
+    let broker = leaders(stage)?[0];
+    let serves = || Wire::connect(&stage.cluster.address(broker)?)?.placements("chaos");
+    for peer in NODES.into_iter().filter(|peer| *peer != broker) {
+        stage.network.cut(broker, peer, Lanes::All)?;
+        stage.network.cut(peer, broker, Lanes::All)?;
+    }
+    let began = Instant::now();
+    let resumed =
+        wait_until("it refuses clients", PAUSE_MAX, || Ok(serves().is_err())).and_then(|()| {
+            witnesses.wait_for_all_partitions(PAUSE_MAX.saturating_sub(began.elapsed()))
+        });
+    run.note(format_args!("producers resumed {:.1?} after a leader was cut off", began.elapsed()));
+    let probe = http::get(stage.cluster.admin_address(broker)?, "/readyz");
+    stage.network.heal()?;
+    resumed?;
+    ensure!(probe?.0 == 503, "the isolated broker is ready");
+    stage.cluster.wait_for_sync()?;
+    wait_until("it serves clients again", PAUSE_MAX, || Ok(serves().is_ok()))
+}

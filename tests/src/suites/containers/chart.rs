@@ -1,0 +1,106 @@
+//! `chart`: lints and renders the Helm chart. The suite `kubernetes` installs it.
+
+use anyhow::{Context, Result, ensure};
+use strandline_harness::broker::Broker;
+use strandline_harness::command::Cmd;
+use strandline_harness::{tools, workspace};
+
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "chart",
+    about: "the Helm chart: lint, rendering, and errors for wrong values",
+    when: When::Always,
+    class: Class::Waiting,
+    budget_seconds: 20,
+    needs: &[Need::Helm],
+    inputs: &["packaging/helm", "docs/operations"],
+    run,
+};
+
+const REQUIRED: &str = "image.repository=example/strandline,bucket.name=history";
+
+/// Values, and a part of what they render. The first ones need no custom resources.
+pub(super) const VARIANTS: [(&str, &str); 7] = [
+    ("config.log.retention.ms=604800000,config.super.users=User:x", "= \"User:admin;User:x\""),
+    ("brokers=1,racks.label=,networkPolicy.enabled=false", "automountServiceAccountToken: false"),
+    ("external.type=NodePort,auth.enabled=true,racks.strict=true", "EXTERNAL:SASL_PLAINTEXT"),
+    (
+        "external.type=LoadBalancer,external.domain=example.com,auth.enabled=true,tls.enabled=true,\
+         tls.existingSecret=own,credentials.existingSecret=logins,restore.id=x,restore.at=2026-12-24",
+        "EXTERNAL://$(POD).example.com:9095",
+    ),
+    (
+        "apply.file=topics: {},apply.secrets[0]=users,tolerations[0].operator=Exists",
+        "/secrets/users",
+    ),
+    (
+        "external.type=TLSRoute,external.domain=example.com,external.parentRefs[0].name=gateway,\
+         auth.enabled=true,tls.enabled=true,tls.issuerRef.name=issuer",
+        "strandline-2.example.com",
+    ),
+    ("monitoring.enabled=true", "strandline_brokers{job=\"default/strandline\",state=\"fenced\"}"),
+];
+
+const MISTAKES: [(&str, &str); 9] = [
+    ("bucket.name=", "bucket.name is required"),
+    ("image.repository=", "image.repository is required"),
+    ("brokers=2", "at least 3"),
+    ("replicas=5", "replicas"),
+    ("external.type=Ingress", "LoadBalancer"),
+    ("external.type=NodePort", "auth.enabled"),
+    ("external.type=TLSRoute,auth.enabled=true", "tls.enabled"),
+    ("config.node.id=1", "sets node.id itself"),
+    ("restore.at=2026-12-24", "restore.id"),
+];
+
+fn run(run: &mut Run) -> Result<()> {
+    for (values, part) in VARIANTS {
+        let checked = check_variant(run, values, part);
+        run.check(values, checked);
+    }
+    for (values, reason) in MISTAKES {
+        let refused = helm("template strandline", values).and_then(Cmd::finish).and_then(|it| {
+            ensure!(!it.is_success() && it.stderr.contains(reason), "{}", it.stderr);
+            Ok(())
+        });
+        run.check(values, refused);
+    }
+    run.check("scaling restarts no pod", scaling_keeps_the_template());
+    Ok(())
+}
+
+/// A command of Helm for the chart, with the values that it requires.
+pub(super) fn helm(words: &str, values: &str) -> Result<Cmd> {
+    let helm = Cmd::new(tools::helm()?).args(words.split(' '));
+    Ok(helm
+        .arg(workspace::root().join("packaging/helm/strandline"))
+        .args(["--set", REQUIRED, "--set", values]))
+}
+
+fn check_variant(run: &Run, values: &str, part: &str) -> Result<()> {
+    helm("lint --strict", values)?.output()?;
+    let rendered = helm("template strandline", values)?.output()?;
+    ensure!(
+        rendered == helm("template strandline", values)?.output()?,
+        "it renders differently each time"
+    );
+    ensure!(rendered.contains(part), "`{part}` is missing in:\n{rendered}");
+    let settings = rendered.split_once("strandline.toml: |\n").context("no settings")?.1;
+    let settings: Vec<&str> =
+        settings.lines().take_while(|line| line.starts_with("    ")).collect();
+    let file = run.dir().join("strandline.toml");
+    std::fs::write(&file, settings.join("\n"))?;
+    Broker::command_line()?.args(["config", "--config"]).arg(file).output().map(drop)
+}
+
+fn scaling_keeps_the_template() -> Result<()> {
+    let rendered = |brokers: u32| {
+        let values = format!("{},brokers={brokers}", VARIANTS[3].0);
+        let set = helm("template strandline --show-only templates/statefulset.yaml", &values)?
+            .output()?;
+        anyhow::Ok(set.replace(&format!("replicas: {brokers}\n"), ""))
+    };
+    ensure!(rendered(3)? == rendered(5)?, "the template of the pods depends on their number");
+    Ok(())
+}

@@ -1,0 +1,42 @@
+//! Suites for containers: the Helm chart's templates, the images, and a Kubernetes cluster.
+
+mod chart;
+mod compose;
+mod control_plane;
+mod engine;
+mod kubernetes;
+mod release;
+mod testcontainers;
+
+use anyhow::Result;
+
+pub(crate) use self::chart::SUITE as CHART_SUITE;
+use self::engine::Engine;
+pub(crate) use self::kubernetes::SUITE as KUBERNETES_SUITE;
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "containers",
+    about: "the compose files and Testcontainers' start sequences, with the real images",
+    when: When::Changed(&[
+        "broker/settings",
+        "packaging/build",
+        "packaging/compose",
+        "packaging/testcontainers",
+        "tests/containers",
+        "tests/src/suites/containers",
+    ]),
+    class: Class::Waiting,
+    budget_seconds: 90,
+    needs: &[Need::Root, Need::Git, Need::Minio, Need::Containers],
+    inputs: &["packaging", "tests/containers"],
+    run,
+};
+
+fn run(run: &mut Run) -> Result<()> {
+    let engine = Engine::open(run.dir())?;
+    testcontainers::check(run, &engine);
+    run.check("compose.yaml", compose::check(&engine, "compose.yaml"));
+    run.check("cluster.yaml", compose::check(&engine, "cluster.yaml"));
+    Ok(())
+}
