@@ -212,6 +212,7 @@ impl Command {
             | Self::RegisterBroker(_)
             | Self::FenceBroker(_)
             | Self::NoteProgress(_) => ProposerId::Unnumbered { incarnation },
+            Self::RemoveBroker(c) if c.is_automatic => ProposerId::Unnumbered { incarnation },
             Self::CommitOffsets(c) => shard(c.shard, c.shard_epoch),
             Self::DeleteOffsets(c) => shard(c.shard, c.shard_epoch),
             Self::PutGroup(c) => shard(c.shard, c.shard_epoch),

@@ -28,9 +28,9 @@ const MANUAL: &str = "docs/operations/apply.md";
 
 const FILE: &str = "\
 plans:
-  small: {limits: {partitions: 20}}
+  tiny: {limits: {partitions: 20}}
 tenants:
-  acme: {plan: small, password: {env: SECRET}}
+  acme: {plan: tiny, password: {env: SECRET}}
 users:
   alice: {password: {env: SECRET}}
 topics:

@@ -41,9 +41,9 @@ pub(super) fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Re
         let status = Broker::command_line()?.args(["cluster", "status", "--output", "json"]);
         let status = status.args(["--admin", stage.cluster.admin_address(broker)?]).finish()?;
         let status: Value = serde_json::from_str(&status.stdout)?;
-        let mut faults = status["faults"].as_array().into_iter().flatten();
+        let mut faults = status["refusing_writes"].as_array().into_iter().flatten();
         let partition = format!("ballast-{broker}-0");
-        Ok(faults.any(|it| it["kind"] == "refuses_writes" && it.to_string().contains(&partition)))
+        Ok(faults.any(|it| it.to_string().contains(&partition)))
     });
     stage.empty(broker)?;
     resumed.and(named)?;
