@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_backup::{Restore, SUPERSEDED};
-use strandline_broker::node::cluster::is_reachable;
+use strandline_broker::node::cluster::node_at;
 use strandline_metadata::QuorumRecovery;
 use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::Settings;
@@ -73,7 +73,8 @@ async fn recover(configured: &Configured, lost: &[u64], yes: bool) -> Result<Exi
         return Ok(ExitCode::FAILURE);
     }
     recovery.exclude(own, &lost).await?;
-    note("Done. Start this broker, then start new brokers to replace the lost ones, and run:");
+    note("Done. Start this broker, then start new brokers to replace the lost ones.");
+    note("Unless they have the cluster.slot of the lost ones, also run:");
     for id in lost {
         note(format!("  strandline cluster replace {id}"));
     }
@@ -101,9 +102,10 @@ async fn check_lost(
          `strandline cluster replace` for the lost brokers"
     );
     for (id, address) in members.iter().filter(|(id, _)| lost.contains(id)) {
-        let alive = tokio::time::timeout(PROBE_TIMEOUT, is_reachable(settings, address)).await;
+        // A new broker may have started at the address of the lost one.
+        let found = tokio::time::timeout(PROBE_TIMEOUT, node_at(settings, address)).await;
         ensure!(
-            !matches!(alive, Ok(Ok(true))),
+            !matches!(found, Ok(Ok(Some(node))) if node == *id),
             "broker {id} is not lost: it responds at {address}. If a majority of the voters is \
              left, no recovery is needed"
         );

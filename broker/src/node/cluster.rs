@@ -220,11 +220,11 @@ pub fn own_node(settings: &Settings) -> Option<u64> {
     open_certificates(settings).ok().map(|certificates| certificates.node())
 }
 
-/// Whether another broker answers at an address, asked by a broker that is stopped.
+/// The id of the node that answers at an address, asked by a broker that is stopped.
 ///
 /// # Errors
 /// If this broker has no certificate or cannot use its ports.
-pub async fn is_reachable(settings: &Settings, address: &str) -> Result<bool, StartError> {
+pub async fn node_at(settings: &Settings, address: &str) -> Result<Option<u64>, StartError> {
     let listener = settings.get(&CLUSTER_LISTENER).unwrap_or_default();
     let (listen, certificates) = (resolve(&listener)?, open_certificates(settings)?);
     let incarnation = random_id();
@@ -233,7 +233,7 @@ pub async fn is_reachable(settings: &Settings, address: &str) -> Result<bool, St
     let link = QuicLink::start(QuicOptions { listen, certificates, identity })?;
     let found = link.find(address).await;
     link.close();
-    Ok(found.is_ok())
+    Ok(found.ok())
 }
 
 /// The certificates of this broker.

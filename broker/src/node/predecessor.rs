@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
-use strandline_settings::own_settings::{ADMIN_LISTENER, CLUSTER_LISTENER};
+use strandline_settings::own_settings::{ADMIN_LISTENER, CLUSTER_LISTENER, CLUSTER_SLOT};
 use strandline_settings::{Settings, split_host_port};
 
 /// After this time, startup continues and fails on whatever is still in use.
@@ -19,8 +19,9 @@ const LOCKS: [&str; 2] = ["metadata/lock", "journal/journal.lock"];
 
 pub(super) async fn wait_for_exit(settings: &Settings) {
     let locks = LOCKS.map(|name| settings.data_dir().join(name));
-    // A new directory has no predecessor, so a port that is in use is reported at once.
-    if !locks.iter().any(|lock| lock.exists()) {
+    // Only in a slot can a new directory have a predecessor. Elsewhere, a port that is in use is
+    // reported at once.
+    if settings.get(&CLUSTER_SLOT).is_none() && !locks.iter().any(|lock| lock.exists()) {
         return;
     }
     let ports = ports(settings);

@@ -28,7 +28,7 @@ pub use placement::{PlacementError, assign_replicas, place_on_live, place_partit
 pub(crate) use reassignment::{reassign, settle};
 pub(crate) use replacement::next_replacement;
 pub use replacement::{Replacement, is_rebuilding, replacements};
-pub(crate) use voters::{exchange_voter, missing_voters};
+pub(crate) use voters::{exchange_voter, may_vote, missing_voters};
 
 /// A registered broker for tests.
 #[cfg(test)]

@@ -4,6 +4,15 @@ use std::collections::BTreeSet;
 
 use crate::image::Topology;
 
+/// Whether a learner may get a vote. Where brokers have slots, a node must register first: one that
+/// waits for a slot is likely to be stopped, and nothing would notice that its vote is gone.
+pub(crate) fn may_vote(topology: &Topology, node_id: u64) -> bool {
+    match i32::try_from(node_id).ok().and_then(|id| topology.brokers.get(&id)) {
+        Some(broker) => !broker.is_fenced,
+        None => topology.brokers.values().all(|broker| broker.slot.is_none()),
+    }
+}
+
 /// Learners that become voters now: the group has 1, 3 or 5 voters and at most `wanted`. An even number is no safer than
 /// the odd one below it.
 pub(crate) fn missing_voters(
@@ -45,6 +54,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::controller::broker;
     use crate::image::BrokerRegistration;
 
     #[test]
@@ -52,7 +62,7 @@ mod tests {
         let exchange = |racks: &str| {
             let brokers = (1..).zip(racks.chars()).map(|(id, rack)| {
                 let rack = (rack != '-').then(|| rack.to_string().into());
-                (id, Arc::new(BrokerRegistration { rack, ..crate::controller::broker(id) }))
+                (id, Arc::new(BrokerRegistration { rack, ..broker(id) }))
             });
             let topology = Topology { brokers: brokers.collect(), ..Topology::default() };
             exchange_voter(&topology, &[1, 2, 3].into(), &[4, 5].into())
@@ -61,6 +71,19 @@ mod tests {
         for settled in ["abcab", "aabab", "-----", "aab--"] {
             assert_eq!(exchange(settled), None, "{settled}");
         }
+    }
+
+    #[test]
+    fn a_node_that_may_be_waiting_for_a_slot_gets_no_vote() {
+        let eligible = |slot: Option<&'static str>| {
+            let live = BrokerRegistration { slot: slot.map(Into::into), ..broker(1) };
+            let fenced = BrokerRegistration { is_fenced: true, ..broker(2) };
+            let brokers = [(1, Arc::new(live)), (2, Arc::new(fenced))].into_iter().collect();
+            let topology = Topology { brokers, ..Topology::default() };
+            [1, 2, 3].map(|id| may_vote(&topology, id))
+        };
+        assert_eq!(eligible(None), [true, false, true]);
+        assert_eq!(eligible(Some("a")), [true, false, false]);
     }
 
     #[test]

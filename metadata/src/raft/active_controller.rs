@@ -19,7 +19,7 @@ use super::proposals::EntryWriter;
 use super::types::Member;
 use crate::command::batch::{self, NumberedCommand};
 use crate::command::{Command, ProposerId};
-use crate::controller::{Clocks, Liveness, Suspicion, exchange_voter, missing_voters};
+use crate::controller::{Clocks, Liveness, Suspicion, exchange_voter, may_vote, missing_voters};
 use crate::deletion_clock::comparison;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
@@ -335,18 +335,14 @@ impl ActiveController {
         }
     }
 
-    /// Learners that lack few entries, and whose brokers are not known to be dead.
+    /// Learners that lack few entries, and may get a vote.
     fn caught_up(&self) -> BTreeSet<u64> {
         let progress = self.progress();
         let last = progress.get(&self.own).copied().unwrap_or(0);
         let topology = self.published.topology();
-        let is_dead = |id: u64| {
-            let broker = i32::try_from(id).ok().and_then(|id| topology.brokers.get(&id));
-            broker.is_some_and(|broker| broker.is_fenced)
-        };
         let caught_up = |id: &u64| {
             let has_all = progress.get(id).is_some_and(|at| at + CAUGHT_UP >= last && *at > 0);
-            has_all && !is_dead(*id)
+            has_all && may_vote(&topology, *id)
         };
         let membership = self.leadership.membership();
         membership.membership().learner_ids().filter(caught_up).collect()

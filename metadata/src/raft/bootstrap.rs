@@ -115,8 +115,9 @@ pub(super) async fn join(
         if leader.is_none() {
             let members = addresses.join(", ");
             let reason = format!(
-                "waiting to join the cluster at {members}: {last}. If all its brokers are lost, \
-                 stop this broker, empty its data directory, and run `strandline cluster restore`"
+                "waiting to join the cluster at {members}: {last}. If most of its voters are \
+                 lost, see `strandline cluster recover --help`. If all its brokers are lost, stop \
+                 this broker, empty its data directory, and run `strandline cluster restore`"
             );
             waiting.pause(reason).await;
         }

@@ -27,7 +27,7 @@ pub(super) async fn get(cx: &Session, _: GetCluster) -> Result<Cluster> {
         Some(_) => None,
         None => Some(metadata.reachable_members().await),
     };
-    let found = faults::find(cx, &topology).await;
+    let found = faults::find(cx, &topology, &members).await;
     let majority = reachable.iter().map(|reachable| way_out(&members, reachable));
     let of = |kind| move |message| Fault { kind, message };
     let mut faults: Vec<_> = majority.map(of(FaultKind::NoMajority)).collect();

@@ -18,7 +18,11 @@ const NAMES_MAX: usize = 10;
 type Loads = BTreeMap<i32, BrokerLoad>;
 
 /// The faults of partitions and brokers.
-pub(super) async fn find(cx: &Session, topology: &Topology) -> Vec<Fault> {
+pub(super) async fn find(
+    cx: &Session,
+    topology: &Topology,
+    members: &[MemberStatus],
+) -> Vec<Fault> {
     let loads = match cx.state.loads.get() {
         Some(loads) => loads.read().await,
         None => Loads::new(),
@@ -27,6 +31,7 @@ pub(super) async fn find(cx: &Session, topology: &Topology) -> Vec<Fault> {
         (FaultKind::Offline, offline(cx, topology, &loads)),
         (FaultKind::RefusesWrites, refusing_writes(cx, topology, &loads)),
         (FaultKind::Replacement, lost_brokers(cx, topology)),
+        (FaultKind::Replacement, unregistered(topology, members).map(not_started).collect()),
     ];
     let faults = found.into_iter().flat_map(|(kind, messages)| {
         messages.into_iter().map(move |message| Fault { kind, message })
@@ -89,6 +94,22 @@ fn lost_brokers(cx: &Session, topology: &Topology) -> Vec<String> {
     let is_manual = |id: i32| automatic.iter().all(|it| it.lost != id);
     let others = topology.brokers.values().filter(|it| it.is_fenced && is_manual(it.broker_id));
     automatic.iter().map(in_slot).chain(others.filter_map(|it| at_address(it))).collect()
+}
+
+/// The members of the metadata group that have never registered as brokers.
+pub(super) fn unregistered<'a>(
+    topology: &'a Topology,
+    members: &'a [MemberStatus],
+) -> impl Iterator<Item = &'a MemberStatus> {
+    let is_known = |id: i32| topology.brokers.contains_key(&id) || topology.retired(id).is_some();
+    members.iter().filter(move |member| !i32::try_from(member.node_id).is_ok_and(is_known))
+}
+
+fn not_started(MemberStatus { node_id, address, .. }: &MemberStatus) -> String {
+    format!(
+        "node {node_id} at {address} has joined, but is not a broker yet: it is starting, or has \
+         the cluster.slot of a live broker. If it is gone, run: strandline cluster remove {node_id}"
+    )
 }
 
 /// "N partitions `predicate`: NAMES", with the names that the visitor may see; `None` for none.

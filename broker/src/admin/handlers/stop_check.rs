@@ -8,7 +8,7 @@ use strandline_admin_api::{Code, Result};
 use strandline_metadata::MemberStatus;
 
 use super::brokers::check_known;
-use super::faults::describe;
+use super::faults::{describe, unregistered};
 use crate::admin::session::Session;
 
 /// A voter that lacks more entries would delay the metadata noticeably.
@@ -37,6 +37,12 @@ pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Resu
         let text = "would refuse writes with acks=all, because they need all of their replicas";
         check.unreplicated.extend(describe(cx, &topology, &impact.unreplicated, text));
         check_votes(node, &members, &reachable, &mut check);
+        if topology.brokers.get(&broker).is_some_and(|it| it.slot.is_some()) {
+            let waiting = unregistered(&topology, &members).map(|member| member.node_id);
+            check.blockers.extend(waiting.filter(|id| reachable.contains(id)).map(|id| {
+                format!("node {id} is starting, and replaces this broker if it has the same slot")
+            }));
+        }
     }
     check.can_stop = check.blockers.is_empty() && check.unreplicated.is_empty();
     Ok(check)

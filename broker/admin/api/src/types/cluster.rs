@@ -36,7 +36,7 @@ choices! {
         Offline = "offline",
         /// Partitions refuse writes, or a disk is full.
         RefusesWrites = "refuses_writes",
-        /// A dead broker has yet to be replaced by the one that started in its place.
+        /// A dead broker has yet to be replaced, or a new node has yet to become a broker.
         Replacement = "replacement",
         /// A clock is wrong.
         Clock = "clock",
