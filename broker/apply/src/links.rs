@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use strandline_admin_api::types::{
     CompareLink, DeleteLink, LinkDefinition, ListLinkDefinitions, SetLink,
 };
+use strandline_settings::NamePattern;
 
 use crate::secret::TextOrSecret;
 use crate::yaml::{Entries, Entry};
@@ -51,6 +52,16 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         |name: &String| Change::delete(KIND, name, DeleteLink { name: name.clone(), tenant: None });
     changes.extend(omitted.map(deletion));
     Ok(changes)
+}
+
+/// The links of the file that select a topic of this name, each with the pattern that does.
+pub(crate) fn selecting<'a>(file: &'a Declaration, topic: &str) -> Vec<(&'a str, NamePattern)> {
+    let selects = |Entry { name, value: link, .. }: &'a Entry<Link>| {
+        let source = topic.strip_prefix(&link.prefix)?;
+        let mut patterns = link.topics.iter().filter_map(|text| NamePattern::new(text).ok());
+        Some((name.as_str(), patterns.find(|pattern| pattern.matches(source))?))
+    };
+    file.sections.links.iter().flat_map(|links| links.iter()).filter_map(selects).collect()
 }
 
 pub(crate) async fn export(target: Target<'_>) -> Result<Value> {

@@ -1,6 +1,7 @@
 //! The section `quotas`.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use anyhow::{Context as _, Result};
 use serde::Deserialize;
@@ -41,7 +42,8 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             let limit = quotas::limit(&format!("{}={}", entry.name, entry.value));
             let limit = limit.map_err(|error| file.error(entry.line, error))?;
             let kind = QuotaKind::from_word(&limit.key).context("the admin API lacks a quota")?;
-            let key = ([user.clone(), client_id.clone(), ip.clone()], kind.word());
+            let key =
+                ([user.clone(), client_id.clone(), ip.as_deref().map(canonical)], kind.word());
             if let Some((first, _)) = wanted.insert(key, (entry.line, limit.value)) {
                 return Err(file.error(entry.line, format!("line {first} sets the same quota")));
             }
@@ -70,6 +72,11 @@ pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
     }
     let item = |([user, client_id, ip], limits): (Entity, _)| json!({ "user": user, "client_id": client_id, "ip": ip, "limits": limits });
     Ok(by_entity.into_iter().map(item).collect())
+}
+
+/// An address as the broker stores it. Other text is left for the broker to judge.
+fn canonical(ip: &str) -> String {
+    ip.parse::<IpAddr>().map_or_else(|_| ip.to_owned(), |ip| ip.to_canonical().to_string())
 }
 
 fn describe((entity, quota): &(Entity, &str)) -> String {

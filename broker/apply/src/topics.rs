@@ -40,7 +40,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         check_topic_name(&entry.name).map_err(|error| file.error(entry.line, error))?;
         let wanted = wanted_configs(file, &entry.value)?;
         let Some(topic) = existing.get(&entry.name) else {
-            return anyhow::Ok(Some(create(entry, wanted)));
+            return check_links(file, entry, create(entry, wanted)).map(Some);
         };
         let mut change = resize(entry, topic).map_err(|text| file.error(entry.line, text))?;
         if entry.value.configs.is_some() {
@@ -102,6 +102,19 @@ fn create(entry: &Entry<Topic>, wanted: BTreeMap<String, Option<String>>) -> Cha
         replication_factor: replication_factor.map(|count| count.get().into()),
         configs,
     })
+}
+
+/// A link does not copy a topic that exists here. With a wildcard, the source may not have one of
+/// that name, so the plan only mentions it.
+fn check_links(file: &Declaration, entry: &Entry<Topic>, mut creation: Change) -> Result<Change> {
+    for (link, pattern) in crate::links::selecting(file, &entry.name) {
+        let text = format!("link {link} cannot copy topic {} if it is created here", entry.name);
+        if pattern.as_name().is_some() {
+            return Err(file.error(entry.line, format!("{text}; remove it from one of the two")));
+        }
+        creation.details.push(text);
+    }
+    Ok(creation)
 }
 
 fn resize(entry: &Entry<Topic>, topic: &types::Topic) -> Result<Change, String> {

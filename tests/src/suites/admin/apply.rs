@@ -40,18 +40,20 @@ acls:
   - {user: alice, allow: [read, describe], resource: topic, name: 'ord*'}
 quotas:
   - {user: alice, limits: {producer_byte_rate: 1048576}}
+  - {ip: '0:0:0:0:0:0:0:1', limits: {connection_creation_rate: 100}}
 links:
   old: {bootstrap: '{source}', topics: [none]}
 ";
 
 /// Files that are refused before anything changes, and a part of the message.
-const MISTAKES: [(&str, &str); 6] = [
+const MISTAKES: [(&str, &str); 7] = [
     ("topics:\n  new: {}\n  orders: {partitions: 1}\n", "file.yaml:3: "),
     ("topics:\n  new:\n    configs: {retention.sm: 1}\n", "retention.ms"),
     ("topics:\n  new: {}\nusers:\n  bob: {}\n", "file.yaml:4: "),
     ("topics:\n  new: {}\nusers:\n  bob: {password: {env: UNSET}}\n", "UNSET"),
     ("topics:\n  new: {}\n  'a b': {}\n", "file.yaml:3: "),
     ("topics:\n  new: {}\ntenants: {}\n", "--yes"),
+    ("topics:\n  new: {}\nlinks:\n  a: {bootstrap: 'a:1', topics: [new]}\n", "file.yaml:2: link a"),
 ];
 
 struct Site {
