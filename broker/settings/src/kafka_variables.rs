@@ -30,7 +30,7 @@ pub(super) enum Meaning {
     Setting(Found),
     /// It is ignored for this reason.
     Ignored(&'static str),
-    /// It names several controllers, so this broker is meant to be part of a cluster.
+    /// It names several controllers or only one role, so this broker is meant to be part of a cluster.
     Cluster,
 }
 
@@ -45,8 +45,13 @@ pub(super) fn meaning(variable: &str, text: &str) -> Option<Meaning> {
     }
     let names_voters =
         matches!(name, "CONTROLLER_QUORUM_VOTERS" | "CONTROLLER_QUORUM_BOOTSTRAP_SERVERS");
-    if names_voters && text.contains(',') {
+    let is_list = text.contains(',');
+    if (names_voters && is_list) || (name == "PROCESS_ROLES" && !is_list) {
         return Some(Meaning::Cluster);
+    }
+    // It asks Kafka to choose an id.
+    if name == "BROKER_ID" && text == "-1" {
+        return None;
     }
     let is_kafkas = |(_, setting): &Found| OWN.iter().all(|own| own.name != setting.name);
     Some(match find_variable(name).filter(is_kafkas) {
@@ -132,9 +137,13 @@ mod tests {
     #[test]
     fn the_brokers_of_a_cluster_do_not_start_as_separate_ones() {
         in_image("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093").unwrap();
-        let several = "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093";
-        let error = in_image(several).unwrap_err().to_string();
-        assert!(error.contains("STRANDLINE_CLUSTER_JOIN"), "{error}");
-        in_image(&format!("{several} STRANDLINE_CLUSTER_LISTENER=:9192")).unwrap();
+        in_image("KAFKA_PROCESS_ROLES=broker,controller KAFKA_BROKER_ID=-1").unwrap();
+        for part in
+            ["KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093", "KAFKA_PROCESS_ROLES=broker"]
+        {
+            let error = in_image(part).unwrap_err().to_string();
+            assert!(error.contains("STRANDLINE_CLUSTER_JOIN"), "{error}");
+            in_image(&format!("{part} STRANDLINE_CLUSTER_LISTENER=:9192")).unwrap();
+        }
     }
 }

@@ -265,8 +265,9 @@ impl Loader {
             && settings.get(&CLUSTER_LISTENER).is_none()
         {
             return Err(ConfigError::Conflict(format!(
-                "{place} names several controllers, but this broker would run alone: set \
-                 STRANDLINE_CLUSTER_LISTENER and STRANDLINE_CLUSTER_JOIN to form a cluster"
+                "{place} implies other nodes, but this broker would run alone: set \
+                 STRANDLINE_CLUSTER_LISTENER and STRANDLINE_CLUSTER_JOIN to form a cluster, or \
+                 remove the variable if this is the only broker"
             )));
         }
         check_together(&settings).map_err(ConfigError::Conflict)?;
