@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
@@ -174,7 +174,35 @@ async fn work(node: u64, metadata: Metadata, acknowledged: Arc<Mutex<Acknowledge
     }
 }
 
-async fn run(seed: u64) {
+/// The steps of a run with their times, to show where one that does not end has stopped.
+struct Trace {
+    started: Instant,
+    lines: Mutex<Vec<String>>,
+}
+
+impl Trace {
+    fn note(&self, step: &str, cluster: &Cluster) {
+        let state = |(id, node): (&u64, &Metadata)| {
+            let (leader, live) = (node.controller_id(), node.topology().live_brokers().count());
+            format!("; {id}: leader {leader}, index {}, {live} live", node.applied_index())
+        };
+        let states: Vec<String> = cluster.nodes.iter().map(state).collect();
+        self.lines.lock().push(format!("{:.1?} {step}{}", self.started.elapsed(), states.concat()));
+    }
+
+    /// Awaits `work`, and notes the state of the nodes from time to time.
+    async fn during<T>(&self, step: &str, cluster: &Cluster, work: impl Future<Output = T>) -> T {
+        let mut work = std::pin::pin!(work);
+        loop {
+            self.note(step, cluster);
+            if let Ok(done) = tokio::time::timeout(SETTLE_TIMEOUT / 12, &mut work).await {
+                return done;
+            }
+        }
+    }
+}
+
+async fn run(seed: u64, trace: &Trace) {
     let mut random = SmallRng::seed_from_u64(seed);
     let memory = Path::new("/dev/shm");
     let dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
@@ -189,7 +217,8 @@ async fn run(seed: u64) {
     let first = cluster.start(1).await.unwrap();
     first.propose(create_topic("t", 1 << 40, 1)).await.unwrap();
     cluster.nodes.insert(1, first);
-    let (second, third) = tokio::join!(cluster.start(2), cluster.start(3));
+    let joined = Box::pin(futures::future::join(cluster.start(2), cluster.start(3)));
+    let (second, third) = trace.during("join", &cluster, joined).await;
     cluster.nodes.insert(2, second.unwrap());
     cluster.nodes.insert(3, third.unwrap());
     let mut workers = Vec::new();
@@ -200,7 +229,9 @@ async fn run(seed: u64) {
     for _ in 0..random.random_range(2..8) {
         let node = NODES[random.random_range(0..3)];
         let other = NODES[random.random_range(0..3)];
-        match random.random_range(0..7) {
+        let fault = random.random_range(0..7);
+        trace.note(&format!("fault {fault} for {node} and {other}"), &cluster);
+        match fault {
             0 => cluster.network.isolate(node),
             1 => cluster.network.cut_one_way(node, other),
             2 => cluster.network.break_streams(node, other),
@@ -214,7 +245,7 @@ async fn run(seed: u64) {
                 tokio::time::sleep(ms(random.random_range(0..150))).await;
                 // Without a majority it would wait forever.
                 cluster.network.heal();
-                let metadata = cluster.start(node).await.unwrap();
+                let metadata = trace.during("start", &cluster, cluster.start(node)).await.unwrap();
                 let acknowledged = Arc::clone(&cluster.acknowledged);
                 workers.push(tokio::spawn(work(node, metadata.clone(), acknowledged)));
                 cluster.nodes.insert(node, metadata);
@@ -229,7 +260,8 @@ async fn run(seed: u64) {
             assert!(error.is_cancelled(), "{error}");
         }
     }
-    settle(&cluster).await;
+    trace.during("settle", &cluster, settle(&cluster)).await;
+    trace.note("stop", &cluster);
     for metadata in cluster.nodes.values() {
         metadata.shutdown().await;
     }
@@ -295,14 +327,18 @@ fn three_voters_agree_whatever_happens() {
                     if seed >= first + seeds {
                         return;
                     }
+                    let trace = Trace { started: Instant::now(), lines: Mutex::default() };
                     let ran = std::panic::AssertUnwindSafe(|| {
                         runtime.block_on(async {
-                            tokio::time::timeout(SETTLE_TIMEOUT, run(seed)).await
+                            tokio::time::timeout(SETTLE_TIMEOUT, run(seed, &trace)).await
                         })
                     });
                     match std::panic::catch_unwind(ran) {
                         Ok(Ok(())) => {}
-                        Ok(Err(_)) => panic!("STRANDLINE_SEED={seed}: it does not come to rest"),
+                        Ok(Err(_)) => {
+                            let steps = trace.lines.lock().join("\n");
+                            panic!("STRANDLINE_SEED={seed}: it does not come to rest\n{steps}");
+                        }
                         Err(_) => panic!("STRANDLINE_SEED={seed} fails"),
                     }
                 }

@@ -10,11 +10,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::raft::AppendEntriesRequest;
 use strandline_protocol::panics;
 
 use super::leader_contact::{LeaderContact, LeaderEnd};
 use super::leadership::Leadership;
-use super::types::Raft;
+use super::types::{LogId, Raft, Vote};
 use crate::options::RaftTimers;
 
 /// Longest wait for votes.
@@ -22,6 +23,27 @@ const VOTE_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 
 /// After this time without an election the wait for the next one becomes shorter again.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
+
+/// No node has this id, so a vote for it elects nobody.
+const NO_NODE: u64 = 0;
+
+/// No log gets as long.
+const NO_INDEX: u64 = u64::MAX - 1;
+
+/// Moves this node to `term` if its own is lower, which also ends the lease of its leader.
+pub(super) async fn raise_term(raft: &Raft, term: u64) {
+    // openraft accepts the vote of such a request without checking the lease. It follows an entry
+    // that no log has, so that nothing else comes of it.
+    let vote = Vote::new(term, NO_NODE);
+    let nothing = AppendEntriesRequest {
+        vote,
+        prev_log_id: Some(LogId::new(vote.leader_id, NO_INDEX)),
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    // An error means that the group has stopped.
+    drop(raft.append_entries(nothing).await);
+}
 
 /// The elections in which this node takes part.
 pub(super) struct Elections {
@@ -60,9 +82,7 @@ impl Elections {
                 _ => self.timers.election,
             };
             if wait.is_zero() {
-                self.contact.expect_leader();
-                // An error means that the group has stopped.
-                drop(self.raft.trigger().elect().await);
+                self.campaign().await;
                 // Campaigns after a leader's end follow each other quickly, and say nothing about how slow the network is.
                 if self.contact.leader_end().is_none() {
                     (attempts, last_campaign) = (attempts + 1, now);
@@ -77,6 +97,18 @@ impl Elections {
                 () = self.contact.leader_end_changed() => {}
             }
         }
+    }
+
+    /// openraft ignores the term of a candidate that lacks entries. The only node that can win could
+    /// then stay one term behind the others in every round, so it first adopts the highest term.
+    async fn campaign(&self) {
+        self.contact.expect_leader();
+        let (own, highest) = (self.leadership.term(), self.contact.candidate_term());
+        if highest > own {
+            raise_term(&self.raft, highest).await;
+        }
+        // An error means that the group has stopped.
+        drop(self.raft.trigger().elect().await);
     }
 
     /// The silence after which this node campaigns, after `attempts` that were too early and `successions` since the

@@ -79,6 +79,8 @@ pub(crate) struct LeaderContact {
     expected_leader: AtomicU64,
     /// Another voter has entries that this node lacks.
     lacks_entries: AtomicBool,
+    /// The highest term in which another node has asked for this node's vote.
+    candidate_term: AtomicU64,
     /// The process of the leader seems to have ended, or has for certain.
     leader_end: watch::Sender<Option<LeaderEnd>>,
     /// The term of the last leader whose process has certainly exited.
@@ -109,6 +111,7 @@ impl LeaderContact {
             heard_leader: AtomicU64::new(0),
             expected_leader: AtomicU64::new(0),
             lacks_entries: AtomicBool::new(false),
+            candidate_term: AtomicU64::new(0),
             leader_end: watch::Sender::new(None),
             ended_term: AtomicU64::new(0),
             leadership: OnceLock::new(),
@@ -265,6 +268,15 @@ impl LeaderContact {
     /// This node has granted its vote, or asked for votes: there may be a new leader soon.
     pub(crate) fn expect_leader(&self) {
         self.expected_leader.store(micros(self.now()), Ordering::Relaxed);
+    }
+
+    /// Another node has asked for this node's vote in `term`.
+    pub(crate) fn hear_candidate(&self, term: u64) {
+        self.candidate_term.fetch_max(term, Ordering::Relaxed);
+    }
+
+    pub(crate) fn candidate_term(&self) -> u64 {
+        self.candidate_term.load(Ordering::Relaxed)
     }
 
     /// A voter has refused its vote because it has more entries.

@@ -52,6 +52,11 @@ impl Leadership {
         Some(Leader { node_id, term: metrics.vote.leader_id().term })
     }
 
+    /// The term of this node, with or without a leader.
+    pub(crate) fn term(&self) -> u64 {
+        self.metrics.borrow().vote.leader_id().term
+    }
+
     /// Whether this node leads.
     pub(crate) fn is_own(&self) -> bool {
         self.leader().is_some_and(|leader| leader.node_id == self.own)

@@ -4,7 +4,6 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use openraft::raft::AppendEntriesRequest;
 use strandline_protocol::codec::Uuid;
 use strandline_protocol::panics;
 use strandline_transport::{NodeId, ProcessEvent};
@@ -12,14 +11,9 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 use super::active_controller::ActiveController;
+use super::elections::raise_term;
 use super::suspects::Suspects;
-use super::types::{LogId, Raft, Vote};
-
-/// No node has this id: a vote for it only ends the lease of the leader.
-const NO_NODE: u64 = 0;
-
-/// No log gets as long.
-const NO_INDEX: u64 = u64::MAX - 1;
+use super::types::Raft;
 
 pub(super) struct ProcessEvents {
     pub(super) raft: Raft,
@@ -68,17 +62,7 @@ impl ProcessEvents {
         let Some(leader) = leader.filter(|leader| leader.node_id == node) else {
             return;
         };
-        // openraft accepts the vote of such a request without checking the lease. It follows an
-        // entry that no log has, so that nothing else comes of it.
-        let vote = Vote::new(leader.term + 1, NO_NODE);
-        let nothing = AppendEntriesRequest {
-            vote,
-            prev_log_id: Some(LogId::new(vote.leader_id, NO_INDEX)),
-            entries: Vec::new(),
-            leader_commit: None,
-        };
-        // An error means that the group has stopped.
-        drop(self.raft.append_entries(nothing).await);
+        raise_term(&self.raft, leader.term + 1).await;
         self.controller.contact.set_leader_ended(leader.term);
     }
 }

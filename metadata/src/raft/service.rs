@@ -129,6 +129,7 @@ impl PeerService {
     /// The candidate may have heard of the leader's end a moment before this node. A refusal would delay the election by a
     /// whole round, so wait briefly for the same news. `None` if the group has stopped.
     async fn vote(&self, request: &VoteRequest) -> Option<VoteResponse<u64>> {
+        self.contact.hear_candidate(messages::request_vote(request).vote.leader_id.term);
         let has_leader = self.controller.leadership.leader().is_some();
         let vote = async || self.raft.vote(messages::request_vote(request)).await.ok();
         let response = vote().await?;
