@@ -99,14 +99,17 @@ impl Stage {
 
     /// Writes until the disk of a broker takes no more records.
     pub(super) fn fill(&self, broker: i32) -> Result<()> {
-        let mut wire = self.wire(broker)?;
         let (batch, deadline) = (batch(16, 60_000, 5), Instant::now() + TIMEOUT);
         loop {
-            let (error, _) = wire.produce(&ballast(broker), 0, &batch)?;
-            if error == STORAGE_ERROR {
-                return Ok(());
+            // A broker that was cut off closes its connections until it has registered again.
+            let written =
+                self.wire(broker).and_then(|mut wire| wire.produce(&ballast(broker), 0, &batch));
+            match written {
+                Ok((STORAGE_ERROR, _)) => return Ok(()),
+                Ok(_) => {}
+                Err(_) => std::thread::sleep(Duration::from_millis(50)),
             }
-            ensure!(Instant::now() < deadline, "the disk does not get full; last error {error}");
+            ensure!(Instant::now() < deadline, "the disk does not get full: {written:?}");
         }
     }
 
