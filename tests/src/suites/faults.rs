@@ -128,7 +128,9 @@ fn damaged_files(run: &Run) -> Result<()> {
     let mut rng = run.rng(3);
     for round in 0..run.amount(8, 200) {
         let data = run.dir().join(format!("damaged-{round}"));
-        let mut broker = BrokerOptions::new(&data).start()?;
+        // If a restore point had backed up the records that are cut off, the broker would reject
+        // writes until an operator chooses between the two histories.
+        let mut broker = BrokerOptions::new(&data).set("tier.default.enable", false).start()?;
         let written = write(broker.bootstrap(), 200, round)?;
         // Half of the files end in a crash, half in an orderly stop with a footer.
         if round % 2 == 0 {
