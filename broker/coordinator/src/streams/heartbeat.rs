@@ -127,8 +127,12 @@ impl StreamsGroup {
         if let Some(ends) = &request.task_end_offsets {
             session.end_offsets = known(ends);
         }
-        let lag = self.options.acceptable_lag;
-        session.warming_since.keys().any(|task| session.is_caught_up(task, lag, now))
+        for (task, warmup) in &mut session.warmups {
+            if let Some(offset) = session.offsets.as_ref().and_then(|offsets| offsets.get(task)) {
+                warmup.note_offset(*offset, &self.options, now);
+            }
+        }
+        session.warmups.keys().any(|task| session.is_caught_up(task, &self.options, now))
     }
 
     /// Moves a member towards its target, and starts its timers.

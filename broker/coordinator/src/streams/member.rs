@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use strandline_protocol::codec::StrBytes;
 
+use super::options::StreamsOptions;
 use super::tasks::{Role, Task, Tasks};
+use super::warmup::{UNKNOWN_END, Warmup};
 
 /// Memory of a member without its strings and tasks, and of a task in one of its sets.
 const MEMBER_OVERHEAD_BYTES: usize = 1024;
 const TASK_BYTES: usize = 192;
-
-/// After this long a task moves although its warm-up has not caught up: it may never do so.
-pub(super) const WARMUP_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The state of a member that outlives the coordinator.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -48,7 +47,7 @@ pub(super) struct Session {
     /// Sums over the changelogs of each task: how far its copy has come, and where they end. `None` if it reports none.
     pub(super) offsets: Option<BTreeMap<Task, i64>>,
     pub(super) end_offsets: BTreeMap<Task, i64>,
-    pub(super) warming_since: BTreeMap<Task, Duration>,
+    pub(super) warmups: BTreeMap<Task, Warmup>,
 }
 
 impl Session {
@@ -57,11 +56,18 @@ impl Session {
     }
 
     /// Whether the member can take a task over without a long pause, or there is no use in waiting for that.
-    pub(super) fn is_caught_up(&self, task: &Task, acceptable_lag: i64, now: Duration) -> bool {
+    pub(super) fn is_caught_up(
+        &self,
+        task: &Task,
+        options: &StreamsOptions,
+        now: Duration,
+    ) -> bool {
         let Some(offsets) = &self.offsets else { return true };
-        let reported = offsets.get(task).zip(self.end_offsets.get(task));
-        reported.is_some_and(|(at, end)| *end >= 0 && end.saturating_sub(*at) <= acceptable_lag)
-            || self.warming_since.get(task).is_some_and(|since| now >= *since + WARMUP_TIMEOUT)
+        let end =
+            self.end_offsets.get(task).copied().filter(|end| *end >= 0).unwrap_or(UNKNOWN_END);
+        let is_near = |at: &i64| end.saturating_sub(*at) <= options.acceptable_lag;
+        (end != UNKNOWN_END && offsets.get(task).is_some_and(is_near))
+            || self.warmups.get(task).is_some_and(|warmup| warmup.is_over(end, options, now))
     }
 
     pub(super) fn size_bytes(&self) -> usize {

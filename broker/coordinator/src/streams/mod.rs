@@ -33,6 +33,7 @@ mod tasks;
 mod tests;
 mod topology;
 mod validation;
+mod warmup;
 
 pub use heartbeat::StreamsHeartbeat;
 pub use options::StreamsOptions;

@@ -14,6 +14,7 @@ use super::member::{Member, Session};
 use super::options::StreamsOptions;
 use super::tasks::{Role, Task, Tasks};
 use super::topology::{ConfiguredTopology, existing, sources};
+use super::warmup::Warmup;
 use crate::group::Effect;
 use crate::modern::{HeartbeatError, Topics};
 
@@ -217,12 +218,11 @@ impl StreamsGroup {
         if self.assignment_epoch == self.epoch || self.delayed_until.is_some() {
             return;
         }
-        let lag = self.options.acceptable_lag;
+        let (topology, options) = (&self.configured, &self.options);
         let is_caught_up = |member: &Member, task: &Task| {
-            self.sessions.get(&member.member_id).is_some_and(|s| s.is_caught_up(task, lag, now))
+            self.sessions.get(&member.member_id).is_some_and(|s| s.is_caught_up(task, options, now))
         };
         let members: Vec<&Member> = self.members.values().collect();
-        let (topology, options) = (&self.configured, &self.options);
         let targets = Assignor { topology, options, members, is_caught_up: &is_caught_up }.assign();
         let members: Vec<Member> = self.members.values().cloned().collect();
         for (member, target) in members.into_iter().zip(targets) {
@@ -233,10 +233,10 @@ impl StreamsGroup {
     }
 
     pub(super) fn note_warmups(&mut self, member_id: &StrBytes, target: &Tasks, now: Duration) {
-        let since = &mut self.sessions.entry(member_id.clone()).or_default().warming_since;
-        since.retain(|task, _| target.get(task) == Some(&Role::Warmup));
+        let warmups = &mut self.sessions.entry(member_id.clone()).or_default().warmups;
+        warmups.retain(|task, _| target.get(task) == Some(&Role::Warmup));
         for (task, _) in target.iter().filter(|(_, role)| **role == Role::Warmup) {
-            since.entry(task.clone()).or_insert(now);
+            warmups.entry(task.clone()).or_insert_with(|| Warmup::new(now));
         }
     }
 

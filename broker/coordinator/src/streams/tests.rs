@@ -69,6 +69,10 @@ struct World {
     stored: StoredGroup,
     /// Client `n` runs in process `n / 2`.
     clients: BTreeMap<u8, Client>,
+    now: Duration,
+    /// What clients report as the offset of a copy that is behind, and as the end of all.
+    behind: i64,
+    end: i64,
 }
 
 impl World {
@@ -76,7 +80,8 @@ impl World {
         let mut options = StreamsOptions::from_settings(&Settings::defaults(Profile::Server));
         options.initial_delay = Duration::ZERO;
         let group = StreamsGroup::new("g".into(), options, 1);
-        Self { group, stored: StoredGroup::default(), clients: BTreeMap::new() }
+        let (stored, clients) = Default::default();
+        Self { group, stored, clients, now: Duration::ZERO, behind: 0, end: 1 << 20 }
     }
 
     /// A heartbeat of a client whose copies have caught up or not, and that gets the response or
@@ -99,8 +104,8 @@ impl World {
             rebalance_timeout_ms: 1000,
             topology: (client.epoch == 0).then(topology),
             process_id: Some((number / 2).to_string().into()),
-            task_offsets: offsets(if is_warm { 1 << 20 } else { 0 }),
-            task_end_offsets: offsets(1 << 20),
+            task_offsets: offsets(if is_warm { self.end } else { self.behind }),
+            task_end_offsets: offsets(self.end),
             active_tasks,
             standby_tasks,
             warmup_tasks,
@@ -131,7 +136,7 @@ impl World {
         let heartbeat =
             StreamsHeartbeat { token: Token(0), version: 1, client_id, client_host, request };
         let mut effects = Vec::new();
-        self.group.heartbeat(Duration::ZERO, &heartbeat, &AllTopics, &mut effects);
+        self.group.heartbeat(self.now, &heartbeat, &AllTopics, &mut effects);
         if effects.iter().any(|effect| matches!(effect, Effect::Persist)) {
             let change = self.group.take_change(0);
             self.stored.update(change.group, &change.removed_members);
@@ -242,4 +247,28 @@ fn a_task_with_state_moves_after_its_warmup() {
     // One has only got tasks since then, the other one has lost some.
     assert!(world.group.validate_epoch("2", before).is_ok());
     assert!(world.group.validate_epoch("0", first_epoch).is_err());
+}
+
+/// The Java client never learns the end of an empty changelog.
+#[test]
+fn a_task_with_an_unknown_end_moves_once_its_copy_stops_advancing() {
+    let mut world = World::new();
+    world.end = i64::MAX;
+    world.beat(0, false, false);
+    world.beat(2, false, false);
+    world.settle(false);
+    let interval = world.group.options.task_offset_interval;
+    let before = world.count(2, Role::Active);
+    for _ in 0..4 {
+        world.now += interval;
+        world.behind += 1 << 20;
+        world.settle(false);
+    }
+    world.now += interval;
+    world.behind += 1;
+    world.settle(false);
+    assert_eq!((world.count(2, Role::Active), world.count(2, Role::Warmup)), (before, 2));
+    world.now += interval;
+    world.settle(false);
+    assert_eq!(world.count(2, Role::Active), before + 2);
 }
