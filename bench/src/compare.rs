@@ -9,7 +9,8 @@ use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, failover, growth, headline, history, idle, link,
-    partitions, produce, rebalance, recovery, replication, start, tenants, tls, transactions,
+    partitions, produce, rebalance, recovery, replication, schemas, start, tenants, tls,
+    transactions,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -136,6 +137,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("history", history::rows),
     ("restore", history::restore_rows),
     ("tls", tls::rows),
+    ("schemas", schemas::rows),
     ("connections", connections::rows),
     ("start", start::rows),
     ("idle", idle::rows),

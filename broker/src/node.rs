@@ -87,7 +87,7 @@ pub struct Node {
     broker: Arc<Broker>,
     forwarding: Forwarding,
     listeners: Vec<(String, SocketAddr)>,
-    admin: Option<SocketAddr>,
+    http: admin::HttpPorts,
     /// The links to other brokers, `None` for a broker alone.
     link: Option<Arc<dyn Link>>,
     replication: Option<Arc<Replication>>,
@@ -166,7 +166,7 @@ impl Node {
         let parts = Parts::new(settings, clock, warnings)?;
         let readiness = Readiness::default();
         let stop_background = CancellationToken::new();
-        let (admin, admin_state) = parts.start_admin(&bound, &readiness, &stop_background).await?;
+        let (http, admin_state) = parts.start_admin(&bound, &readiness, &stop_background).await?;
         let joined = parts.seek(discovery, &readiness, &stop_background)?;
         let incarnation = random_id();
         let cluster = cluster::listen(&parts.settings, parts.node_id, incarnation, joined)?;
@@ -199,7 +199,7 @@ impl Node {
         let node = Self {
             forwarding: Forwarding { broker: Arc::clone(&broker), listener, link: link.clone() },
             listeners,
-            admin,
+            http,
             link,
             replication,
             connections: TaskTracker::new(),
@@ -307,11 +307,6 @@ impl Node {
     /// An address for clients on this machine.
     pub fn bootstrap(&self) -> String {
         reachable(self.listeners[0].1).to_string()
-    }
-
-    /// The address of the admin port, `-` if there is none.
-    pub fn admin(&self) -> String {
-        self.admin.map_or_else(|| "-".to_owned(), |a| reachable(a).to_string())
     }
 
     pub fn ready(&self) -> bool {

@@ -179,10 +179,27 @@ fn write_records() -> io::Result<()> {
     Ok(())
 }
 
+fn write_schemas() -> io::Result<()> {
+    let texts = [
+        r#"{"type":"record","name":"T","fields":[{"name":"a","type":["null","T",{"type":"array","items":"string"}],"default":null}]}"#,
+        r##"{"type":"object","properties":{"a":{"oneOf":[{"$ref":"#"},{"type":"string","pattern":"^a+"}]}}}"##,
+        r#"syntax = "proto3"; message T { oneof o { T a = 1; string b = 2; } map<string, int32> c = 3; }"#,
+    ];
+    let records: [&[u8]; 3] = [b"\x02\x04\x02\x02a\0", br#"{"a":{"a":"aa"}}"#, b"\0\x0a\x03\x12\x01a"];
+    for (number, (text, record)) in texts.iter().zip(records).enumerate() {
+        for format in 0..3 {
+            let input = [&[format], text.as_bytes(), &[0, 0, 0, 0, 1], record].concat();
+            put("schemas", &format!("{number}-{format}"), &input)?;
+        }
+    }
+    Ok(())
+}
+
 fn main() -> io::Result<()> {
     let mut source = Seeded(1);
     write_messages(&mut source)?;
     write_batches(&mut source)?;
     write_journals()?;
+    write_schemas()?;
     write_records()
 }

@@ -19,7 +19,7 @@ const SECOND: i32 = 2;
 const THIRD: i32 = 3;
 
 /// Since this level restore points belong to a life of the cluster, linked topics have a state,
-/// tenants have plans and can be erased, and brokers have slots.
+/// tenants have plans and can be erased, brokers have slots, and there is a schema registry.
 pub const FOURTH: i32 = 4;
 
 /// The level of a cluster that this build cannot serve.
@@ -41,6 +41,8 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 /// place here, and so does a new value in an existing one.
 pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
+        // An older broker would accept every record.
+        _ if turns_validation_on(command) => FOURTH,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)
@@ -83,7 +85,7 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         Command::RotatePassword(_) | Command::RestoreGroup(_) | Command::AbortTransaction(_) => {
             FOURTH
         }
-        Command::ReportUsage(_) | Command::ForgetUsage(_) => FOURTH,
+        Command::ReportUsage(_) | Command::ForgetUsage(_) | Command::ChangeSchemas(_) => FOURTH,
         Command::CommitTier(c) if c.leaving == 0 => MIN,
         Command::CommitTier(_) => THIRD,
         Command::UpdateModernGroup(c) if c.group.is_streams() => THIRD,
@@ -106,6 +108,22 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         | Command::SetTierLocation(_)
         | Command::RaiseLeaderEpoch(_)
         | Command::CreateStoredTopic(_) => THIRD,
+    }
+}
+
+/// Whether a command makes a topic validate records against their schemas.
+fn turns_validation_on(command: &Command) -> bool {
+    let validates = |name: &str, value: &str| {
+        name.contains("schema.")
+            && name.ends_with(".validation")
+            && !["none", "false", ""].iter().any(|off| value.trim().eq_ignore_ascii_case(off))
+    };
+    match command {
+        Command::CreateTopic(c) => c.configs.iter().any(|of| validates(&of.name, &of.value)),
+        Command::SetConfigs(c) => {
+            c.changes.iter().any(|of| validates(&of.name, of.value.as_deref().unwrap_or_default()))
+        }
+        _ => false,
     }
 }
 

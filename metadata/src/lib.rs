@@ -45,12 +45,16 @@ pub use raft::probe;
 #[doc(hidden)]
 pub mod simulated;
 
+pub use apply::schemas::SCHEMA_BYTES_MAX;
 pub use apply::tenant_links::TENANT_LINKS_MAX;
 pub use command::{Command, DecodeError};
 pub use deletion_clock::{ClockProblem, describe_clock_difference};
 pub use error::{MetadataError, ProposeError};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
+pub use image::schemas::{
+    DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, split_subject,
+};
 pub use image::table_usage::{commit_bytes_max, tenant_of_key};
 pub use image::{
     AclRule, Acls, BrokerRegistration, Brokers, COORDINATOR_SHARDS, CommittedOffset, Credentials,

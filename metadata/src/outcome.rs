@@ -165,11 +165,14 @@ pub enum Refusal {
     /// The broker was removed from its slot.
     #[error("the broker was removed from the cluster, and its id cannot be used again")]
     BrokerRetired,
+    /// The schema registry is not what the caller saw.
+    #[error("the schema registry was changed concurrently")]
+    SchemaConflict,
 }
 
 impl Refusal {
     /// Every refusal, in the order of its stored number. New ones go to the end (lasting).
-    pub(crate) const ALL: [Self; 46] = [
+    pub(crate) const ALL: [Self; 48] = [
         Self::Malformed,
         Self::StaleIncarnation,
         Self::OutOfOrder,
@@ -216,6 +219,8 @@ impl Refusal {
         Self::TenantLimit(Limit::Acls),
         Self::SlotInUse,
         Self::BrokerRetired,
+        Self::SchemaConflict,
+        Self::TenantLimit(Limit::Schemas),
     ];
 
     /// Kafka's code for it.
@@ -252,7 +257,7 @@ impl Refusal {
             Self::LimitExceeded | Self::TenantLimit(_) | Self::TenantDeleted => {
                 ErrorCode::PolicyViolation
             }
-            Self::TenantConflict => ErrorCode::InvalidUpdateVersion,
+            Self::TenantConflict | Self::SchemaConflict => ErrorCode::InvalidUpdateVersion,
             Self::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
             Self::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
             Self::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,

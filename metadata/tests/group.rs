@@ -101,7 +101,7 @@ async fn start_with(
     let options = MetadataOptions {
         cluster: Some(cluster),
         snapshot_log_bytes: 8 << 10,
-        propose_timeout: ms(500),
+        propose_timeout: session_timeout.max(ms(500)),
         ..MetadataOptions::new(directory, broker_id, incarnation)
     };
     let metadata = Metadata::start(options, clock()).await?;
@@ -115,7 +115,10 @@ async fn a_read_on_any_node_sees_what_was_answered_before() {
     let network = MemoryNetwork::new(1, ms(1));
     let mut nodes = Vec::new();
     for node in NODES {
-        nodes.push(start(&network, dir.path(), node, uuid(node)).await.unwrap());
+        // Nothing fails here, so a busy disk must not make a proposal time out.
+        let timers = RaftTimers { heartbeat: ms(20), election: ms(150), spread: ms(20) };
+        let started = start_with(&network, dir.path(), node, uuid(node), timers, SETTLE_TIMEOUT);
+        nodes.push(started.await.unwrap());
     }
     for number in 0..300 {
         let name = format!("t{number}");

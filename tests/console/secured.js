@@ -50,7 +50,7 @@ module.exports = {
     await alice.logIn("alice", "wrong", 403);
     await alice.logIn("alice", PASSWORD);
     assert.deepEqual(await alice.column("Topics", 0), ["orders"]);
-    assert.deepEqual(await sections(alice), ["Overview", "Topics", "Groups"]);
+    assert.deepEqual(await sections(alice), ["Overview", "Topics", "Groups", "Schemas"]);
     await alice.follow("Groups");
     await alice.sees("No groups");
     await alice.follow("Overview");

@@ -32,6 +32,8 @@ pub(crate) struct ProduceLoad<'a> {
     pub(crate) partitions: Vec<i32>,
     /// Value bytes of a record.
     pub(crate) record_bytes: usize,
+    /// The value of every record, instead of random bytes.
+    pub(crate) value: Option<&'a [u8]>,
     /// Records of a batch; one batch a request.
     pub(crate) records_per_batch: usize,
     /// Requests in flight on a connection.
@@ -52,11 +54,24 @@ impl<'a> ProduceLoad<'a> {
             topic,
             partitions: partitions.collect(),
             record_bytes: 1024,
+            value: None,
             records_per_batch: 62,
             in_flight: 5,
             connections: 4,
             total_bytes,
         }
+    }
+
+    fn batch(&self) -> Result<Bytes> {
+        let Some(value) = self.value else {
+            return batch(self.record_bytes, self.records_per_batch);
+        };
+        let (mut builder, now) =
+            (RecordBatchBuilder::new(Codec::None), SystemClock::default().unix_millis());
+        for _ in 0..self.records_per_batch {
+            builder.append(now, None, Some(value), &[])?;
+        }
+        Ok(builder.build()?)
     }
 }
 
@@ -120,7 +135,7 @@ fn run(
     partitions: &[i32],
     total_bytes: u64,
 ) -> Result<Produced> {
-    let batch = batch(load.record_bytes, load.records_per_batch)?;
+    let batch = load.batch()?;
     let batch_bytes = batch.len() as u64;
     let frames = partitions.iter().map(|partition| frame(load.topic, *partition, &batch));
     let mut frames = frames.collect::<Result<Vec<_>>>()?;

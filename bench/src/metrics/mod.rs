@@ -16,6 +16,7 @@ pub(crate) mod produce;
 pub(crate) mod rebalance;
 pub(crate) mod recovery;
 pub(crate) mod replication;
+pub(crate) mod schemas;
 pub(crate) mod start;
 pub(crate) mod tenants;
 pub(crate) mod tls;

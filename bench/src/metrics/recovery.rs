@@ -65,6 +65,7 @@ fn serves(bootstrap: &str, ends: &[i64]) -> Result<()> {
             topic: TOPIC,
             partitions: (0..PARTITIONS).collect(),
             record_bytes: 100,
+            value: None,
             records_per_batch: 1,
             in_flight: 50,
             connections: 1,

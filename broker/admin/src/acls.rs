@@ -7,7 +7,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::create_acls_request::AclCreation;
 use strandline_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use strandline_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
-use strandline_security::{ANY_HOST, AddressRange, ResourceType};
+use strandline_security::{ANY_HOST, AddressRange, ResourceType, SUBJECT_PREFIX};
 
 use crate::answer::check;
 
@@ -17,8 +17,18 @@ pub const TOPIC: i8 = ResourceType::Topic as i8;
 pub const GROUP: i8 = ResourceType::Group as i8;
 pub const CLUSTER: i8 = ResourceType::Cluster as i8;
 pub const TRANSACTIONAL_ID: i8 = ResourceType::TransactionalId as i8;
-pub const RESOURCE_TYPES: [&str; 8] =
-    ["", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
+pub const SUBJECT: i8 = ResourceType::Subject as i8;
+pub const RESOURCE_TYPES: [&str; 9] = [
+    "",
+    "any",
+    "topic",
+    "group",
+    "cluster",
+    "transactional-id",
+    "delegation-token",
+    "user",
+    "subject",
+];
 pub const DENY: i8 = 2;
 pub const ALLOW: i8 = 3;
 pub const LITERAL: i8 = PatternType::Literal as i8;
@@ -50,7 +60,7 @@ pub struct Resource {
     pub name: String,
 }
 
-/// An ACL as Kafka stores it.
+/// An ACL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
     pub permission: i8,
@@ -68,6 +78,29 @@ impl Resource {
                 Self { kind, pattern: PREFIXED, name: prefix.to_owned() }
             }
             _ => Self { kind, pattern: LITERAL, name: name.to_owned() },
+        }
+    }
+
+    /// As Kafka's requests name it: they have no subjects.
+    fn stored(&self) -> Self {
+        match (self.kind, self.pattern, &*self.name) {
+            (SUBJECT, LITERAL, WILDCARD) => {
+                Self { kind: TOPIC, pattern: PREFIXED, name: SUBJECT_PREFIX.to_owned() }
+            }
+            (SUBJECT, pattern, name) => {
+                Self { kind: TOPIC, pattern, name: format!("{SUBJECT_PREFIX}{name}") }
+            }
+            _ => self.clone(),
+        }
+    }
+
+    /// The reverse of [`Self::stored`].
+    fn shown(self) -> Self {
+        match (self.kind, self.pattern, self.name.strip_prefix(SUBJECT_PREFIX)) {
+            (TOPIC, PREFIXED, Some("")) => Self::named(SUBJECT, WILDCARD),
+            (TOPIC, LITERAL, Some("" | WILDCARD)) => self,
+            (TOPIC, pattern, Some(name)) => Self { kind: SUBJECT, pattern, name: name.to_owned() },
+            _ => self,
         }
     }
 }
@@ -117,7 +150,7 @@ pub async fn list(client: &Client, user: Option<&str>) -> Result<Vec<Rule>> {
     let mut rules = Vec::new();
     for of in &answer.resources {
         let name = of.resource_name.to_string();
-        let resource = Resource { kind: of.resource_type, pattern: of.pattern_type, name };
+        let resource = Resource { kind: of.resource_type, pattern: of.pattern_type, name }.shown();
         rules.extend(of.acls.iter().map(|acl| Rule {
             permission: acl.permission_type,
             principal: acl.principal.to_string(),
@@ -131,10 +164,11 @@ pub async fn list(client: &Client, user: Option<&str>) -> Result<Vec<Rule>> {
 }
 
 pub async fn create(client: &Client, rules: &[Rule]) -> Result<()> {
-    let creations = rules.iter().map(|rule| AclCreation {
-        resource_type: rule.resource.kind,
-        resource_name: rule.resource.name.as_str().into(),
-        resource_pattern_type: rule.resource.pattern,
+    let stored = rules.iter().map(|rule| (rule, rule.resource.stored()));
+    let creations = stored.map(|(rule, resource)| AclCreation {
+        resource_type: resource.kind,
+        resource_name: resource.name.into(),
+        resource_pattern_type: resource.pattern,
         principal: rule.principal.as_str().into(),
         host: rule.host.as_str().into(),
         operation: rule.operation,
@@ -149,10 +183,11 @@ pub async fn create(client: &Client, rules: &[Rule]) -> Result<()> {
 }
 
 pub async fn delete(client: &Client, rules: &[Rule]) -> Result<()> {
-    let filters = rules.iter().map(|rule| DeleteAclsFilter {
-        resource_type_filter: rule.resource.kind,
-        resource_name_filter: Some(rule.resource.name.as_str().into()),
-        pattern_type_filter: rule.resource.pattern,
+    let stored = rules.iter().map(|rule| (rule, rule.resource.stored()));
+    let filters = stored.map(|(rule, resource)| DeleteAclsFilter {
+        resource_type_filter: resource.kind,
+        resource_name_filter: Some(resource.name.into()),
+        pattern_type_filter: resource.pattern,
         principal_filter: Some(rule.principal.as_str().into()),
         host_filter: Some(StrBytes::from(rule.host.as_str())),
         operation: rule.operation,

@@ -4,7 +4,9 @@ use std::fmt::{self, Display};
 
 use serde::Serialize;
 use serde_json::Value;
-use strandline_admin_api::{Client, Endpoint, Problem, Route};
+use strandline_admin_api::{Client, Endpoint, Route};
+
+use crate::schemas;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -27,7 +29,12 @@ pub struct Change {
     /// Where the file declares the resource.
     pub line: Option<u64>,
     #[serde(skip)]
-    requests: Vec<(&'static Route, Value)>,
+    requests: Vec<Request>,
+}
+
+enum Request {
+    Admin(&'static Route, Value),
+    Registry(schemas::Request),
 }
 
 impl Change {
@@ -51,7 +58,12 @@ impl Change {
     }
 
     pub(crate) fn request<E: Endpoint>(&mut self, request: E) {
-        self.requests.push((E::ROUTE, request.encode()));
+        self.requests.push(Request::Admin(E::ROUTE, request.encode()));
+    }
+
+    /// A request about the subject that the change is named after.
+    pub(crate) fn request_registry(&mut self, request: schemas::Request) {
+        self.requests.push(Request::Registry(request));
     }
 
     /// Describes a value that changes.
@@ -71,9 +83,16 @@ impl Change {
         matches!(self.action, Action::Delete | Action::Erase)
     }
 
-    pub(crate) async fn make(&self, admin: &Client) -> Result<(), Problem> {
-        for (route, request) in &self.requests {
-            admin.send(route, request.clone()).await?;
+    pub(crate) async fn make(&self, admin: &Client) -> anyhow::Result<()> {
+        for request in &self.requests {
+            match request {
+                Request::Admin(route, request) => drop(admin.send(route, request.clone()).await?),
+                Request::Registry(request) => {
+                    request
+                        .send(&strandline_registry::client::Client::new(admin, None), &self.name)
+                        .await?;
+                }
+            }
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow, ensure};
 use serde::Deserialize;
 
 use crate::yaml::{self, Entries, Item};
-use crate::{acls, links, plans, quotas, tenants, topics, users};
+use crate::{acls, links, plans, quotas, schemas, tenants, topics, users};
 
 /// A parsed file.
 #[derive(Debug)]
@@ -24,6 +24,7 @@ pub(crate) struct Sections {
     pub(crate) tenants: Option<Entries<tenants::Tenant>>,
     pub(crate) users: Option<Entries<users::User>>,
     pub(crate) topics: Option<Entries<topics::Topic>>,
+    pub(crate) schemas: Option<Entries<schemas::Subject>>,
     pub(crate) acls: Option<Vec<Item<acls::Grant>>>,
     pub(crate) quotas: Option<Vec<Item<quotas::Quotas>>>,
     pub(crate) links: Option<Entries<links::Link>>,
@@ -38,8 +39,15 @@ impl Declaration {
             anyhow!("{place}: {}", error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
         })?;
         file.sections = sections.unwrap_or_default();
-        let Sections { plans, tenants, users, topics, acls, quotas, links } = &file.sections;
-        let named = [plans.is_some(), tenants.is_some(), users.is_some(), topics.is_some()];
+        let Sections { plans, tenants, users, topics, schemas, acls, quotas, links } =
+            &file.sections;
+        let named = [
+            plans.is_some(),
+            tenants.is_some(),
+            users.is_some(),
+            topics.is_some(),
+            schemas.is_some(),
+        ];
         ensure!(
             named.contains(&true) || acls.is_some() || quotas.is_some() || links.is_some(),
             "{} declares nothing; `strandline export` prints an example",

@@ -15,6 +15,7 @@ mod declaration;
 mod links;
 mod plans;
 mod quotas;
+mod schemas;
 mod secret;
 mod tenants;
 mod topics;
@@ -55,6 +56,7 @@ pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>>
         plans::compare(target, file).await?,
         tenants::compare(target, file).await?,
         users::compare(target, file).await?,
+        schemas::compare(target, file).await?,
         topics::compare(target, file).await?,
         acls::compare(target, file).await?,
         quotas::compare(target, file).await?,
@@ -104,6 +106,7 @@ pub async fn export(target: Target<'_>) -> Result<String> {
         ("tenants", if is_operator { tenants::export(target).await? } else { Value::Null }),
         ("users", users::export(target).await?),
         ("topics", topics::export(target).await?),
+        ("schemas", schemas::export(target).await?),
         ("acls", acls::export(target).await?),
         ("quotas", quotas::export(target).await?),
         ("links", links::export(target).await?),

@@ -104,6 +104,20 @@ impl Point {
         Ok(None)
     }
 
+    /// Reads the newest undamaged point, unless that is `known`.
+    pub(crate) async fn newest_unless(
+        backup: &BackupStore,
+        catalog: &Catalog,
+        known: &BackupObject,
+        now_ms: i64,
+    ) -> Result<Option<Self>, TierError> {
+        let mut newer = catalog.candidates(None, now_ms);
+        newer.truncate(
+            newer.iter().position(|object| object.key == known.key).unwrap_or(usize::MAX),
+        );
+        Self::first_readable(backup, newer, &mut Vec::new()).await
+    }
+
     /// Reads the newest undamaged point of one life.
     pub(crate) async fn last_of(
         backup: &BackupStore,

@@ -19,7 +19,7 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use parking_lot::RwLock;
 use strandline_log::Journal;
-use strandline_metadata::controller::follow;
+use strandline_metadata::controller::{follow, follow_schemas};
 use strandline_metadata::records::ForgetTopic;
 use strandline_metadata::{Command, Metadata, Tables, Topic};
 use strandline_protocol::clock::Clock;
@@ -306,6 +306,10 @@ impl ReadOnlyReplica {
         });
         let (original, broker_id) =
             (followed.point.metadata.topology(), self.options.metadata.broker_id());
+        // The schemas first, so that every record that can be read can be decoded.
+        let registries = [self.options.metadata.tables(), followed.point.metadata.tables()]
+            .map(Tables::registries);
+        self.change(follow_schemas(&registries[0], &registries[1])).await?;
         self.change(follow(&own, original, &followed.topics, broker_id)).await?;
         self.logs.tables = followed.point.metadata.tables().clone();
         let mut manifests = self.options.manifests.tables.write();

@@ -231,9 +231,11 @@ impl Restore {
         point: Point,
         restored: &HashMap<TopicPartition, RestoredLog>,
     ) -> Result<(), RestoreError> {
-        let (Point { object, metadata, .. }, store_id) = (point, random_id());
+        let (Point { object, mut metadata, .. }, store_id) = (point, random_id());
         let backup = BackupStore::new(Arc::clone(&self.store), logs.backup.cluster_id(), store_id);
         let (life, now) = (catalog.next_life(metadata.life()), self.clock.unix_millis());
+        let newest = Point::newest_unless(&logs.backup, catalog, &object, now).await?;
+        metadata.skip_schema_ids(newest.as_ref().map(|point| &point.metadata), life);
         backup.put_life(life, (object.store_id, object.metadata_index), now).await?;
         let index = (metadata.topology().level >= level::FOURTH).then_some(object.metadata_index);
         carry_over(logs, &backup, index).await?;

@@ -13,7 +13,7 @@ use futures::FutureExt as _;
 use object_store::path::Path;
 use parking_lot::Mutex;
 use strandline_metadata::records::SetConfigs;
-use strandline_metadata::{ClockProblem, RestoredMetadata, level};
+use strandline_metadata::{ClockProblem, Registries, RestoredMetadata, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, TierError};
@@ -38,6 +38,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// How soon a cutover is followed by a point.
 const CUTOVER_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How soon a change of schemas is followed by a point.
+const SCHEMA_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How thoroughly a point is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,6 +92,7 @@ impl RestorePoints {
         let StoreService { metadata, tier, uploads, .. } = &*self.service;
         let running = async {
             let (mut last, mut linked) = (None, HashSet::new());
+            let mut registries = metadata.tables().registries();
             loop {
                 // Create the first point early. Until it exists, a newly restored cluster can only
                 // be restored to the state of its predecessor.
@@ -98,7 +102,10 @@ impl RestorePoints {
                     () = tokio::time::sleep(pause) => {}
                     // A restore from an earlier point would link the topic again.
                     () = self.wait_for_cutover(&mut linked) => {}
+                    // Tails that are uploaded after the last point can have records with new ids.
+                    () = self.wait_for_change(&registries) => {}
                 }
+                registries = metadata.tables().registries();
                 let state = (metadata.applied_index(), uploads.written_bytes());
                 if metadata.controller_id() != metadata.broker_id() || last == Some(state) {
                     continue;
@@ -126,6 +133,16 @@ impl RestorePoints {
             }
             drop(topology);
             tokio::time::sleep(CUTOVER_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns when the schemas are no longer the `known` ones.
+    async fn wait_for_change(&self, known: &Arc<Registries>) {
+        loop {
+            tokio::time::sleep(SCHEMA_POLL_INTERVAL).await;
+            if !Arc::ptr_eq(known, &self.service.metadata.tables().registries()) {
+                return;
+            }
         }
     }
 

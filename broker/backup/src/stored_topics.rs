@@ -17,16 +17,19 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_log::{JournalOptions, LogError};
-use strandline_metadata::controller::place_on_live;
+use strandline_metadata::controller::{clone_schemas, place_on_live};
 use strandline_metadata::records::{
     CreateStoredTopic, CreateTopic, ReserveTopic, SetConfigs, StoredHistory, config_values,
 };
-use strandline_metadata::{DeletedTopic, Metadata, ProposeError, Tables, Topic, Topology};
+use strandline_metadata::{DeletedTopic, Metadata, ProposeError, Refusal, Tables, Topic, Topology};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
-use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
+use strandline_settings::SchemaValidation;
+use strandline_settings::topic_settings::{
+    CONFLUENT_SCHEMA_CONTEXT, LINK_NAME, REMOTE_STORAGE_ENABLE,
+};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
@@ -243,12 +246,39 @@ impl StoredTopics {
             logs.index(&point, &catalog, false).await.map_err(RestoreError::from)?;
             let written = self.write_clone(&point, &logs, topic, target, at_ms.is_some()).await?;
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
+            self.clone_schemas(tables, source, &written.target).await?;
             self.create(&written).await?;
             Ok(written.summary(point.object.created_ms))
         };
         let cloned = cloned.boxed().await;
         scratch.close().await?;
         cloned
+    }
+
+    /// Gives a clone the subjects that its source had in `former`, so that validation accepts the
+    /// same records.
+    async fn clone_schemas(
+        &self,
+        former: &Tables,
+        source: TopicName<'_>,
+        clone: &Target,
+    ) -> Result<(), ProposeError> {
+        let (tenant, former) = (source.tenant, former.registries());
+        let context = clone.configs.get(CONFLUENT_SCHEMA_CONTEXT.name);
+        let prefix = context.map(|name| SchemaValidation::subject_prefix(name)).unwrap_or_default();
+        let [from, to] = [source.name, &clone.name].map(|topic| format!("{prefix}{topic}"));
+        'again: loop {
+            self.metadata.catch_up().await;
+            let own = self.metadata.tables().registries();
+            for command in clone_schemas((tenant, own.of(tenant)), former.of(tenant), (&from, &to))
+            {
+                match self.metadata.propose(command).await {
+                    Err(ProposeError::Refused(Refusal::SchemaConflict)) => continue 'again,
+                    proposed => proposed.map(drop)?,
+                }
+            }
+            return Ok(());
+        }
     }
 
     /// Writes the history that `topic` has in `point` under the id of `target`.

@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use strandline_admin::acls::{
-    self, ALLOW, CLUSTER, DENY, GROUP, Resource, Rule, TOPIC, TRANSACTIONAL_ID, delete, is_host,
-    principal,
+    self, ALLOW, CLUSTER, DENY, GROUP, Resource, Rule, SUBJECT, TOPIC, TRANSACTIONAL_ID, delete,
+    is_host, principal,
 };
 use strandline_client::Client;
 
@@ -67,7 +67,7 @@ fn rules(permission: i8, arguments: &AclRule) -> Result<Vec<Rule>> {
         if arguments.producer {
             operations.extend(match resource.kind {
                 TOPIC => &[O::Write, O::Describe, O::Create][..],
-                TRANSACTIONAL_ID => &[O::Write, O::Describe],
+                TRANSACTIONAL_ID | SUBJECT => &[O::Write, O::Describe],
                 _ => &[],
             });
         }
@@ -75,6 +75,7 @@ fn rules(permission: i8, arguments: &AclRule) -> Result<Vec<Rule>> {
             operations.extend(match resource.kind {
                 TOPIC => &[O::Read, O::Describe][..],
                 GROUP => &[O::Read],
+                SUBJECT => &[O::Describe],
                 _ => &[],
             });
         }
@@ -104,6 +105,7 @@ fn resources(arguments: &AclResources) -> Vec<Resource> {
     let mut resources = named(TOPIC, &arguments.topic);
     resources.extend(named(GROUP, &arguments.group));
     resources.extend(named(TRANSACTIONAL_ID, &arguments.transactional_id));
+    resources.extend(named(SUBJECT, &arguments.subject));
     if arguments.cluster {
         resources.extend(named(CLUSTER, &[strandline_security::Resource::CLUSTER.name.to_owned()]));
     }

@@ -19,6 +19,7 @@ mod link;
 mod operation;
 mod replay;
 mod restore;
+mod schema;
 mod tenant;
 mod tenant_restore;
 mod tier;
@@ -34,6 +35,7 @@ pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
 pub(super) use self::replay::{Position, Replay};
 pub(super) use self::restore::Restore;
+pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
 pub(super) use self::tenant::{Plan, PlanCommand, Tenant, TenantCommand};
 pub(super) use self::tenant_restore::TenantRestore;
 pub(super) use self::tier::{Tier, TierCommand};
@@ -63,6 +65,8 @@ pub(super) enum Command {
     Produce(Produce),
     /// Print records
     Consume(Consume),
+    /// List, register, check, compare and import the schemas of the built-in registry
+    Schema(Schema),
     /// Replay part of a topic's history into another topic or a file, at any speed
     Replay(Replay),
     /// Measure the throughput and latency of this or any other Kafka-compatible cluster
@@ -82,12 +86,12 @@ pub(super) enum Command {
     Tenant(Tenant),
     /// Manage plans: the limits and the topic policy of tenants
     Plan(Plan),
-    /// Make topics, users, ACLs, quotas, plans, tenants and links match a YAML file
+    /// Make topics, schemas, users, ACLs, quotas, plans, tenants and links match a YAML file
     ///
     /// Prints a plan, changes only what differs, and deletes only with --prune. Exits with status 0
     /// once the cluster matches the file.
     Apply(Apply),
-    /// Print topics, users, ACLs, quotas, plans, tenants and links as a file for `apply`
+    /// Print topics, schemas, users, ACLs, quotas, plans, tenants and links as a file for `apply`
     Export(Export),
     /// Create certificates for tests and small installations
     Security(Security),
@@ -436,6 +440,8 @@ pub(super) struct Produce {
     /// Maximum number of records per second
     #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) rate: Option<u32>,
+    #[command(flatten)]
+    pub(super) encoding: Encoding,
 }
 
 fn codec() -> impl TypedValueParser<Value = Codec> {
@@ -517,6 +523,12 @@ pub(super) struct Consume {
     /// timestamp, %k key, %K key length, %s value, %S value length, %h headers, and \n, \t
     #[arg(long, value_name = "TEXT", value_parser = RecordFormat::parse, conflicts_with_all = ["verbose", "output"])]
     pub(super) format: Option<RecordFormat>,
+    /// Print keys and values that have a schema id as JSON; filters then search that text
+    #[arg(long)]
+    pub(super) decode: bool,
+    /// Admin port of any broker, for schemas [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT", requires = "decode")]
+    pub(super) admin: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -18,6 +18,7 @@ use super::json_record::JsonRecord;
 use super::output::note;
 use super::progress::Progress;
 use super::record_format::RecordFormat;
+use super::schema::Decoding;
 
 /// Timeout of a round of reads at the end of all partitions.
 const WAIT: Duration = Duration::from_millis(500);
@@ -49,16 +50,21 @@ pub(super) async fn run(arguments: Consume) -> Result<()> {
         filter: arguments.filter.build(),
         left: arguments.max_records.unwrap_or(u64::MAX),
         progress: Progress::new(is_printing),
+        decoding: None,
     };
     let bootstrap = arguments.bootstrap.suggested();
     let topic = &arguments.topic;
     let partitions = client.partitions(topic).await.with_context(|| {
         format!("cannot read `{topic}`; list the topics with: strandline topic{bootstrap} list")
     })?;
+    if arguments.decode {
+        printer.decoding = Some(Decoding::open(&client, &arguments).await?);
+    }
     let result = match arguments.group.clone() {
         Some(group) => as_member(client, &group, &arguments, &mut printer).await,
         None => by_offset(&client, &arguments, partitions, &mut printer).await,
     };
+    let result = result.and_then(|()| printer.decoding.iter().try_for_each(Decoding::finish));
     result.map_err(|error| match error.downcast_ref() {
         Some(ClientError::Damaged { partition, .. }) => anyhow!(
             "{error}; see what a repair would discard with: strandline topic{bootstrap} repair \
@@ -94,7 +100,7 @@ async fn print_committing(
         tokio::select! {
             polled = consumer.poll(WAIT) => match polled? {
                 Some(polled) => {
-                    let printed = printer.print(polled.partition, polled.from, &polled.records);
+                    let printed = printer.print(polled.partition, polled.from, &polled.records).await;
                     let next = printed?.next;
                     // Fetched records that were not printed are left for the next reader.
                     consumer.seek(&polled.topic, polled.partition, next);
@@ -150,7 +156,7 @@ async fn by_offset(
             is_unavailable = false;
             if !fetched.records.is_empty() {
                 idle = false;
-                let printed = printer.print(*partition, *offset, &fetched.records)?;
+                let printed = printer.print(*partition, *offset, &fetched.records).await?;
                 *offset = printed.next;
                 if printed.is_finished {
                     finished.push(*partition);
@@ -224,6 +230,7 @@ pub(super) struct Printer<W> {
     /// Number of records that may still be printed.
     left: u64,
     progress: Progress,
+    decoding: Option<Decoding>,
 }
 
 /// The result of printing a fetch response.
@@ -252,13 +259,14 @@ impl Printer<io::Stdout> {
             filter: RecordFilter::default(),
             left: u64::MAX,
             progress,
+            decoding: None,
         }
     }
 }
 
 impl<W: io::Write> Printer<W> {
     /// Prints records from `from` on.
-    pub(super) fn print(
+    pub(super) async fn print(
         &mut self,
         partition: i32,
         from: i64,
@@ -283,6 +291,11 @@ impl<W: io::Write> Printer<W> {
                     out.flush()?;
                     return Ok(Printed { next: record.offset, is_finished });
                 }
+                let [key, value] = match &mut self.decoding {
+                    Some(decoding) => decoding.decode(partition, &record).await?,
+                    None => [None, None],
+                };
+                let record = record.showing(key.as_deref(), value.as_deref());
                 if !self.filter.selects(&record) {
                     continue;
                 }
@@ -354,6 +367,7 @@ mod tests {
             until: Until::default(),
             left,
             progress: Progress::new(true),
+            decoding: None,
         }
     }
 
@@ -365,18 +379,18 @@ mod tests {
         Records::from(batch.build().unwrap())
     }
 
-    #[test]
-    fn next_offset_is_that_of_the_first_record_not_printed() {
+    #[tokio::test]
+    async fn next_offset_is_that_of_the_first_record_not_printed() {
         for (left, text, next) in [(1, "b\n", 12), (2, "b\nc\n", 13), (9, "b\nc\n", 13)] {
             let mut printer = printer(left);
-            let after = printer.print(0, 11, &three_records(10)).unwrap().next;
+            let after = printer.print(0, 11, &three_records(10)).await.unwrap().next;
             assert_eq!(String::from_utf8(printer.out).unwrap(), text);
             assert_eq!(after, next);
         }
     }
 
-    #[test]
-    fn a_partition_ends_at_the_first_record_that_is_not_wanted() {
+    #[tokio::test]
+    async fn a_partition_ends_at_the_first_record_that_is_not_wanted() {
         for (until, text, is_finished) in [
             (Until { offset: Some(11), timestamp: None }, "a\n", true),
             (Until { offset: Some(13), timestamp: None }, "a\nb\nc\n", true),
@@ -385,7 +399,7 @@ mod tests {
             (Until { offset: None, timestamp: Some(1) }, "a\nb\nc\n", false),
         ] {
             let mut printer = Printer { until, ..printer(9) };
-            let printed = printer.print(0, 10, &three_records(10)).unwrap();
+            let printed = printer.print(0, 10, &three_records(10)).await.unwrap();
             assert_eq!(String::from_utf8(printer.out).unwrap(), text);
             assert_eq!(printed.is_finished, is_finished, "{:?}", printer.until);
         }

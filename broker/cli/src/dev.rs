@@ -57,6 +57,7 @@ pub(super) fn run(arguments: Dev) -> Result<ExitCode> {
         ready_file: arguments.ready_file,
         exec: arguments.exec,
         suggest,
+        with_registry: true,
         ..ServeOptions::default()
     };
     serve(settings, &options)

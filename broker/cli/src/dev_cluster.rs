@@ -21,7 +21,9 @@ use strandline_broker::node::cluster::{certificates_dir, init};
 use strandline_settings::broker_settings::{
     DATA_DIR, DEFAULT_REPLICATION_FACTOR, LISTENERS, MIN_INSYNC_REPLICAS, NODE_ID,
 };
-use strandline_settings::own_settings::{ADMIN_LISTENER, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_URL};
+use strandline_settings::own_settings::{
+    ADMIN_LISTENER, CLUSTER_JOIN, CLUSTER_LISTENER, SCHEMA_REGISTRY_LISTENER, TIER_URL,
+};
 use strandline_settings::{Loader, Machine, Place, Profile, Settings, split_host_port};
 use strandline_transport::Authority;
 use tokio::signal::unix::{SignalKind, signal};
@@ -45,6 +47,7 @@ pub(super) fn run_one(arguments: &Dev, data: &Path, node: u32) -> Result<ExitCod
     let options = ServeOptions {
         ready_file: arguments.ready_file.clone(),
         with_pid: true,
+        with_registry: true,
         with_parent: arguments.with_parent,
         ..ServeOptions::default()
     };
@@ -204,9 +207,12 @@ fn write_settings(
 ) -> Result<()> {
     let addresses = Addresses::of(common, node)?;
     let admin = common.get(&ADMIN_LISTENER).unwrap_or_else(|| "127.0.0.1:0".to_owned());
-    let (admin_host, admin_port) = split_host_port(&admin).map_err(anyhow::Error::msg)?;
-    let admin_port =
-        if admin_port == 0 { free_port(&admin_host)? } else { counted(admin_port, node, 1)? };
+    let own_port = |address: String| -> Result<String> {
+        let (host, port) = split_host_port(&address).map_err(anyhow::Error::msg)?;
+        let port = if port == 0 { free_port(&host)? } else { counted(port, node, 1)? };
+        Ok(format!("{host}:{port}"))
+    };
+    let registry = common.get(&SCHEMA_REGISTRY_LISTENER).map(own_port).transpose()?;
     let mut values: Vec<(String, String)> = Vec::new();
     for assignment in &arguments.set {
         let (name, value) = assignment.split_once('=').context("expected NAME=VALUE")?;
@@ -222,7 +228,8 @@ fn write_settings(
         (NODE_ID.setting(), node.to_string()),
         (DATA_DIR.setting(), node_directory(data, node).display().to_string()),
         (LISTENERS.setting(), addresses.clients),
-        (ADMIN_LISTENER.setting(), format!("{admin_host}:{admin_port}")),
+        (ADMIN_LISTENER.setting(), own_port(admin)?),
+        (SCHEMA_REGISTRY_LISTENER.setting(), registry.unwrap_or_default()),
         (CLUSTER_LISTENER.setting(), addresses.cluster),
         (CLUSTER_JOIN.setting(), join),
         (TIER_URL.setting(), tier(common, data)),
@@ -287,6 +294,7 @@ struct Broker {
     alive: Option<ChildStdin>,
     bootstrap: String,
     admin: String,
+    registry: String,
 }
 
 impl Brokers {
@@ -312,8 +320,8 @@ impl Brokers {
                 let _ = ready.send((node, read.ok().filter(|read| *read > 0).map(|_| line)));
             });
             let alive = process.stdin.take();
-            let (bootstrap, admin) = (String::new(), String::new());
-            running.push(Broker { node, process, alive, bootstrap, admin });
+            let (bootstrap, admin, registry) = Default::default();
+            running.push(Broker { node, process, alive, bootstrap, admin, registry });
         }
         drop(ready);
         let mut brokers = Self { running };
@@ -328,6 +336,7 @@ impl Brokers {
             };
             if let Some(broker) = brokers.running.iter_mut().find(|broker| broker.node == node) {
                 (broker.bootstrap, broker.admin) = (value("bootstrap="), value("admin="));
+                broker.registry = value("registry=");
             }
         }
         Ok(brokers)
@@ -344,7 +353,9 @@ impl Brokers {
         let bootstrap = self.list(|broker| broker.bootstrap.clone());
         let admin = self.list(|broker| broker.admin.clone());
         let pids = self.list(|broker| format!("{}:{}", broker.node, broker.process.id()));
-        let ready = format!("ready bootstrap={bootstrap} admin={admin} pids={pids}");
+        let registry = self.list(|broker| broker.registry.clone());
+        let ready =
+            format!("ready bootstrap={bootstrap} admin={admin} pids={pids} registry={registry}");
         line(&ready)?;
         if let Some(path) = &arguments.ready_file {
             crate::text_file::write_whole(path, &format!("{ready}\n"))

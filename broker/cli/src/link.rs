@@ -7,14 +7,17 @@ mod status;
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use strandline_admin_api::types::{
-    CancelCutover, CutOver, DeleteLink, ImportTopics, ListLinks, OpenTopic, SetLink, VerifyLinks,
+    CancelCutover, CutOver, DeleteLink, ImportTopics, ListLinkDefinitions, ListLinks, OpenTopic,
+    SetLink, VerifyLinks,
 };
 use strandline_admin_api::{Code, Problem, Secret};
 use strandline_client::ClientProperties;
 
 pub(super) use self::cutover::compared;
+use strandline_registry::copy::{CONTEXT_PROPERTY, URL_PROPERTY};
+
 use super::admin::AdminPort;
 use super::arguments::{CommandConfig, DataFormat, Import, Link, LinkCommand, LinkSource};
 use super::command_config::read_properties;
@@ -75,13 +78,23 @@ fn definition(
         }
         None => ClientProperties::default(),
     };
+    let mut properties = secrets(&properties);
+    let registry =
+        [(URL_PROPERTY, source.schema_registry), (CONTEXT_PROPERTY, source.schema_context)];
+    properties.extend(
+        registry.into_iter().filter_map(|(name, value)| Some((name.to_owned(), Secret(value?)))),
+    );
+    ensure!(
+        properties.contains_key(URL_PROPERTY) || !properties.contains_key(CONTEXT_PROPERTY),
+        "--schema-context needs --schema-registry"
+    );
     Ok(SetLink {
         name: name.to_owned(),
         bootstrap: source.from,
         topics,
         groups,
         prefix: source.prefix,
-        properties: secrets(&properties),
+        properties,
         tenant: None,
         acls: false,
     })
@@ -162,6 +175,15 @@ async fn promote(
             format,
             format!("{topic} is now writable, without waiting for the source{missing}"),
         )?;
+    }
+    // The topics are writable whether or not this is answered.
+    let links = admin.all(ListLinkDefinitions { tenant, ..Default::default() }).await;
+    if links.is_ok_and(|links| links.iter().any(|link| link.properties.contains_key(URL_PROPERTY)))
+    {
+        super::output::note(
+            "the schemas of the source's last seconds may be missing; check with `strandline consume \
+             TOPIC --decode`, and see docs/operations/schemas.md",
+        );
     }
     Ok(())
 }

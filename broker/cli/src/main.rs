@@ -45,6 +45,7 @@ mod repair;
 mod replay;
 mod reset;
 mod restore;
+mod schema;
 mod security;
 mod serve;
 mod server;
@@ -118,6 +119,7 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Topic(topic) => client(topic::run(topic)),
         Command::Produce(produce) => client(produce::run(produce)),
         Command::Consume(consume) => client(consume::run(consume)),
+        Command::Schema(schema) => client(schema::run(schema)),
         Command::Replay(replay) => client(replay::run(replay)),
         Command::Bench(bench) => bench::run(&bench),
         Command::Group(group) => client(group::run(group)),

@@ -15,9 +15,10 @@ use strandline_resources::random_bytes;
 
 use super::answer::check_partition;
 use super::arguments::{Bootstrap, DataFormat, Produce};
-use super::lines::{Format, Lines};
+use super::lines::{Format, LineRecord, Lines};
 use super::output::{assignment, note};
 use super::progress::Progress;
+use super::schema::Encoders;
 
 /// A batch is sent when it has this many bytes.
 const BATCH_BYTES: usize = 64 << 10;
@@ -32,21 +33,12 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     if let Some(partition) = arguments.partition {
         check_partition(topic, &partitions, partition)?;
     }
+    let encoders = Encoders::open(&client, &arguments.bootstrap, &arguments.encoding).await?;
     let mut batches = Batches::new(&client, &arguments, partitions);
     // Start at a random partition, so that consecutive short inputs are spread too.
     let mut turn = usize::from_ne_bytes(random_bytes());
     let mut sent = 0_u64;
-    let format = match arguments.input {
-        DataFormat::Text => Format::Text(arguments.key_separator.clone()),
-        DataFormat::Json => Format::Json,
-    };
-    let input: Box<dyn Read> = match &arguments.file {
-        Some(path) => {
-            let opened = File::open(path);
-            Box::new(opened.with_context(|| format!("cannot read {}", path.display()))?)
-        }
-        None => Box::new(std::io::stdin().lock()),
-    };
+    let (format, input) = open_input(&arguments)?;
     let mut lines = Lines::new(input, &format);
     let clock = SystemClock::default();
     let own_headers = arguments.headers.iter().map(|text| assignment(text));
@@ -58,7 +50,10 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
         if lines.may_wait() && batches.send_all().await? {
             turn = turn.wrapping_add(1);
         }
-        let line = lines.next();
+        let prepare = |record| {
+            prepared(record, &arguments, &encoders).with_context(|| format!("record {}", sent + 1))
+        };
+        let line = lines.next().and_then(|line| line.map(prepare).transpose());
         if line.is_err() {
             batches.send_all().await?;
         }
@@ -75,7 +70,6 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
         let own = own_headers.iter();
         headers.extend(own.map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))));
         let value = record.value.as_deref();
-        let value = value.filter(|value| !(arguments.tombstones && value.is_empty()));
         let timestamp = record.timestamp.unwrap_or_else(|| clock.unix_millis());
         let batch = &mut batches.open[index];
         batch.append(timestamp, key, value, &headers)?;
@@ -94,6 +88,32 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     drop(progress);
     note(format!("{sent} records written to {topic}"));
     Ok(())
+}
+
+fn open_input(arguments: &Produce) -> Result<(Format, Box<dyn Read>)> {
+    let format = match arguments.input {
+        DataFormat::Text => Format::Text(arguments.key_separator.clone()),
+        DataFormat::Json => Format::Json,
+    };
+    let input: Box<dyn Read> = match &arguments.file {
+        Some(path) => {
+            let opened = File::open(path);
+            Box::new(opened.with_context(|| format!("cannot read {}", path.display()))?)
+        }
+        None => Box::new(std::io::stdin().lock()),
+    };
+    Ok((format, input))
+}
+
+/// Makes the record of a line what is sent.
+fn prepared<'a>(
+    mut record: LineRecord<'a>,
+    arguments: &Produce,
+    encoders: &Encoders,
+) -> Result<LineRecord<'a>> {
+    record.value.take_if(|value| arguments.tombstones && value.is_empty());
+    encoders.encode(&mut record)?;
+    Ok(record)
 }
 
 /// Adds a hint to an error. Creating the topic is only suggested if it does not exist.

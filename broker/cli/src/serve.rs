@@ -28,6 +28,8 @@ pub(super) struct ServeOptions {
     pub(super) suggest: bool,
     /// Whether the ready line has the process id.
     pub(super) with_pid: bool,
+    /// Whether the ready line has the URL of the schema registry.
+    pub(super) with_registry: bool,
     /// Whether the broker stops when standard input is closed.
     pub(super) with_parent: bool,
 }
@@ -62,6 +64,9 @@ pub(super) fn serve(settings: Settings, options: &ServeOptions) -> Result<ExitCo
         let mut ready = format!("ready bootstrap={bootstrap} admin={}", node.admin());
         if options.with_pid {
             ready = format!("{ready} pid={}", std::process::id());
+        }
+        if options.with_registry {
+            ready = format!("{ready} registry={}", node.registry());
         }
         line(&ready)?;
         if let Some(path) = &options.ready_file {

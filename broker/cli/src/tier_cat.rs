@@ -86,7 +86,7 @@ async fn print_segment(
     let mut next = footer.base_offset;
     while next < footer.end_offset {
         let batches = inspect::read_batches(store, key, &footer, next).await.map_err(explained)?;
-        let printed = printer.print(footer.partition, next, &Records::from(batches))?;
+        let printed = printer.print(footer.partition, next, &Records::from(batches)).await?;
         if printed.next <= next {
             bail!("the object has no batch with offset {next}");
         }
@@ -110,7 +110,7 @@ async fn print_tail(
             continue;
         }
         let batches = backup.read_tail(&tail.key, &range).await.map_err(explained)?;
-        printer.print(range.partition, range.start_offset, &Records::from(batches))?;
+        printer.print(range.partition, range.start_offset, &Records::from(batches)).await?;
     }
     Ok(())
 }

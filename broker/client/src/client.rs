@@ -381,11 +381,12 @@ impl Client {
             let found = answer.responses.first().and_then(|of| of.partition_responses.first());
             let found =
                 found.ok_or_else(|| ClientError::Missing(format!("{topic}-{partition}")))?;
-            // The code alone does not say which policy.
-            let is_policy = found.error_code == ErrorCode::PolicyViolation.code();
-            let policy = found.error_message.as_deref().filter(|_| is_policy);
-            let policy = policy.map_or_else(String::new, |text| format!(" ({text})"));
-            check(found.error_code, || format!("produce to {topic}-{partition}{policy}"))?;
+            // The code alone does not say which policy, or what is wrong with a record.
+            let code = ErrorCode::from_code(found.error_code);
+            let is_vague = matches!(code, ErrorCode::PolicyViolation | ErrorCode::InvalidRecord);
+            let reason = found.error_message.as_deref().filter(|_| is_vague);
+            let reason = reason.map_or_else(String::new, |text| format!(" ({text})"));
+            check(found.error_code, || format!("produce to {topic}-{partition}{reason}"))?;
             Ok(found.base_offset)
         })
         .await

@@ -45,7 +45,10 @@ impl Confinement {
     /// The allowed addresses of `HOST:PORT`. The caller connects to exactly these, because a name
     /// can have another address the next time. The error is the same for a name that does not
     /// exist, so that it reveals nothing about the network.
-    pub(crate) async fn resolve(&self, address: &str) -> Result<Vec<SocketAddr>, ClientError> {
+    ///
+    /// # Errors
+    /// If no address is allowed.
+    pub async fn resolve(&self, address: &str) -> Result<Vec<SocketAddr>, ClientError> {
         let found = lookup_host(address).await.into_iter().flatten();
         let found = found.map(|of| SocketAddr::new(of.ip().to_canonical(), of.port()));
         // The kernel takes the unspecified address for this machine.

@@ -36,6 +36,7 @@ pub struct ConsoleOptions {
     pub settings: Arc<Settings>,
     pub clock: Arc<dyn Clock>,
     pub users: Users,
+    pub registry: strandline_registry::Registry,
     pub authorizer: Arc<dyn Authorizer>,
     /// An address for clients, for the commands on pages.
     pub bootstrap: String,

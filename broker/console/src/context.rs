@@ -16,7 +16,7 @@ use crate::request::Parameters;
 
 /// The default addresses of the CLI.
 const BOOTSTRAP: &str = "127.0.0.1:9092";
-const ADMIN: &str = "127.0.0.1:9644";
+pub(crate) const ADMIN: &str = "127.0.0.1:9644";
 
 #[derive(Debug)]
 pub(crate) struct Context<'a> {

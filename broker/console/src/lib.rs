@@ -27,6 +27,7 @@ mod navigation;
 mod node;
 mod pages;
 mod port;
+mod registry;
 mod request;
 mod search;
 mod server;

@@ -23,6 +23,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { name: "Overview", path: "/", is_offered: |_| true },
     Section { name: "Topics", path: "/console/topics", is_offered: |_| true },
     Section { name: "Groups", path: "/console/groups", is_offered: |_| true },
+    Section { name: "Schemas", path: "/console/schemas", is_offered: |_| true },
     Section {
         name: "Users",
         path: "/console/users",

@@ -15,6 +15,8 @@ use strandline_admin::offsets::{Target, range};
 use strandline_admin::record_filter::RecordFilter;
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::RecordView;
+use strandline_registry::Decoder;
+use strandline_schema::Part;
 
 use crate::context::Context;
 use crate::html::bytes::Excerpt;
@@ -54,6 +56,10 @@ pub(crate) struct Found {
     pub(crate) timestamp: i64,
     pub(crate) key: Option<Excerpt>,
     pub(crate) value: Option<Excerpt>,
+    /// The size of the value as it is stored.
+    pub(crate) value_bytes: Option<usize>,
+    /// Whether a part is shown as its schema decodes it.
+    pub(crate) is_decoded: bool,
 }
 
 #[derive(Debug)]
@@ -196,6 +202,7 @@ impl Search<'_> {
     fn scan(&self, reader: &Reader, offset: i64) -> Scan {
         Scan {
             filter: self.filter.clone(),
+            decoder: self.cx.decoder(self.topic),
             is_backward: self.is_backward,
             keep: self.waiting_max(),
             partition: reader.partition,
@@ -226,6 +233,7 @@ impl Search<'_> {
 #[derive(Debug)]
 struct Scan {
     filter: RecordFilter,
+    decoder: Decoder,
     is_backward: bool,
     /// How many of the selected records are kept: the first in the order of the search.
     keep: usize,
@@ -270,6 +278,11 @@ impl Scan {
         self.bytes += record.size;
         self.times =
             Some((self.times.map_or(record.timestamp, |(first, _)| first), record.timestamp));
+        let [key, value] = Part::BOTH.map(|part| Some(self.decoder.decode(record, part)?.ok()?.1));
+        // Decoding is part of the work that a step limits.
+        self.bytes += [&key, &value].into_iter().flatten().map(String::len).sum::<usize>();
+        let value_bytes = record.value.map(<[u8]>::len);
+        let record = &record.showing(key.as_deref(), value.as_deref());
         if self.filter.selects(record) {
             if self.found.len() == self.keep {
                 self.found.pop_front();
@@ -280,19 +293,25 @@ impl Scan {
                 timestamp: record.timestamp,
                 key: record.key.map(|key| Excerpt::new(key, KEY_BYTES)),
                 value: record.value.map(|value| Excerpt::new(value, VALUE_BYTES)),
+                value_bytes,
+                is_decoded: key.is_some() || value.is_some(),
             });
         }
         self.is_backward || self.found.len() < self.keep
     }
 }
 
-/// The record at an offset, if there is one.
+/// The id of the schema of a key or value and its JSON, or why it does not decode. `None` if it has
+/// no id.
+pub(crate) type Decoded = Option<strandline_registry::Result<(i32, String)>>;
+
+/// The record at an offset, if there is one, with its decoded key and value.
 pub(crate) async fn record(
     cx: &Context<'_>,
     topic: &str,
     partition: i32,
     offset: i64,
-) -> Result<Option<JsonRecord>> {
+) -> Result<Option<(JsonRecord, [Decoded; 2])>> {
     let _place = cx.console.searches.acquire().await;
     let records = loop {
         let fetched = cx.client.fetch(topic, partition, offset, FETCH_WAIT, 1).await?;
@@ -300,6 +319,7 @@ pub(crate) async fn record(
             break fetched.records;
         }
     };
+    let mut decoder = cx.decoder(topic);
     let finding = cx.console.blocking.run(move || {
         let batch = records.batches().next().transpose()?;
         let Some(batch) = batch.filter(|batch| !batch.header().attributes.is_control()) else {
@@ -309,7 +329,8 @@ pub(crate) async fn record(
         for record in &batch.records(BATCH_BYTES_MAX)? {
             let record = record?;
             if record.offset == offset {
-                return Ok(Some(JsonRecord::new(partition, &record)));
+                let decoded = Part::BOTH.map(|part| decoder.decode(&record, part));
+                return Ok(Some((JsonRecord::new(partition, &record), decoded)));
             }
         }
         Ok(None)

@@ -11,6 +11,7 @@ use anyhow::{Result, ensure};
 use strandline_client::Client;
 use strandline_metadata::records::{AclRecord, AddAcls};
 use strandline_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
+use strandline_security::SUBJECT_PREFIX;
 
 use crate::links::Inner;
 use crate::problems::check_answer;
@@ -88,6 +89,7 @@ fn local_rules(answer: &DescribeAclsResponse, prefix: &str) -> Vec<AclRecord> {
             TOPIC if !prefix.is_empty() && (pattern_type, name) == (LITERAL, "*") => {
                 (PREFIXED, prefix.to_owned())
             }
+            TOPIC if name.starts_with(SUBJECT_PREFIX) => (pattern_type, name.to_owned()),
             TOPIC => (pattern_type, format!("{prefix}{name}")),
             GROUP | TRANSACTIONAL_ID => (pattern_type, name.to_owned()),
             _ => continue,

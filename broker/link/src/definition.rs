@@ -7,6 +7,7 @@ use strandline_admin_api::types::LinkDefinition;
 use strandline_client::{Client, ClientOptions, ClientProperties, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::resource_type;
+use strandline_registry::copy::{CONTEXT_PROPERTY, URL_PROPERTY};
 use strandline_settings::NamePattern;
 
 pub(crate) const BOOTSTRAP: &str = "bootstrap.servers";
@@ -102,7 +103,7 @@ impl Definition {
         let texts = |all: &[NamePattern]| all.iter().map(|it| it.as_str().to_owned()).collect();
         let properties = self.client.iter().filter(|(name, _)| *name != BOOTSTRAP);
         let shown = |(name, value): (&str, &str)| {
-            (name.to_owned(), PUBLIC.contains(&name).then(|| value.to_owned()))
+            (name.to_owned(), is_public(name, value).then(|| value.to_owned()))
         };
         LinkDefinition {
             name: self.name.clone(),
@@ -147,6 +148,11 @@ impl Definition {
         is_selected(&self.topics, topic).then(|| format!("{}{topic}", self.prefix))
     }
 
+    /// Whether the link would copy a topic to this name.
+    pub(crate) fn selects_local(&self, name: &str) -> bool {
+        self.local_name(self.source_name(name)).is_some_and(|local| local == name)
+    }
+
     /// The name that a linked topic has in the source.
     pub(crate) fn source_name<'a>(&self, local: &'a str) -> &'a str {
         local.strip_prefix(&*self.prefix).unwrap_or(local)
@@ -155,6 +161,13 @@ impl Definition {
     pub(crate) fn has_group(&self, group: &str) -> bool {
         is_selected(&self.groups, group)
     }
+}
+
+fn is_public(name: &str, value: &str) -> bool {
+    // A URL can have a password.
+    PUBLIC.contains(&name)
+        || name == CONTEXT_PROPERTY
+        || (name == URL_PROPERTY && !value.contains('@'))
 }
 
 fn joined(patterns: &[NamePattern]) -> String {

@@ -14,7 +14,7 @@
 //! | module | job |
 //! |---|---|
 //! | `worker`, `fetcher` | copy the records of the partitions that this broker leads |
-//! | `topics`, `configs`, `groups`, `acls` | copy everything else, on the controller |
+//! | `topics`, `configs`, `groups`, `acls`, `schemas` | copy everything else, on the controller |
 //! | `supervisor` | starts and stops the workers of all tenants |
 //! | `tenants`, `plan` | what the links of a tenant may reach and create |
 //! | `verify` | compares the two clusters |
@@ -40,6 +40,7 @@ mod problems;
 mod producers;
 mod reader;
 mod requests;
+mod schemas;
 mod session;
 mod states;
 mod status;

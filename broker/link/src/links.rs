@@ -10,6 +10,7 @@ use strandline_client::{Client, ClientError, ClientOptions, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Metadata, resource_type};
 use strandline_protocol::clock::Clock;
+use strandline_registry::Registry;
 use strandline_replica::tier::BrokerTier;
 use strandline_replica::{HighWatermarks, Partitions};
 use strandline_security::{Tenant, check_topic_name};
@@ -41,6 +42,8 @@ pub struct LinksOptions {
     pub host: BrokerTier,
     /// Read any partition of this cluster.
     pub forwarders: Box<dyn Forwarders>,
+    /// Receives the schemas of sources.
+    pub registry: Registry,
     /// The rates and the storage of tenants.
     pub tenancy: Arc<Tenancy>,
     /// High watermarks of all partitions.
@@ -104,10 +107,11 @@ impl Links {
     /// The link that would copy the topic `local` from its source if it was deleted here.
     #[must_use]
     pub fn selecting(&self, local: &str) -> Option<String> {
-        let selects = |link: &Definition| {
-            link.local_name(link.source_name(local)).is_some_and(|name| name == local)
-        };
-        self.inner.definitions().into_values().find(selects).map(|link| link.name)
+        self.inner
+            .definitions()
+            .into_values()
+            .find(|link| link.selects_local(local))
+            .map(|link| link.name)
     }
 
     /// Checks a link without asking its source.
@@ -127,6 +131,7 @@ impl Links {
     pub async fn set(&self, definition: &Definition) -> Result<(), OpenError> {
         self.check(definition)?;
         Session::open(&self.inner, definition).await?;
+        Box::pin(self.inner.check_schemas(definition)).await?;
         self.store(definition).await
     }
 

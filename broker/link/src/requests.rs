@@ -149,6 +149,7 @@ impl Links {
         for session in &sessions {
             let is_wanted = |name: &str| patterns.matches(name) && self.is_of(name, session);
             Box::pin(session.verify(is_wanted, selection.full, &mut report)).await?;
+            Box::pin(session.verify_schemas(&mut report)).await;
         }
         patterns.check(&topics, &report)?;
         if report.topics == 0 && report.differences.is_empty() {
@@ -205,6 +206,9 @@ impl Links {
         self.check(&definition)?;
         self.check_free_for_import(&definition)?;
         let session = Session::open(&self.inner, &definition).await?;
+        if !import.accept.contains(&DifferenceKind::Schemas) {
+            Box::pin(self.inner.check_schemas(&definition)).await?;
+        }
         let catalog = session.catalog(|_| true).await?;
         session.check_start(&catalog, import.full, &mut report).await?;
         let request = request(true, import.full, &import.accept);

@@ -77,6 +77,10 @@ impl Session {
                 let name = &*described.resource_name;
                 if let Some(topic) = catalog.get_mut(&format!("{prefix}{name}")) {
                     topic.configs = read_configs(&defaults, &described, prefix);
+                    topic
+                        .configs
+                        .iter_mut()
+                        .for_each(|configs| self.definition.name_context(configs));
                 }
             }
         }

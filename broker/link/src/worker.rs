@@ -58,7 +58,13 @@ impl Worker {
     /// Runs until it is dropped.
     pub(crate) async fn run(self) {
         let cutovers = Box::pin(cutover::run(&self.inner, &self.definition));
-        tokio::join!(Box::pin(self.copy_records()), Box::pin(self.copy_metadata()), cutovers);
+        let schemas = Box::pin(self.inner.follow_schemas(&self.definition));
+        tokio::join!(
+            Box::pin(self.copy_records()),
+            Box::pin(self.copy_metadata()),
+            schemas,
+            cutovers
+        );
     }
 
     async fn copy_records(&self) {

@@ -16,7 +16,7 @@ use strandline_settings::broker_settings::{
 use strandline_settings::own_settings::TENANT_USERS;
 
 use super::AddressRange;
-use super::authorizer::{Authorizer, Caller, Operation, Resource, ResourceType};
+use super::authorizer::{Authorizer, Caller, Operation, Resource, ResourceType, SUBJECT_PREFIX};
 use super::principal::{InvalidTenant, Principal, Tenant};
 
 /// `AclOperation.ALL` of Kafka.
@@ -168,6 +168,15 @@ fn rules_of_operator<'a>(topology: &'a Topology, caller: Caller<'a>) -> Option<R
 impl Rules<'_> {
     /// A rule that denies an access wins.
     fn decide(self, operation: Operation, resource: Resource<'_>) -> Decision {
+        if resource.kind == ResourceType::Subject {
+            // The rules of a topic also apply to the subjects of its keys and values.
+            let own = format!("{SUBJECT_PREFIX}{}", resource.name);
+            let (_, name) = strandline_metadata::split_subject(resource.name);
+            let topic = ["-key", "-value"].iter().find_map(|end| name.strip_suffix(end));
+            let names = [&*own].into_iter().chain(topic);
+            let decisions = names.map(|name| self.decide(operation, Resource::topic(name)));
+            return decisions.max().unwrap_or(Decision::NoRule);
+        }
         // What the operator allows to others does not take anything from a tenant.
         let others = if self.tenant.is_empty() { Decision::NotNamed } else { Decision::NoRule };
         let covering = self.acls.covering(resource.kind as i8, resource.name);
@@ -230,7 +239,8 @@ impl Rules<'_> {
 fn decide_any(rules: &[Rules<'_>], operation: Operation, kind: ResourceType) -> bool {
     rules.iter().any(|some| {
         some.acls.of_type(kind as i8).any(|(allowed, of_pattern)| {
-            some.verdict(of_pattern, operation) == Some(true)
+            !(kind == ResourceType::Topic && allowed.name.starts_with(SUBJECT_PREFIX))
+                && some.verdict(of_pattern, operation) == Some(true)
                 && !rules.iter().any(|others| others.deny_all(allowed, operation))
         })
     })

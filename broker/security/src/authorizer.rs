@@ -60,7 +60,13 @@ pub enum ResourceType {
     Group = 3,
     Cluster = 4,
     TransactionalId = 5,
+    /// A subject of the schema registry. Kafka has no such type: see [`SUBJECT_PREFIX`].
+    Subject = 8,
 }
+
+/// An ACL for a subject is stored as one for a topic whose name has this prefix. No real topic can
+/// have it, and Kafka's tools can list, copy and delete such ACLs.
+pub const SUBJECT_PREFIX: &str = ":subject:";
 
 impl ResourceType {
     /// The operations that apply to such a resource, as Kafka reports them.
@@ -88,6 +94,7 @@ impl ResourceType {
                 O::IdempotentWrite,
             ],
             Self::TransactionalId => &[O::Write, O::Describe],
+            Self::Subject => &[O::Describe, O::Write, O::Delete, O::AlterConfigs],
         }
     }
 }
@@ -110,6 +117,10 @@ impl<'a> Resource<'a> {
 
     pub fn group(name: &'a str) -> Self {
         Self { kind: ResourceType::Group, name }
+    }
+
+    pub fn subject(name: &'a str) -> Self {
+        Self { kind: ResourceType::Subject, name }
     }
 
     pub fn transactional_id(name: &'a str) -> Self {

@@ -50,7 +50,9 @@ mod users;
 pub use acl_authorizer::{ANY_HOST, AclAuthorizer};
 pub use audit::{AdminEvent, Audit, AuditLines};
 pub use authenticator::Authenticator;
-pub use authorizer::{AllowAll, Authorizer, Caller, DenyAll, Operation, Resource, ResourceType};
+pub use authorizer::{
+    AllowAll, Authorizer, Caller, DenyAll, Operation, Resource, ResourceType, SUBJECT_PREFIX,
+};
 pub use limit_refusal::explain_refusal;
 pub use login_name::{InvalidUser, login_name};
 pub use namespace::Namespace;

@@ -8,7 +8,7 @@ use super::registry::{broker_setting, broker_settings};
 use super::setting::{Kind, Scope, Setting};
 use super::settings::{ConfigSource, Settings};
 use super::topic_config::inherited;
-use super::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE, TOPIC};
+use super::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE, SCHEMA_KEY_VALIDATION, TOPIC};
 use super::value::Value;
 
 /// One setting of one resource.
@@ -58,6 +58,9 @@ pub fn topic(settings: &Settings, overrides: &BTreeMap<String, String>) -> Vec<D
     // settings.
     let has_link = overrides.get(LINK_NAME.name).is_some_and(|link| !link.is_empty());
     let shown = TOPIC.iter().filter(|setting| has_link || setting.name != LINK_NAME.name);
+    // Other names for validation would only lengthen the list of every topic.
+    let is_rare = |name: &str| name.starts_with("confluent.") || name == SCHEMA_KEY_VALIDATION.name;
+    let shown = shown.filter(|of| !is_rare(of.name) || overrides.contains_key(of.name));
     shown.map(describe).collect()
 }
 
@@ -216,7 +219,7 @@ mod tests {
     #[test]
     fn a_topic_describes_37_settings_of_kafka_and_ours() {
         let all = topic(&settings(&[]), &map(&[]));
-        assert_eq!(all.len(), 39);
+        assert_eq!(all.len(), 40);
         assert!(all.iter().all(|entry| entry.source == ConfigSource::Default && !entry.read_only));
         let flush = entry(all, "flush.messages");
         assert_eq!(flush.value.as_deref(), Some("1"));

@@ -86,6 +86,11 @@ settings! {
             default: Fallback::Text("127.0.0.1:9644"),
             validator: ADDRESS,
         };
+    SCHEMA_REGISTRY_LISTENER: Option<String> = BrokerStatic "schema.registry.listener",
+        "A port for the schema registry alone, as HOST:PORT, with the TLS and the logins of the admin \
+         port. The admin port always serves the registry under /registry." {
+            validator: ADDRESS,
+        };
     AUDIT_FILE: Option<String> = BrokerStatic "audit.file",
         "The file for the audit log: logins, refused accesses and administrative changes, one JSON object \
          per line." {

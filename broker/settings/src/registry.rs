@@ -255,6 +255,9 @@ mod tests {
         let own: Vec<_> =
             TOPIC.iter().filter(|s| !kafka.iter().any(|(n, _)| *n == s.name)).collect();
         let own: Vec<_> = own.iter().map(|s| s.name).collect();
+        let is_for_schemas =
+            |name: &&str| name.starts_with("schema.") || name.starts_with("confluent.");
+        let own: Vec<_> = own.into_iter().filter(|name| !is_for_schemas(name)).collect();
         assert_eq!(own, ["link.name", "tier.local.copy", "tier.seal.max.age"]);
     }
 }

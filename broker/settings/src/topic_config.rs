@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::registry::broker_setting;
+use super::schema_validation::SchemaValidation;
 use super::setting::{Key, Setting, Typed, Unit};
 use super::settings::{ConfigSource, Settings};
 use super::throttled_replicas::ThrottledReplicas;
@@ -98,6 +99,8 @@ pub struct TopicConfig {
     pub compaction_lag_min: Duration,
     /// How long a record stays uncompacted at most. `None`: any time.
     pub compaction_lag_max: Option<Duration>,
+    /// What produced records must match in the schema registry.
+    pub schemas: SchemaValidation,
 }
 
 impl TopicConfig {
@@ -148,6 +151,7 @@ impl TopicConfig {
             dirty_ratio_min: values.get(&topic::MIN_CLEANABLE_DIRTY_RATIO),
             compaction_lag_min: duration(values.get(&topic::MIN_COMPACTION_LAG_MS)),
             compaction_lag_max: bound(values.get(&topic::MAX_COMPACTION_LAG_MS)),
+            schemas: SchemaValidation::new(&values),
         }
     }
 }
@@ -202,13 +206,13 @@ fn compression_type(text: &str) -> CompressionType {
     }
 }
 
-struct Values<'a> {
+pub(super) struct Values<'a> {
     settings: &'a Settings,
     overrides: &'a BTreeMap<String, String>,
 }
 
 impl Values<'_> {
-    fn get<T: Typed>(&self, key: &Key<T>) -> T {
+    pub(super) fn get<T: Typed>(&self, key: &Key<T>) -> T {
         let stored = self.overrides.get(key.name).and_then(|text| key.parse_kafka(text).ok());
         let value = stored.unwrap_or_else(|| inherited(self.settings, key).0);
         T::from_value(&value).expect("every default and every checked value is of its type")

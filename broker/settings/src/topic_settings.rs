@@ -1,5 +1,6 @@
 //! The settings of a topic: Kafka's 37, and our own.
 
+use super::schema_validation::NameStrategy;
 use super::setting::{Acting, Fallback, Unit, settings};
 use super::validator::Validator;
 use super::value::Value;
@@ -9,6 +10,17 @@ pub(super) const DECOMPRESSED_MESSAGE_BYTES_MAX: i64 = 2_147_483_639;
 
 /// What most changes mean for stored data.
 pub(super) const UNCHANGED: &str = "stored data is not affected.";
+
+const NOT_CHECKED: &str = "stored records are not checked again.";
+
+const NAME_STRATEGY: Validator =
+    Validator::Rule("TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy", |value| {
+        let strategy = value.text().and_then(|name| NameStrategy::of_class(&name));
+        strategy.map(drop).ok_or_else(|| {
+            "TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy is expected"
+                .to_owned()
+        })
+    });
 
 const FOREVER: &str = "9223372036854775807";
 
@@ -368,5 +380,49 @@ settings! {
             validator: Validator::AtLeast(1_000),
             synonyms: &["tier.seal.max.age"],
             stored_data: "sealed segments stay. The active one is sealed when it has reached its new age.",
+        };
+    SCHEMA_VALIDATION: String = Topic "schema.validation",
+        "How the broker checks the values of produced records against the schema registry. With `id`, \
+         a value must have the id of a version of its subject. With `full`, it must also decode with \
+         that schema. Null values pass." {
+            default: Fallback::Text("none"),
+            validator: Validator::OneOf(&["none", "id", "full"]),
+            stored_data: NOT_CHECKED,
+        };
+    SCHEMA_KEY_VALIDATION: String = Topic "schema.key.validation",
+        "As schema.validation, for keys." {
+            default: Fallback::Text("none"),
+            validator: Validator::OneOf(&["none", "id", "full"]),
+            stored_data: NOT_CHECKED,
+        };
+    CONFLUENT_KEY_SCHEMA_VALIDATION: bool = Topic "confluent.key.schema.validation",
+        "Confluent's name for schema.key.validation=id. The stricter of the two applies." {
+            default: Fallback::Text("false"),
+            stored_data: NOT_CHECKED,
+        };
+    CONFLUENT_KEY_SUBJECT_NAME_STRATEGY: String = Topic "confluent.key.subject.name.strategy",
+        "How validation finds the subject of a key: TopicNameStrategy, RecordNameStrategy or \
+         TopicRecordNameStrategy, with or without Confluent's package name." {
+            default: Fallback::Text("io.confluent.kafka.serializers.subject.TopicNameStrategy"),
+            validator: NAME_STRATEGY,
+            stored_data: NOT_CHECKED,
+        };
+    CONFLUENT_VALUE_SCHEMA_VALIDATION: bool = Topic "confluent.value.schema.validation",
+        "Confluent's name for schema.validation=id. The stricter of the two applies." {
+            default: Fallback::Text("false"),
+            stored_data: NOT_CHECKED,
+        };
+    CONFLUENT_VALUE_SUBJECT_NAME_STRATEGY: String = Topic "confluent.value.subject.name.strategy",
+        "How validation finds the subject of a value: TopicNameStrategy, RecordNameStrategy or \
+         TopicRecordNameStrategy, with or without Confluent's package name." {
+            default: Fallback::Text("io.confluent.kafka.serializers.subject.TopicNameStrategy"),
+            validator: NAME_STRATEGY,
+            stored_data: NOT_CHECKED,
+        };
+    CONFLUENT_SCHEMA_CONTEXT: String = Topic "confluent.schema.validation.context.name",
+        "The context of the schema registry that has the topic's subjects." {
+            default: Fallback::Text("default"),
+            validator: Validator::NonEmpty,
+            stored_data: NOT_CHECKED,
         };
 }

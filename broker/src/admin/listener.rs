@@ -35,13 +35,19 @@ pub(super) struct Peer {
     /// The user of the most recent request.
     user: Arc<Mutex<Option<(Tenant, Principal)>>>,
     /// Free again when the connection ends.
-    _place: Option<Arc<OwnedSemaphorePermit>>,
+    place: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 impl Peer {
     fn new(address: SocketAddr, place: Option<OwnedSemaphorePermit>) -> Self {
         let (principal, user) = (Principal::anonymous(), Arc::default());
-        Self { address, principal, user, _place: place.map(Arc::new) }
+        Self { address, principal, user, place: place.map(Arc::new) }
+    }
+
+    /// Whether more than half of the port's connections are in use.
+    pub(super) fn is_port_crowded(&self) -> bool {
+        let free = self.place.as_ref().map(|place| place.semaphore().available_permits());
+        free.is_some_and(|free| free < CONNECTIONS_MAX / 2)
     }
 
     /// Whether the last request of the connection was not from this user.

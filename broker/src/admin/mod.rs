@@ -1,4 +1,4 @@
-//! The admin port: health, metrics, the admin API and the console, over HTTP or HTTPS.
+//! The admin port: health, metrics, the admin API, the schema registry and the console, over HTTP or HTTPS.
 //!
 //! ```text
 //! /v1 (v1) ────────────┐
@@ -6,7 +6,7 @@
 //! console ─────────────┘                                                          (peers)
 //! ```
 //!
-//! The entry point is [`AdminServer`]. The [`Guard`] finds out who sends a request. What that user
+//! The entry point is [`serve_admin_port`]. The [`Guard`] finds out who sends a request. What that user
 //! needs and what is recorded is declared in `strandline_admin_api`, and enforced in `session`,
 //! which is the only way to a handler.
 
@@ -19,12 +19,13 @@ mod operations;
 mod pages;
 mod peers;
 mod probes;
+mod registry;
 mod session;
 mod state;
 mod v1;
 
 pub use guard::{Access, Guard};
-pub use http::AdminServer;
+pub use http::{serve_admin_port, serve_registry_port};
 pub use operations::Operations;
 pub use peers::serve_peers;
 pub use state::{AdminState, DiskWatch, Readiness};

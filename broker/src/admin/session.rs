@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use serde_json::Value;
-use strandline_admin_api::{Client, Code, Permission, Result, Right, Route, Scope, Transport};
+use strandline_admin_api::{
+    Client, Code, Permission, RegistryRequest, Result, Right, Route, Scope, Transport,
+};
 use strandline_metadata::Metadata;
 use strandline_security::{AdminEvent, Operation, Resource, ResourceType, Tenant};
 use strandline_settings::own_settings::TIER_READ_ONLY;
@@ -37,6 +39,10 @@ impl Transport for Session {
             // A client that disconnects must not get a change without its audit line.
             tokio::spawn(handling).await.map_err(|error| Code::Unavailable.because(error))?
         })
+    }
+
+    fn registry(&self, request: RegistryRequest) -> BoxFuture<'_, Result<(u16, Value)>> {
+        Box::pin(self.clone().ask_registry(request))
     }
 }
 

@@ -43,7 +43,7 @@ pub struct Access {
 
 const fn row(api: ApiKey, operation: Operation, kind: ResourceType, refusal: Refusal) -> Access {
     let error = match kind {
-        ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+        ResourceType::Topic | ResourceType::Subject => ErrorCode::TopicAuthorizationFailed,
         ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
         ResourceType::Cluster => ErrorCode::ClusterAuthorizationFailed,
         ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,

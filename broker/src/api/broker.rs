@@ -11,6 +11,7 @@ use strandline_metadata::Metadata;
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{ErrorCode, TopicPartition};
+use strandline_registry::Registry;
 use strandline_replica::{HighWatermarks, Partition, Partitions};
 use strandline_resources::{Blocking, Gate, MemoryBudget, MemoryError};
 use strandline_security::quota::Quotas;
@@ -49,6 +50,7 @@ pub struct Broker {
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
     pub markers_ahead: MarkersAhead,
+    pub registry: Registry,
     pub namespace: Namespace,
     pub users: Users,
     pub authorizer: Arc<dyn Authorizer>,

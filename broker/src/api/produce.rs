@@ -2,6 +2,7 @@
 //! they are durable as `acks` requires.
 
 mod metered;
+mod schemas;
 mod transaction;
 
 use std::sync::Arc;
@@ -212,7 +213,7 @@ impl<'a> Append<'a> {
             return Err(Rejected::new(ErrorCode::KafkaStorageError, text));
         }
         let (produce_version, now_ms) = (self.context.api_version, self.broker.clock.unix_millis());
-        let records = data.records;
+        let (records, has_schemas) = (data.records, config.schemas.is_on());
         let decompresses = records.as_ref();
         let decompresses = decompresses.is_some_and(|r| batch_validation::decompresses(r, &config));
         let validate = move || {
@@ -227,6 +228,9 @@ impl<'a> Append<'a> {
         } else {
             validate()?
         };
+        if has_schemas {
+            Box::pin(schemas::check(self.broker, self.context, &partition, &valid.batch)).await?;
+        }
         let bytes = valid.batch.len() as u64;
         let _admitted = self.admit(&partition, &valid).await?;
         let appended = self.append(&partition, &valid).await;

@@ -3,18 +3,48 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
+use strandline_admin_api::REGISTRY_PATH;
+use strandline_settings::Key;
 use strandline_settings::broker_settings::BROKER_SESSION_TIMEOUT_MS;
-use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_ENABLE};
+use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_ENABLE, SCHEMA_REGISTRY_LISTENER};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics::MetadataMetrics;
-use super::{Node, Parts, StartError};
-use crate::admin::{AdminServer, AdminState, DiskWatch, Guard, Operations, Readiness, serve_peers};
+use super::{Node, Parts, StartError, reachable};
+use crate::admin::{
+    AdminState, DiskWatch, Guard, Operations, Readiness, serve_admin_port, serve_peers,
+    serve_registry_port,
+};
 use crate::api::Listener;
 use crate::server::{BoundListener, bind_error_reason};
 
+/// The addresses of the ports that are open.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct HttpPorts {
+    admin: Option<SocketAddr>,
+    registry: Option<SocketAddr>,
+    has_tls: bool,
+}
+
 impl Node {
+    /// The address of the admin port, `-` if there is none.
+    pub fn admin(&self) -> String {
+        self.http.admin.map_or_else(|| "-".to_owned(), |address| reachable(address).to_string())
+    }
+
+    /// The URL of the schema registry, `-` if there is no port for it.
+    pub fn registry(&self) -> String {
+        let scheme = if self.http.has_tls { "https" } else { "http" };
+        match self.http {
+            HttpPorts { registry: Some(own), .. } => format!("{scheme}://{}", reachable(own)),
+            HttpPorts { admin: Some(admin), .. } => {
+                format!("{scheme}://{}{REGISTRY_PATH}", reachable(admin))
+            }
+            _ => "-".to_owned(),
+        }
+    }
+
     /// Completes the admin API. A broker without an admin port still answers those of the others.
     pub(super) fn serve_admin(&self, state: Arc<AdminState>) {
         // The node starts once, so the cell is empty.
@@ -25,38 +55,60 @@ impl Node {
 }
 
 impl Parts {
-    /// Opens the admin port, if there is one, and returns its address.
+    /// Opens the admin port and the registry's own port, if they are set.
     pub(super) async fn start_admin(
         &self,
         clients: &[BoundListener],
         readiness: &Readiness,
         stop: &CancellationToken,
-    ) -> Result<(Option<SocketAddr>, Arc<AdminState>), StartError> {
+    ) -> Result<(HttpPorts, Arc<AdminState>), StartError> {
         let state = Arc::new(self.admin_state(readiness, stop));
-        let Some(address) = self.settings.get(&ADMIN_LISTENER) else {
-            return Ok((None, state));
+        let admin = self.bind_http(&ADMIN_LISTENER).await?;
+        let registry = self.bind_http(&SCHEMA_REGISTRY_LISTENER).await?;
+        let mut ports = HttpPorts {
+            has_tls: false,
+            admin: admin.as_ref().map(|(_, address)| *address),
+            registry: registry.as_ref().map(|(_, address)| *address),
         };
-        let failed = |e: std::io::Error| {
-            StartError::Listen(format!(
-                "cannot listen on {address} (admin.listener): {}",
-                bind_error_reason(&e)
-            ))
-        };
-        let listener = TcpListener::bind(&address).await.map_err(failed)?;
-        let bound = listener.local_addr().map_err(failed)?;
+        let Some(first) = ports.admin.or(ports.registry) else { return Ok((ports, state)) };
         self.metrics.add_source(Box::new(MetadataMetrics(Arc::clone(&self.admin_metadata))));
         let clients: Vec<&Listener> = clients.iter().map(|of| &**of.listener()).collect();
-        let guard = Guard::open(&self.settings, bound, &clients, Arc::clone(&self.admin_access));
+        let guard = Guard::open(&self.settings, first, &clients, Arc::clone(&self.admin_access));
         let guard = guard.map_err(StartError::Listen)?;
-        if let Some(warning) = guard.warning(bound) {
-            tracing::warn!("{warning}");
-        }
         if let Some(tls) = guard.tls() {
+            ports.has_tls = true;
             self.metrics.add_source(Box::new(Arc::clone(tls)));
             drop(tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(tls).watch())));
         }
-        AdminServer::start(listener, &state, guard, stop.clone()).map_err(failed)?;
-        Ok((Some(bound), state))
+        if let Some((listener, address)) = registry {
+            if guard.registry_is_open_at(address) {
+                tracing::warn!(
+                    "the schema registry at {address} has no authentication: anyone who can reach it can change schemas"
+                );
+            }
+            serve_registry_port(listener, &state, guard.clone(), stop.clone());
+        }
+        if let Some(bound) = admin {
+            if let Some(warning) = guard.warning(first) {
+                tracing::warn!("{warning}");
+            }
+            serve_admin_port(bound, &state, guard, stop.clone());
+        }
+        Ok((ports, state))
+    }
+
+    async fn bind_http(
+        &self,
+        setting: &Key<Option<String>>,
+    ) -> Result<Option<(TcpListener, SocketAddr)>, StartError> {
+        let Some(address) = self.settings.get(setting) else { return Ok(None) };
+        let failed = |error: std::io::Error| {
+            let reason = bind_error_reason(&error);
+            StartError::Listen(format!("cannot listen on {address} ({}): {reason}", setting.name))
+        };
+        let listener = TcpListener::bind(&address).await.map_err(failed)?;
+        let bound = listener.local_addr().map_err(failed)?;
+        Ok(Some((listener, bound)))
     }
 
     fn admin_state(&self, readiness: &Readiness, stop: &CancellationToken) -> AdminState {

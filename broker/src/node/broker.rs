@@ -8,6 +8,7 @@ use strandline_coordinator::transaction::{TransactionCoordinator, TransactionOpt
 use strandline_coordinator::{GroupCoordinator, GroupCoordinatorOptions};
 use strandline_log::Journal;
 use strandline_metadata::Metadata;
+use strandline_registry::Registry;
 use strandline_replica::{HighWatermarks, Partitions, TransactionMarkers};
 use strandline_resources::{Blocking, Decompression, PoolName};
 use strandline_security::quota::Quotas;
@@ -167,11 +168,13 @@ impl Parts {
         self.metrics.add_source(Box::new(MemoryMetrics(self.memory.clone())));
         let client_metrics = Arc::new(ClientMetrics::new(&self.settings, Arc::clone(&self.clock)));
         self.metrics.add_source(Box::new(Arc::clone(&client_metrics)));
+        let is_read_only = self.settings.get(&TIER_READ_ONLY);
         Arc::new(Broker {
+            registry: Registry::new(metadata.clone(), Arc::clone(&self.clock), is_read_only),
             node_id: self.node_id,
             users,
             restore_points: self.services.restore_points,
-            is_read_only: self.settings.get(&TIER_READ_ONLY),
+            is_read_only,
             settings: self.settings,
             metadata,
             journal,

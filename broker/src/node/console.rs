@@ -51,6 +51,7 @@ impl Node {
         let mut encrypted = listeners().filter_map(|listener| listener.tls.as_ref());
         let console = Console::new(ConsoleOptions {
             usages,
+            registry: broker.registry.clone(),
             settings: Arc::clone(&broker.settings),
             clock: Arc::clone(&broker.clock),
             users: broker.users.clone(),

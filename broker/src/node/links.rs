@@ -25,6 +25,7 @@ impl Node {
             metadata: broker.metadata.clone(),
             partitions: Arc::clone(&broker.partitions),
             host,
+            registry: broker.registry.clone(),
             forwarders: Box::new(self.forwarding.clone()),
             tenancy: Arc::clone(&broker.tenancy),
             high_watermarks: broker.high_watermarks.clone(),

@@ -7,7 +7,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
-use strandline_settings::own_settings::{ADMIN_LISTENER, CLUSTER_LISTENER, CLUSTER_SLOT};
+use strandline_settings::own_settings::{
+    ADMIN_LISTENER, CLUSTER_LISTENER, CLUSTER_SLOT, SCHEMA_REGISTRY_LISTENER,
+};
 use strandline_settings::{Settings, split_host_port};
 
 /// After this time, startup continues and fails on whatever is still in use.
@@ -38,7 +40,8 @@ fn ports(settings: &Settings) -> Vec<(Type, String, u16)> {
     let address = |text: Option<String>| split_host_port(&text?).ok();
     let clients = settings.listeners().into_iter().map(|listener| (listener.host, listener.port));
     let cluster = address(settings.get(&CLUSTER_LISTENER));
-    let tcp = clients.chain(address(settings.get(&ADMIN_LISTENER))).chain(cluster.clone());
+    let http = [&ADMIN_LISTENER, &SCHEMA_REGISTRY_LISTENER].map(|key| address(settings.get(key)));
+    let tcp = clients.chain(http.into_iter().flatten()).chain(cluster.clone());
     let mut ports: Vec<_> = tcp.map(|(host, port)| (Type::STREAM, host, port)).collect();
     if let Some((host, port)) = cluster {
         ports.extend([port, port.wrapping_add(1)].map(|port| (Type::DGRAM, host.clone(), port)));

@@ -39,6 +39,7 @@
 //! | `AddAcls`, `SetQuotas` | number and length |
 //! | `SetLinkStates` | link and version of each state; an open topic stays open |
 //! | `PutTenant`, `PutPlan` | the version that the caller saw; a tenant's plan exists; a deleted tenant is erased |
+//! | `ChangeSchemas` | the revision that the caller saw; each version has its schema; number and size |
 //! | `AlterPartition` | leader, leader epoch and partition epoch; every member is alive and the one that the leader knows |
 //! | `ReassignPartition` | partition epoch; replicas registered and distinct; to cancel: one is under way |
 //! | `ForgetUsage` | the hour is as it was written to the store |
@@ -65,6 +66,7 @@ mod password_rotation;
 mod producer_ids_test;
 mod proposers;
 mod replicas;
+pub(crate) mod schemas;
 mod share_groups;
 mod tenant_limits;
 pub(crate) mod tenant_links;
@@ -246,6 +248,7 @@ impl Image {
             Command::SetLinkStates(c) => self.set_link_states(&c),
             Command::PutTenant(c) => self.put_tenant(&c),
             Command::PutPlan(c) => self.put_plan(&c),
+            Command::ChangeSchemas(c) => self.change_schemas(&c),
             Command::Erase(c) => self.erase(index, &c),
             Command::NoteErasure(c) => self.note_erasure(&c),
         }

@@ -67,6 +67,7 @@ impl Image {
     pub(crate) fn delete_tenant(&mut self, name: &str) {
         let prefix = format!("{name}/");
         self.tables.change_metered(|usage| usage.forget_totals(name));
+        self.tables.change_registries(|registries| registries.remove(name));
         self.delete_users(&prefix);
         self.delete_operator_acls(&prefix);
         self.delete_operator_quotas(&prefix);

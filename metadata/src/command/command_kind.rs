@@ -155,6 +155,8 @@ commands! {
     Erase,
     /// Records the progress of an erasure.
     NoteErasure,
+    /// Changes the schema registry of a tenant.
+    ChangeSchemas,
 }
 
 /// Whether commands of a kind make the metadata larger, so that they wait while the disk is full. What
@@ -180,6 +182,7 @@ pub(crate) fn grows(kind: u16) -> bool {
             | AddAcls::KIND
             | ReportUsage::KIND
             | SetQuotas::KIND
+            | ChangeSchemas::KIND
     )
 }
 

@@ -15,6 +15,7 @@ mod reassignment;
 mod replacement;
 #[cfg(test)]
 mod replacement_test;
+mod schema_changes;
 mod voters;
 
 pub use balancer::{Disk, Load, Move, balance};
@@ -28,6 +29,10 @@ pub use placement::{PlacementError, assign_replicas, place_on_live, place_partit
 pub(crate) use reassignment::{reassign, settle};
 pub(crate) use replacement::next_replacement;
 pub use replacement::{Replacement, is_rebuilding, replacements};
+pub(crate) use schema_changes::schema_records;
+pub use schema_changes::{
+    SchemaChanges, clone_schemas, follow_schemas, restore_schemas, skip_schema_ids,
+};
 pub(crate) use voters::{exchange_voter, may_vote, missing_voters};
 
 /// A registered broker for tests.

@@ -12,6 +12,7 @@ pub(crate) mod pending_offsets;
 mod plans;
 pub(crate) mod quotas;
 pub(crate) mod reassignment;
+pub(crate) mod schemas;
 pub(crate) mod sharded;
 mod slots;
 pub(crate) mod table_usage;

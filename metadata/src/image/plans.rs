@@ -39,6 +39,8 @@ pub enum Limit {
     Users = 12,
     /// ACLs.
     Acls = 13,
+    /// Schemas in the registry.
+    Schemas = 14,
 }
 
 /// Limits and rules that all tenants of a plan have.
@@ -71,7 +73,7 @@ pub struct TopicRule {
 
 impl Limit {
     /// All limits, in the order of their numbers.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::BytesIn,
         Self::BytesOut,
         Self::Requests,
@@ -86,6 +88,7 @@ impl Limit {
         Self::TransactionalIds,
         Self::Users,
         Self::Acls,
+        Self::Schemas,
     ];
 
     /// The name by which users know it.
@@ -106,6 +109,7 @@ impl Limit {
             Self::TransactionalIds => "transactional.ids",
             Self::Users => "users",
             Self::Acls => "acls",
+            Self::Schemas => "schemas",
         }
     }
 
@@ -215,6 +219,7 @@ fn built_in(name: &str, size: u64) -> Arc<Plan> {
         (Limit::TransactionalIds, 200),
         (Limit::Users, 20),
         (Limit::Acls, 400),
+        (Limit::Schemas, 500),
     ];
     let forbidden = [
         "replica.assignment",

@@ -16,6 +16,7 @@ use strandline_protocol::codec::{StrBytes, Uuid};
 use super::group_offsets::{GroupOffsets, StoredOffset};
 use super::modern_group::ModernGroup;
 use super::offset_expiration::{OffsetExpiration, is_idle};
+use super::schemas::Registries;
 use super::sharded::{SHARDS, ShardKey};
 use super::table_usage::{TableUsage, Usage};
 use super::topology::{COORDINATOR_SHARDS, Topology, group_hash};
@@ -30,6 +31,7 @@ pub struct Tables {
     shards: Arc<[RwLock<Arc<TableShard>>]>,
     deleted: Arc<RwLock<DeletedTopics>>,
     metered: Arc<RwLock<Arc<MeteredUsage>>>,
+    registries: Arc<RwLock<Arc<Registries>>>,
     usage: Arc<RwLock<TableUsage>>,
 }
 
@@ -152,19 +154,21 @@ impl Default for Tables {
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
             deleted: Arc::default(),
             metered: Arc::default(),
+            registries: Arc::default(),
             usage: Arc::default(),
         }
     }
 }
 
 impl Tables {
-    /// How many groups, offsets or transactional ids a tenant has; `None` for other limits.
+    /// How many groups, offsets, transactional ids or schemas a tenant has; `None` for other limits.
     pub fn count(&self, tenant: &str, limit: Limit) -> Option<u64> {
         let usage = self.usage.read().of_tenant(tenant);
         match limit {
             Limit::Groups => Some(usage.groups),
             Limit::Offsets => Some(usage.offsets),
             Limit::TransactionalIds => Some(usage.transactional_ids),
+            Limit::Schemas => Some(self.registries().of(tenant).count()),
             _ => None,
         }
     }
@@ -366,6 +370,15 @@ impl Tables {
         change(Arc::make_mut(&mut self.metered.write()));
     }
 
+    /// The schema registries. A change copies the pointers of a registry that a reader still holds.
+    pub fn registries(&self) -> Arc<Registries> {
+        self.registries.read().clone()
+    }
+
+    pub(crate) fn change_registries(&self, change: impl FnOnce(&mut Registries)) {
+        change(Arc::make_mut(&mut self.registries.write()));
+    }
+
     /// A consistent copy of a shard.
     pub(crate) fn shard(&self, shard: usize) -> Arc<TableShard> {
         self.shards[shard].read().clone()
@@ -440,6 +453,7 @@ impl Tables {
         }
         *self.deleted.write() = other.deleted.read().clone();
         *self.metered.write() = other.metered();
+        *self.registries.write() = other.registries();
         self.recount();
     }
 

@@ -18,6 +18,7 @@ use super::directory;
 use super::log_store::LogStore;
 use super::types::{LogId, Member, Membership, Vote};
 use crate::apply::{Image, LAST_EPOCH};
+use crate::controller::skip_schema_ids;
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
 use crate::image::group_offsets::GroupOffsets;
@@ -182,6 +183,21 @@ impl RestoredMetadata {
             Arc::make_mut(&mut self.image.topology.erasures).insert(erasure.id, Arc::new(erasure));
         }
         erased
+    }
+
+    /// Keeps the restored cluster, which is the life number `life`, from giving a schema an id that
+    /// another one has had. `newest` is the newest state in the store, if this is not.
+    pub fn skip_schema_ids(&mut self, newest: Option<&Self>, life: i32) {
+        let (level, registries, lives) = {
+            let newest = newest.unwrap_or(self);
+            (newest.topology().level, newest.tables().registries(), life - newest.life())
+        };
+        // Older versions cannot read the result, and have never given an id.
+        if level.max(self.topology().level) >= level::FOURTH {
+            for change in skip_schema_ids(&self.tables().registries(), &registries, lives) {
+                self.image.tables.change_registries(|registries| registries.change(&change));
+            }
+        }
     }
 
     /// Writes the metadata directory of a broker that is alone and has a replica of every partition.

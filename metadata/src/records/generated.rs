@@ -5723,6 +5723,321 @@ impl RaftMembership {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct ChangeSchemas {
+    pub tenant: StrBytes,
+    pub revision: i64,
+    pub schemas: Vec<SchemaRecord>,
+    pub versions: Vec<SubjectVersion>,
+    pub settings: Vec<SchemaSetting>,
+    pub used_ids: Vec<UsedSchemaId>,
+}
+
+impl ChangeSchemas {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.tenant = r.string(f, "tenant")?;
+        s.revision = r.i64()?;
+        s.schemas = r.array(f, "schemas", |r| Ok(SchemaRecord::read(r, v)?))?;
+        s.versions = r.array(f, "versions", |r| Ok(SubjectVersion::read(r, v)?))?;
+        s.settings = r.array(f, "settings", |r| Ok(SchemaSetting::read(r, v)?))?;
+        s.used_ids = r.array(f, "used_ids", |r| Ok(UsedSchemaId::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.tenant)?;
+        w.i64(s.revision);
+        w.array(f, &s.schemas, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.versions, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.settings, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.used_ids, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ChangeSchemas {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.tenant = g.string();
+        s.revision = g.i64();
+        s.schemas = (0..g.count()).map(|_| SchemaRecord::sample(g, v)).collect();
+        s.versions = (0..g.count()).map(|_| SubjectVersion::sample(g, v)).collect();
+        s.settings = (0..g.count()).map(|_| SchemaSetting::sample(g, v)).collect();
+        s.used_ids = (0..g.count()).map(|_| UsedSchemaId::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SchemaRecord {
+    pub context: StrBytes,
+    pub id: i32,
+    pub guid: Uuid,
+    pub digest: Uuid,
+    pub format: StrBytes,
+    pub length: i32,
+    pub compressed: Bytes,
+    pub references: Vec<SchemaReference>,
+    pub metadata: Bytes,
+    pub rule_set: Bytes,
+}
+
+impl SchemaRecord {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.context = r.string(f, "context")?;
+        s.id = r.i32()?;
+        s.guid = r.uuid()?;
+        s.digest = r.uuid()?;
+        s.format = r.string(f, "format")?;
+        s.length = r.i32()?;
+        s.compressed = r.bytes(f, "compressed")?;
+        s.references = r.array(f, "references", |r| Ok(SchemaReference::read(r, v)?))?;
+        s.metadata = r.bytes(f, "metadata")?;
+        s.rule_set = r.bytes(f, "rule_set")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.context)?;
+        w.i32(s.id);
+        w.uuid(s.guid);
+        w.uuid(s.digest);
+        w.string(f, &s.format)?;
+        w.i32(s.length);
+        w.bytes(f, &s.compressed)?;
+        w.array(f, &s.references, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.bytes(f, &s.metadata)?;
+        w.bytes(f, &s.rule_set)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SchemaRecord {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.context = g.string();
+        s.id = g.i32();
+        s.guid = g.uuid();
+        s.digest = g.uuid();
+        s.format = g.string();
+        s.length = g.i32();
+        s.compressed = g.bytes();
+        s.references = (0..g.count()).map(|_| SchemaReference::sample(g, v)).collect();
+        s.metadata = g.bytes();
+        s.rule_set = g.bytes();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SchemaReference {
+    pub name: StrBytes,
+    pub subject: StrBytes,
+    pub version: i32,
+}
+
+impl SchemaReference {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.name = r.string(f, "name")?;
+        s.subject = r.string(f, "subject")?;
+        s.version = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.name)?;
+        w.string(f, &s.subject)?;
+        w.i32(s.version);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SchemaReference {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.name = g.string();
+        s.subject = g.string();
+        s.version = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SubjectVersion {
+    pub subject: StrBytes,
+    pub version: i32,
+    pub id: i32,
+    pub deleted: bool,
+    pub timestamp: i64,
+}
+
+impl SubjectVersion {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.subject = r.string(f, "subject")?;
+        s.version = r.i32()?;
+        s.id = r.i32()?;
+        s.deleted = r.bool()?;
+        s.timestamp = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.subject)?;
+        w.i32(s.version);
+        w.i32(s.id);
+        w.bool(s.deleted);
+        w.i64(s.timestamp);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SubjectVersion {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.subject = g.string();
+        s.version = g.i32();
+        s.id = g.i32();
+        s.deleted = g.bool();
+        s.timestamp = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SchemaSetting {
+    pub kind: i8,
+    pub name: StrBytes,
+    pub value: Bytes,
+}
+
+impl SchemaSetting {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.kind = r.i8()?;
+        s.name = r.string(f, "name")?;
+        s.value = r.bytes(f, "value")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i8(s.kind);
+        w.string(f, &s.name)?;
+        w.bytes(f, &s.value)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SchemaSetting {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.kind = g.i8();
+        s.name = g.string();
+        s.value = g.bytes();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct UsedSchemaId {
+    pub context: StrBytes,
+    pub id: i32,
+}
+
+impl UsedSchemaId {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.context = r.string(f, "context")?;
+        s.id = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.context)?;
+        w.i32(s.id);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl UsedSchemaId {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.context = g.string();
+        s.id = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ChangeSchemas {
+    const NAME: &'static str = "ChangeSchemas";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ChangeSchemas {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 95;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct SnapshotHeader {
     pub level: i32,
     pub cluster_id: Uuid,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use strandline_protocol::codec::Uuid;
 
 use crate::apply::{Image, Proposers};
+use crate::image::schemas::Registries;
 use crate::image::tables::TableShard;
 use crate::image::{DeletedTopic, MeteredUsage, Topology};
 use crate::records::RaftMembership;
@@ -28,6 +29,7 @@ pub(crate) struct Capture {
     pub(crate) tables: Vec<Arc<TableShard>>,
     pub(crate) deleted: Arc<BTreeMap<Uuid, Arc<DeletedTopic>>>,
     pub(crate) metered: Arc<MeteredUsage>,
+    pub(crate) registries: Arc<Registries>,
     pub(crate) proposers: Proposers,
     pub(crate) timestamp: i64,
     pub(crate) next_producer_id: i64,
@@ -49,6 +51,7 @@ impl Capture {
             tables: image.tables.capture(),
             deleted: image.tables.deleted_topics(),
             metered: image.tables.metered(),
+            registries: image.tables.registries(),
             proposers: image.proposers.clone(),
             timestamp: image.timestamp,
             next_producer_id: image.next_producer_id,

@@ -221,6 +221,7 @@ impl Builder {
             record_kind::USAGE => self.usage(&get(bytes)?),
             record_kind::DISCARDED_USAGE => self.discarded_usage(&get(bytes)?),
             record_kind::QUOTAS => self.quotas(&get(bytes)?),
+            record_kind::SCHEMAS => self.schemas(&get(bytes)?),
             record_kind::PLAN => self.plan(&get(bytes)?),
             record_kind::TENANT => self.tenant(&get(bytes)?),
             record_kind::ERASURE => self.erasure(&get(bytes)?),
@@ -230,6 +231,11 @@ impl Builder {
 
     fn usage(&mut self, record: &ReportUsage) -> io::Result<()> {
         self.image.tables.change_metered(|usage| record.rows.iter().for_each(|of| usage.merge(of)));
+        Ok(())
+    }
+
+    fn schemas(&mut self, record: &ChangeSchemas) -> io::Result<()> {
+        self.image.tables.change_registries(|registries| registries.change(record));
         Ok(())
     }
 

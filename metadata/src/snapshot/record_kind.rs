@@ -42,3 +42,5 @@ pub(super) const PLAN: u8 = 40;
 pub(super) const TENANT: u8 = 41;
 /// `ErasureRecord`.
 pub(super) const ERASURE: u8 = 42;
+/// `ChangeSchemas`, with the revision of its registry.
+pub(super) const SCHEMAS: u8 = 43;

@@ -10,6 +10,7 @@ use strandline_protocol::codec::{Message, StrBytes, Uuid};
 use super::{Capture, Crc32c, MAGIC, MAGIC_END, RaftPosition, VERSION, crc32c, record_kind};
 use crate::apply::Proposer;
 use crate::command::ProposerId;
+use crate::controller::schema_records;
 use crate::image::group_offsets::{GroupOffsets, StoredOffset};
 use crate::image::tables::GroupEntry;
 use crate::image::{
@@ -113,6 +114,11 @@ fn write_body(capture: &Capture, out: &mut impl Write) -> io::Result<()> {
         record(out, record_kind::DELETED_TOPIC, &deleted_record(topic))?;
     }
     write_usage(capture, out)?;
+    for tenant in capture.registries.tenants() {
+        for schemas in schema_records(tenant, capture.registries.of(tenant)) {
+            record(out, record_kind::SCHEMAS, &schemas)?;
+        }
+    }
     for (id, proposer) in &capture.proposers.by_id {
         record(out, record_kind::PROPOSER, &proposer_record(*id, proposer))?;
     }

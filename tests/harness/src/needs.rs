@@ -31,6 +31,8 @@ pub enum Need {
     Node,
     /// The Go clients.
     Go,
+    /// The serializers of a schema registry in Python, Node and Go, and Apache Avro.
+    Serializers,
     /// Apache Kafka's broker and tools.
     Kafka,
     /// Kafka Streams.
@@ -90,6 +92,7 @@ impl Need {
             Self::Python => tools::python().map(drop),
             Self::Node => tools::node_client().map(drop),
             Self::Go => tools::go_client("franz-go").map(drop),
+            Self::Serializers => tools::install_serializers(),
             Self::Kafka => tools::kafka_jars().map(drop),
             Self::Streams => tools::framework_classes().map(drop),
             Self::MirrorMaker => tools::mirror_maker_jars().map(drop),

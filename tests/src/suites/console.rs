@@ -40,7 +40,7 @@ pub(crate) const SUITE: Suite = Suite {
 const PASSWORD: &str = "sesame";
 
 /// The parts that are the same with and without security.
-const PARTS: [&str; 3] = ["topics", "groups", "operations"];
+const PARTS: [&str; 4] = ["topics", "groups", "schemas", "operations"];
 
 /// Clients log in, and `admin` can from the start.
 const SASL: [(&str, &str); 2] = [

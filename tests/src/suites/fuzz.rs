@@ -15,7 +15,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "fuzz",
-    about: "frame, response, record batch, codecs, footer and manifest, journal recovery",
+    about: "frame, response, record batch, codecs, footer and manifest, journal recovery, schemas",
     when: When::Full,
     class: Class::Exclusive,
     budget_seconds: 1200,

@@ -50,7 +50,10 @@ fn run(run: &mut Run) -> Result<()> {
     let ruff = tools::python().and_then(|python| {
         let check =
             Cmd::new(python).args(["-m", "ruff", "check", "--no-cache", "--select", "E4,E7,E9,F"]);
-        check.args(["tests/clients/python", "tests/containers"]).dir(root()).output()
+        check
+            .args(["tests/clients/python", "tests/clients/registry", "tests/containers"])
+            .dir(root())
+            .output()
     });
     run.check("ruff", ruff.map(drop));
     let shellcheck = tools::shellcheck()

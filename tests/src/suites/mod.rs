@@ -36,6 +36,7 @@ mod operations;
 mod oracle;
 mod panics;
 mod quickstart;
+mod registry;
 mod restore;
 mod security;
 mod server;
@@ -69,6 +70,7 @@ pub(crate) const SUITES: &[Suite] = &[
     console::SUITE,
     admin::SUITE,
     admin::APPLY_SUITE,
+    registry::SUITE,
     tenants::SUITE,
     tenants::PLANS_SUITE,
     cluster::SUITE,

@@ -26,6 +26,8 @@ const ORDER: &[&str] = &[
     "strandline-telemetry",
     "strandline-security",
     "strandline-admin",
+    "strandline-schema",
+    "strandline-registry",
     "strandline-apply",
     "strandline-kubernetes",
     "strandline-replica",

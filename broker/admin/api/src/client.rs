@@ -3,20 +3,38 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde_json::Value;
 
 use crate::page::{Limit, Page, Paged};
-use crate::problem::Result;
-use crate::route::{Endpoint, Route};
+use crate::problem::{Code, Result};
+use crate::route::{Endpoint, Method, Route};
 use crate::types::{GetOperation, Operation};
 
 /// How long a broker may hold back the state of a running operation.
 const OPERATION_WAIT_MS: u16 = 500;
 
+/// Where the admin port serves the schema registry.
+pub const REGISTRY_PATH: &str = "/registry";
+
 /// Carries requests to a broker.
 pub trait Transport: Debug + Send + Sync {
     fn send(&self, route: &'static Route, request: Value) -> BoxFuture<'_, Result<Value>>;
+
+    /// The status and the body of the schema registry's response.
+    fn registry(&self, _: RegistryRequest) -> BoxFuture<'_, Result<(u16, Value)>> {
+        Box::pin(async { Err(Code::NotFound.because("this connection has no schema registry")) })
+    }
+}
+
+/// A request of the schema registry. Its API is Confluent's, and so is not among the routes.
+#[derive(Debug, Clone)]
+pub struct RegistryRequest {
+    pub method: Method,
+    /// The path after [`REGISTRY_PATH`], with the query.
+    pub target: String,
+    pub body: Bytes,
 }
 
 #[derive(Debug, Clone)]
@@ -34,6 +52,11 @@ impl Client {
     /// As [`call`](Self::call), for a request that is already JSON.
     pub async fn send(&self, route: &'static Route, request: Value) -> Result<Value> {
         self.0.send(route, request).await
+    }
+
+    /// The status and the body of the schema registry's response.
+    pub async fn registry(&self, request: RegistryRequest) -> Result<(u16, Value)> {
+        self.0.registry(request).await
     }
 
     /// The items of all pages.

@@ -15,7 +15,7 @@ use serde_json::Value;
 use strandline_client::{Login, Security};
 use tokio::sync::OnceCell;
 
-use crate::client::Transport;
+use crate::client::{REGISTRY_PATH, RegistryRequest, Transport};
 use crate::problem::{Code, Problem, Result};
 use crate::route::Route;
 
@@ -61,6 +61,17 @@ impl Transport for Http {
                 StatusCode::NOT_FOUND if body.is_empty() => Err(self.older()),
                 _ => Err(self.problem(status, &body)),
             }
+        })
+    }
+
+    fn registry(&self, request: RegistryRequest) -> BoxFuture<'_, Result<(u16, Value)>> {
+        Box::pin(async move {
+            let RegistryRequest { method, target, body } = request;
+            let request = self.request(method.word(), &format!("{REGISTRY_PATH}{target}")).await?;
+            let request = request.header(CONTENT_TYPE, "application/json").body(body);
+            let (status, body) = self.exchange(request.timeout(PAGE_TIMEOUT)).await?;
+            let body = if status == StatusCode::NO_CONTENT { b"null" } else { &body[..] };
+            Ok((status.as_u16(), serde_json::from_slice(body).map_err(|_| self.older())?))
         })
     }
 }

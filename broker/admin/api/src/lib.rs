@@ -23,7 +23,7 @@ mod shape;
 pub mod types;
 mod wire;
 
-pub use client::{Client, Transport};
+pub use client::{Client, REGISTRY_PATH, RegistryRequest, Transport};
 pub use http::{Http, TOKEN_FILE, TOKEN_FILE_HEADER};
 pub use openapi::openapi;
 pub use page::{Limit, Page, Paged};

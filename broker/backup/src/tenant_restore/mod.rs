@@ -3,7 +3,7 @@
 //! ```text
 //! plan ──> restore point for the undo ──> write the former topics under new ids   nothing is changed
 //!      ──> abort transactions, delete the present topics, create the new ones,
-//!          set offsets, users, ACLs and quotas ──> verify with another restore point
+//!          set offsets, users, ACLs, quotas, schemas ──> verify with another restore point
 //! ```
 //!
 //! The tenant's entry records only that a restore is unfinished, and how to undo it. The goal depends
@@ -21,12 +21,13 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{Progress, RestoreTenant, Unit};
-use strandline_metadata::controller::restore_access;
+use strandline_metadata::controller::{restore_access, restore_schemas};
 use strandline_metadata::records::{
     AbortTransaction, DeleteTopic, RestoreGroup, TransactionRecord,
 };
 use strandline_metadata::{
-    COORDINATOR_SHARDS, Command, Limit, ProposeError, TenantState, TransactionState, tenant_of_key,
+    COORDINATOR_SHARDS, Command, Limit, ProposeError, Tables, TenantState, TransactionState,
+    tenant_of_key,
 };
 use strandline_protocol::TopicPartition;
 use strandline_tiering::Catalog;
@@ -355,7 +356,8 @@ impl TenantRestoration<'_> {
         let groups: Vec<RestoreGroup> = plan.groups.iter().map(restored).collect();
         self.propose_all(groups.iter().cloned().map(Command::from).collect()).await?;
         // In order: removals make room below the tenant's limits.
-        for command in restore_access(&metadata.topology(), point.metadata.topology(), tenant) {
+        let access = restore_access(&metadata.topology(), point.metadata.topology(), tenant);
+        for command in access.into_iter().chain(self.schema_changes(metadata.tables(), point)) {
             metadata.propose(command).await.map_err(|error| error.to_string())?;
         }
         self.verify(point, written, &successors, &groups).await?;
@@ -410,7 +412,20 @@ impl TenantRestoration<'_> {
         if !restore_access(topology, point.metadata.topology(), tenant).is_empty() {
             return Err("users, ACLs or quotas were changed meanwhile".to_owned());
         }
+        if !self.schema_changes(tables, point).is_empty() {
+            return Err("schemas were changed meanwhile".to_owned());
+        }
         Ok(())
+    }
+
+    fn schema_changes(&self, present: &Tables, point: &Point) -> Vec<Command> {
+        let (tenant, former) = (&*self.request.tenant, point.metadata.tables().registries());
+        restore_schemas(
+            tenant,
+            present.registries().of(tenant),
+            former.of(tenant),
+            &self.request.keep,
+        )
     }
 }
 

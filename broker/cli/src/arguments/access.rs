@@ -73,7 +73,7 @@ pub(crate) enum AclCommand {
     /// Deny a user operations on resources; this overrides any ACL that allows them
     Deny(AclRule),
     /// Delete all ACLs that match the filters
-    #[command(group = clap::ArgGroup::new("selection").required(true).multiple(true).args(["user", "topic", "group", "transactional_id", "cluster"]))]
+    #[command(group = clap::ArgGroup::new("selection").required(true).multiple(true).args(["user", "topic", "group", "transactional_id", "subject", "cluster"]))]
     Delete {
         /// Only ACLs for this user
         user: Option<String>,
@@ -94,7 +94,7 @@ pub(crate) enum AclCommand {
 }
 
 #[derive(Debug, Args)]
-#[command(group = clap::ArgGroup::new("resources").required(true).multiple(true).args(["topic", "group", "transactional_id", "cluster"]))]
+#[command(group = clap::ArgGroup::new("resources").required(true).multiple(true).args(["topic", "group", "transactional_id", "subject", "cluster"]))]
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true).args(["operations", "producer", "consumer"]))]
 pub(crate) struct AclRule {
     /// User name; '*' means all users
@@ -128,6 +128,9 @@ pub(crate) struct AclResources {
     /// A transactional id
     #[arg(long, value_name = "ID")]
     pub(crate) transactional_id: Vec<String>,
+    /// A subject of the schema registry. The ACLs of a topic also apply to TOPIC-key and TOPIC-value
+    #[arg(long, value_name = "NAME")]
+    pub(crate) subject: Vec<String>,
     /// The cluster itself
     #[arg(long)]
     pub(crate) cluster: bool,

@@ -28,7 +28,7 @@ pub(crate) struct Link {
 }
 
 /// The source cluster of a link.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct LinkSource {
     /// Bootstrap servers of the source cluster, HOST:PORT[,HOST:PORT]...
     #[arg(long, value_name = "HOST:PORT")]
@@ -39,6 +39,13 @@ pub(crate) struct LinkSource {
     /// Prefix for the names of the copied topics in this cluster
     #[arg(long, default_value = "")]
     pub(crate) prefix: String,
+    /// Also copy the schemas of this registry, with their ids. Its login is basic.auth.user.info or
+    /// bearer.auth.token in the source's client properties
+    #[arg(long, value_name = "URL")]
+    pub(crate) schema_registry: Option<String>,
+    /// Put them into this context, because their ids are in use here
+    #[arg(long, value_name = "NAME")]
+    pub(crate) schema_context: Option<String>,
 }
 
 /// How topics are verified before they become writable.
@@ -47,7 +54,8 @@ pub(crate) struct Verification {
     /// Compare all records with the source, instead of samples
     #[arg(long)]
     pub(crate) full: bool,
-    /// Continue despite differences of these kinds: topics, configs, starts, ends, records, groups
+    /// Continue despite differences of these kinds: topics, configs, starts, ends, records, groups,
+    /// schemas
     #[arg(long, value_delimiter = ',', value_name = "KIND")]
     pub(crate) accept: Vec<DifferenceKind>,
 }

@@ -27,7 +27,7 @@ pub(super) async fn run(
 ) -> Result<()> {
     let arguments::Failback { name, bootstrap, from, command_config, topics, groups, save, .. } =
         arguments;
-    let source = LinkSource { from, command_config, prefix: String::new() };
+    let source = LinkSource { from, command_config, ..LinkSource::default() };
     let link = definition(&name, source, topics.clone(), groups)?;
     let there = Definition::read(&name, &link.settings()).connect().await?;
     let here = Bootstrap { bootstrap, config }.connect().await?;

@@ -1,4 +1,4 @@
-//! The pages. A new kind of thing, such as schemas or tables, gets a file, a line in
+//! The pages. A new kind of thing, such as tables, gets a file, a line in
 //! [`SECTIONS`](crate::navigation::SECTIONS), and arms in [`page`] and [`change`].
 
 mod audit;
@@ -15,6 +15,7 @@ mod record;
 mod records;
 mod reset;
 mod rules;
+mod schemas;
 mod tenant;
 mod tenant_usage;
 mod tenants;
@@ -48,6 +49,9 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/group" => groups::describe(cx).boxed(),
         "/console/group/delete" => return groups::delete_form(cx),
         "/console/group/reset" => reset::page(cx).boxed(),
+        "/console/schemas" => schemas::list(cx).boxed(),
+        "/console/schema" => schemas::describe(cx).boxed(),
+        "/console/schema/diff" => schemas::diff(cx).boxed(),
         "/console/users" => users::list(cx).boxed(),
         "/console/users/new" => return users::new(cx),
         "/console/users/rotate" => return users::rotate_form(cx),

@@ -12,8 +12,8 @@ use crate::html::bytes::{Excerpt, hex_dump, indented, is_json, is_text, nullable
 use crate::html::format::{clip, count, size, time};
 use crate::html::layout::Page;
 use crate::html::url;
-use crate::html::widgets::{copy_button, table, tabs};
-use crate::search;
+use crate::html::widgets::{copy_button, notice, table, tabs};
+use crate::search::{self, Decoded};
 
 pub(crate) const DOWNLOAD: &str = "/console/topic/download";
 
@@ -23,7 +23,7 @@ const VALUE_BYTES: usize = 10 << 10;
 const HEADERS_MAX: usize = 20;
 const HEADER_BYTES: usize = 80;
 
-async fn find(cx: &Context<'_>) -> Result<JsonRecord> {
+async fn find(cx: &Context<'_>) -> Result<(JsonRecord, [Decoded; 2])> {
     let partition = partition_of(cx, &describe(cx).await?)?
         .ok_or_else(|| Error::invalid("The partition is missing."))?;
     let record =
@@ -53,21 +53,47 @@ fn shown(what: &str, bytes: Option<&[u8]>, view: &str, bytes_max: usize) -> Mark
     }
 }
 
+/// A key or a value, decoded unless the user has chosen another view.
+fn part(
+    cx: &Context<'_>,
+    what: &str,
+    bytes: Option<&[u8]>,
+    decoded: Option<&strandline_registry::Result<(i32, String)>>,
+    bytes_max: usize,
+) -> Markup {
+    let view = Some(cx.text("view")).filter(|view| *view != "decoded").unwrap_or_default();
+    match decoded.filter(|_| view.is_empty()) {
+        Some(Ok((id, json))) => html! {
+            (shown(what, Some(json.as_bytes()), "json", bytes_max))
+            p.muted { "Decoded with the schema " (id) " from " (size(bytes.unwrap_or_default().len() as f64)) "." }
+        },
+        Some(Err(error)) => html! {
+            (notice("warn", format!("It cannot be decoded: {}", clip(&error.message, KEY_BYTES))))
+            (shown(what, bytes, view, bytes_max))
+        },
+        None => shown(what, bytes, view, bytes_max),
+    }
+}
+
 pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
-    let JsonRecord { partition, offset, timestamp, key, value, headers } = find(cx).await?;
+    let (JsonRecord { partition, offset, timestamp, key, value, headers }, decoded) =
+        find(cx).await?;
     let (partition, offset) = (partition.unwrap_or_default(), offset.unwrap_or_default());
     let (key, value) = (key.map(Data::into_bytes), value.map(Data::into_bytes));
     let has_json = value.as_deref().is_some_and(is_json);
-    let best = if has_json {
+    let is_decoded = decoded.iter().flatten().any(Result::is_ok);
+    let best = if is_decoded {
+        "decoded"
+    } else if has_json {
         "json"
     } else if value.as_deref().is_none_or(is_text) {
         "text"
     } else {
         "hex"
     };
-    let views = [("JSON", "json"), ("Text", "text"), ("Hex", "hex")]
+    let views = [("Decoded", "decoded"), ("JSON", "json"), ("Text", "text"), ("Hex", "hex")]
         .into_iter()
-        .filter(|(_, view)| has_json || *view != "json");
+        .filter(|(_, view)| (has_json || *view != "json") && (is_decoded || *view != "decoded"));
     let views = views.map(|(text, view)| {
         (text, cx.url_with(&[("view", view)]), view == cx.text_or("view", best))
     });
@@ -81,8 +107,8 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
     let body = html! {
         p.muted { (time(timestamp.unwrap_or_default())) }
         (tabs("View", views))
-        h2 { "Key" } (shown("Key", key.as_deref(), cx.text("view"), KEY_BYTES))
-        h2 { "Value" } (shown("Value", value.as_deref(), cx.text("view"), VALUE_BYTES))
+        h2 { "Key" } (part(cx, "Key", key.as_deref(), decoded[0].as_ref().filter(|key| key.is_ok()), KEY_BYTES))
+        h2 { "Value" } (part(cx, "Value", value.as_deref(), decoded[1].as_ref(), VALUE_BYTES))
         @if rows.len() > 0 { h2 { "Headers" } (table("Headers", &["Name", "Value"], rows)) }
         @if more > 0 { p.muted { "And " (count(more)) " more. Download the record to see them all." } }
     };
@@ -94,6 +120,7 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
         )
     };
     let command = cx.command("consume").argument(topic).option("--partition", &partition);
+    let command = if is_decoded { cx.with_registry(command.flag("--decode")) } else { command };
     Ok(Page::new(&format!("Offset {offset} of partition {partition}"), body)
         .below(topic, &address(cx, "/records"))
         .action(value.is_some(), "Download value", &download("value"))
@@ -103,7 +130,7 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
 
 /// The value as it is, or the record as `strandline produce --input json` takes it.
 pub(crate) async fn download(cx: &Context<'_>) -> Result<Response> {
-    let record = find(cx).await?;
+    let (record, _) = find(cx).await?;
     // The topic exists, so that its name has only letters, digits and `._-`.
     let file = format!(
         "{}-{}-{}",

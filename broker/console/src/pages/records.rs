@@ -55,7 +55,11 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
             (progress(cx, &search, &step, &topic.topic_id.to_string())?)
         }
     };
-    Ok(tabbed(cx, &body).command(command(cx)))
+    let command = match step.found.iter().any(|record| record.is_decoded) {
+        true => cx.with_registry(command(cx).flag("--decode")),
+        false => command(cx),
+    };
+    Ok(tabbed(cx, &body).command(command))
 }
 
 fn search<'a>(cx: &'a Context<'a>, topic: &MetadataResponseTopic) -> Result<Search<'a>> {
@@ -113,7 +117,7 @@ fn row(cx: &Context<'_>, record: &Found) -> Markup {
     html! {
         th scope="row" { a href=(href) { (partition) " · " (offset) } } td { (time(record.timestamp)) }
         td.key { (nullable(record.key.as_ref())) } td.value { (nullable(record.value.as_ref())) }
-        td.n { (or_unknown(record.value.as_ref().map(|value| value.len as f64), size)) }
+        td.n { (or_unknown(record.value_bytes.map(|bytes| bytes as f64), size)) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use strandline_admin::acls::{
-    self, ALLOW, CLUSTER, DENY, OPERATIONS, RESOURCE_TYPES, Rule, TOPIC, TRANSACTIONAL_ID,
+    self, ALLOW, CLUSTER, DENY, OPERATIONS, RESOURCE_TYPES, Rule, SUBJECT, TOPIC, TRANSACTIONAL_ID,
 };
 use strandline_security::ANY_HOST;
 use strandline_security::{Operation, Resource};
@@ -75,7 +75,7 @@ fn command(cx: &Context<'_>, verb: &str, rule: &Rule) -> Option<Command> {
         CLUSTER => {
             (is_named && resource == Resource::CLUSTER.name).then(|| command.flag("--cluster"))
         }
-        TOPIC..=TRANSACTIONAL_ID => {
+        TOPIC..=TRANSACTIONAL_ID | SUBJECT => {
             is_named.then(|| command.option(&format!("--{kind}"), &resource))
         }
         _ => None,
@@ -85,6 +85,7 @@ fn command(cx: &Context<'_>, verb: &str, rule: &Rule) -> Option<Command> {
 /// The rule in the form, with words in capitals for what is missing.
 fn entered(cx: &Context<'_>) -> Rule {
     let kind = (TOPIC..=TRANSACTIONAL_ID)
+        .chain([SUBJECT])
         .find(|kind| RESOURCE_TYPES[usize::from(kind.unsigned_abs())] == cx.text("type"));
     let kind = kind.unwrap_or(TOPIC);
     let operation = OPERATIONS.into_iter().find(|(_, text)| *text == cx.text("operation"));
@@ -112,7 +113,7 @@ pub(super) fn new(cx: &Context<'_>) -> Result<Page> {
         (select(cx, "permission", "Permission", ["allow", "deny"].map(same)))
         (input(cx, "user", "User", "* means all users."))
         (select(cx, "operation", "Operation", operations))
-        (select(cx, "type", "Resource", ["topic", "group", "transactional-id", "cluster"].map(same)))
+        (select(cx, "type", "Resource", ["topic", "group", "transactional-id", "subject", "cluster"].map(same)))
         (input(cx, "name", "Name", "logs-* matches all names with the prefix logs-. Leave empty for the cluster."))
         (input(cx, "host", "Host", "An address, or a range such as 10.0.0.0/8. Empty for all."))
     };

@@ -165,6 +165,7 @@ impl Session {
         let mut report = Report::default();
         Box::pin(self.compare(&sampled, &catalog, false, &mut report)).await;
         Box::pin(self.compare(&full, &catalog, true, &mut report)).await;
+        Box::pin(self.finish_schemas(&mut report)).await;
         // The groups last, so that their offsets are as new as can be.
         let groups = self.source_groups().await?;
         let refused = self.copy_groups(&groups, &topics).await?;

@@ -27,6 +27,13 @@ pub struct RecordView<'a> {
 }
 
 impl<'a> RecordView<'a> {
+    /// The same record with texts in place of its key and value, where they are given.
+    #[must_use]
+    pub fn showing(self, key: Option<&'a str>, value: Option<&'a str>) -> Self {
+        let [key, value] = [key, value].map(|text| text.map(str::as_bytes));
+        Self { key: key.or(self.key), value: value.or(self.value), ..self }
+    }
+
     /// The headers in order; keys may repeat and be empty, values may be null. They were checked
     /// when the record was read.
     #[must_use]

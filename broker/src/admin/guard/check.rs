@@ -8,14 +8,14 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use strandline_admin_api::{Code, Result};
+use strandline_admin_api::{Code, Problem, REGISTRY_PATH, Result};
 use strandline_security::{AdminEvent, Operation, Resource};
 
 use super::{Guard, Visitor};
 use crate::admin::listener::Peer;
 use crate::admin::session::Session;
 use crate::admin::state::AdminState;
-use crate::admin::{pages, v1};
+use crate::admin::{pages, registry, v1};
 
 /// Pages without a login.
 const OPEN: [&str; 5] = ["/healthz", "/readyz", "/readyz/synced", "/version", "/v1/openapi.json"];
@@ -42,9 +42,33 @@ impl Guard {
             response.headers_mut().extend(hint);
             return response;
         }
-        let failure = if path.starts_with("/v1/") { v1::failure } else { pages::failure };
-        let asked = format!("{} {path}", request.method());
-        let served = match guard.admit(&peer, request.headers(), asked).await {
+        let failure = match path {
+            _ if path.starts_with("/v1/") => v1::failure,
+            _ if path.starts_with(REGISTRY_PATH) => registry::failure,
+            _ => pages::failure,
+        };
+        guard.pass(state, &peer, (request, next), failure).await
+    }
+
+    /// The same on the registry's own port, where no page is open.
+    pub(in crate::admin) async fn check_registry(
+        State((guard, state)): State<(Self, Arc<AdminState>)>,
+        ConnectInfo(peer): ConnectInfo<Peer>,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        guard.pass(state, &peer, (request, next), registry::failure).await
+    }
+
+    async fn pass(
+        &self,
+        state: Arc<AdminState>,
+        peer: &Peer,
+        (request, next): (Request, Next),
+        failure: fn(&Problem) -> Response,
+    ) -> Response {
+        let asked = format!("{} {}", request.method(), request.uri().path());
+        let served = match self.admit(peer, request.headers(), asked).await {
             Ok(visitor) => serve(Session { state, visitor }, request, next).await,
             Err(problem) => Err(problem),
         };

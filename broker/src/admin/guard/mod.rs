@@ -135,6 +135,11 @@ impl Guard {
         })
     }
 
+    /// Whether other machines can change schemas at `address` without a login.
+    pub fn registry_is_open_at(&self, address: SocketAddr) -> bool {
+        !self.is_cluster_secured && self.warning(address).is_some()
+    }
+
     /// Records a client that has not got as far as a request.
     pub(super) fn login_refused(&self, host: IpAddr, reason: &str) {
         if let Some(access) = self.access.get() {

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use axum::http::HeaderMap;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_HOSTS};
+use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_HOSTS, SCHEMA_REGISTRY_LISTENER};
 
 use crate::api::machine_name;
 
@@ -22,7 +22,8 @@ pub(super) struct Origins {
 
 impl Origins {
     pub(super) fn new(settings: &Settings) -> Self {
-        let bound = settings.get(&ADMIN_LISTENER).map(|address| name_of(&address).to_owned());
+        let bound = [&ADMIN_LISTENER, &SCHEMA_REGISTRY_LISTENER].map(|key| settings.get(key));
+        let bound = bound.into_iter().flatten().map(|address| name_of(&address).to_owned());
         let advertised = settings.advertised_listeners().into_iter().map(|address| address.host);
         let own = advertised.filter(|host| !host.is_empty()).chain(bound);
         let own = own.chain([machine_name(), "localhost".to_owned()]);

@@ -97,7 +97,7 @@ impl Visitor {
         Caller { principal: &self.user.1, tenant: &self.user.0, host: self.host }
     }
 
-    pub(super) fn is_admitted(&self) -> bool {
+    pub(in crate::admin) fn is_admitted(&self) -> bool {
         !matches!(self.standing, Standing::Foreign(_) | Standing::Unknown)
     }
 

@@ -18,6 +18,7 @@ mod maven;
 mod operations;
 mod previous;
 mod scripts;
+mod serializers;
 mod versions;
 
 pub use containers::{compose, containers, control_plane, helm, kubernetes, runc, shellcheck};
@@ -34,6 +35,8 @@ pub use previous::previous_program;
 pub use scripts::{
     browser, cargo_fuzz, javascript_checker, node_client, openapi_tool, python, python_client,
 };
+pub(crate) use serializers::install_serializers;
+pub use serializers::{SERIALIZERS, avro_oracle, serializer};
 pub use versions::{Versions, versions};
 
 use std::path::PathBuf;

@@ -27,7 +27,7 @@ pub fn openapi_tool(name: &str) -> Result<Cmd> {
 }
 
 /// The folder with the Python packages of a section of the pins.
-fn environment(section: &str) -> Result<PathBuf> {
+pub(super) fn environment(section: &str) -> Result<PathBuf> {
     let pins = versions()?.section(section)?;
     let wanted: Vec<String> =
         pins.iter().map(|(name, version)| format!("{name}=={version}")).collect();
@@ -81,12 +81,12 @@ pub fn javascript_checker(name: &str) -> Result<Cmd> {
     Ok(node(&modules)?.arg(modules.join(".bin").join(name)).dir(workspace::root()))
 }
 
-fn node(modules: &Path) -> Result<Cmd> {
+pub(super) fn node(modules: &Path) -> Result<Cmd> {
     Ok(Cmd::new(debian::program("node", "node")?).env("NODE_PATH", modules))
 }
 
 /// The folder with the packages of a section of the pins.
-fn node_modules(section: &str) -> Result<PathBuf> {
+pub(super) fn node_modules(section: &str) -> Result<PathBuf> {
     let pins = versions()?.section(section)?;
     let wanted: Vec<String> =
         pins.iter().map(|(name, version)| format!("{name}@{version}")).collect();

@@ -48,7 +48,7 @@ struct Members<'a> {
 /// What a start says when it serves.
 fn ready(line: &str) -> Option<(String, String)> {
     let (bootstrap, admin) = line.strip_prefix("ready bootstrap=")?.split_once(" admin=")?;
-    Some((bootstrap.to_owned(), admin.to_owned()))
+    Some((bootstrap.to_owned(), admin.split(' ').next()?.to_owned()))
 }
 
 pub(super) fn run(dir: &Path, store: &ObjectStore) -> Result<()> {

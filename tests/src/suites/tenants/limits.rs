@@ -39,7 +39,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     ];
     let mut site = Site::start(&run.dir().join("limits"), 1, Store::Directory, &settings)?;
     let limits = json!({"topics": "2", "partitions": "5", "groups": "2", "offsets": "3",
-        "transactional.ids": "1", "users": "2", "acls": "1", "retention.ms": "86400000"});
+        "transactional.ids": "1", "users": "2", "acls": "1", "schemas": "1", "retention.ms": "86400000"});
     set_plan(&site, "tight", &json!({"based_on": "small", "limits": limits}))?;
     site.create_tenant("acme", Some("tight"))?;
     site.create_tenant("beta", None)?;
@@ -160,6 +160,9 @@ fn topics_and_users(site: &Site) -> Result<()> {
         succeeds(site, ACME, "acl allow app read --topic t")?;
     }
     fails(site, ACME, "acl allow app write --topic t", "limit acls=1")?;
+    let register = || site.admin(ACME, "schema register t-value - --type avro");
+    register()?.input("\"int\"").output()?;
+    strandline_harness::broker::refuses(register()?.input("\"long\""), "limit schemas=1")?;
     succeeds(site, OPERATOR, "quota set --user beta/ controller_mutation_rate=10")?;
     fails(site, BETA, "topic create t --partitions 1500", "controller_mutation_rate")
 }

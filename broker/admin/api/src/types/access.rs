@@ -50,6 +50,7 @@ choices! {
         TransactionalId = "transactional-id",
         DelegationToken = "delegation-token",
         User = "user",
+        Subject = "subject",
     }
 
     /// What a quota limits.

@@ -23,6 +23,8 @@ choices! {
         Records = "records",
         /// A group lacks an offset that it has in the source.
         Groups = "groups",
+        /// A schema of the source's registry is missing or different.
+        Schemas = "schemas",
         /// Something could not be compared. This cannot be accepted.
         Unchecked = "unchecked",
     }

@@ -5,7 +5,7 @@ use rand::Rng as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{TENANT, qualified, split};
+use crate::suites::model::reference::{CONTEXT_CONFIG, TENANT, qualified, split};
 use crate::suites::model::world::{World, now, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -32,8 +32,12 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let option = at.map(|time| format!(" --at {time}")).unwrap_or_default();
     let (words, topic) =
         (format!("topic clone {source} {}{option}", split(&name).1), topic.clone());
+    let (source, subjects) = (source.clone(), state.subjects.clone());
     if !create_from_store(world, &words, &name, at)? {
         return Ok(Done::NotApplicable);
+    }
+    if topic.config(CONTEXT_CONFIG).is_empty() {
+        world.timeline.change().clone_subject(&subjects, &source, &name);
     }
     let clone = topic.copy(world.next_number());
     world.put_topic(&name, clone)?;

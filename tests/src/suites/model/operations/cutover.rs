@@ -32,6 +32,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if random.random_bool(0.5) {
         commit(&source.address, random, &name, &mut source.topic)?;
     }
+    source.register_schema()?;
     let offsets = source.topic.offsets.clone();
     // A command that is repeated after it lost its answer finds nothing to do.
     persist(|| {
@@ -41,6 +42,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let topic = Topic { is_linked: false, offsets, ..world.topic(&name)? };
     world.put_topic(&name, topic)?;
     delete_link(world)?;
+    persist(|| {
+        world.source.iter().try_for_each(|source| source.check_schemas(world.cluster.any()))
+    })?;
     world.compare()?;
     // Readers cannot tell whether a topic is linked, so a restore must not have to guess.
     world.snapshot()?;

@@ -32,6 +32,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         newest.filter(|_| is_deleted).cloned().with_context(|| format!("{answer:?}"))
     })?;
     world.has_deleted_tenant = true;
+    world.schema_ids.remove(TENANT);
     world.transactions.retain(|_, producer| producer.tenant != TENANT);
     complete(world, random, &erasure, Erased::Tenant)?;
     if random.random_bool(0.7) {

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Mismatch, Path};
+use crate::suites::model::reference::{Mismatch, Path, Seen};
 use crate::suites::model::world::{Node, World, persist, set};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -34,7 +34,8 @@ pub(super) fn follow(world: &mut World) -> Result<()> {
         world.replica = Some(node);
     }
     let compared = persist(|| {
-        let seen = world.ports.replica.address().observe()?;
+        let replica = world.ports.replica;
+        let seen = Seen { subjects: replica.subjects()?, ..replica.address().observe()? };
         Ok(world.reference().compare(&seen, Path::Replica).map_err(Mismatch::for_now)?)
     });
     compared.context("the read-only replica")

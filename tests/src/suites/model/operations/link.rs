@@ -8,13 +8,14 @@ use rand::Rng as _;
 use rand::rngs::SmallRng;
 use serde_json::Value;
 use strandline_client::LATEST;
+use strandline_harness::broker::BrokerOptions;
 use strandline_harness::http::get_ok;
 
 use super::transact::{PRODUCERS, draw_outcome};
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Mismatch, Outcome, Topic};
+use crate::suites::model::reference::{CONTEXT_CONFIG, Mismatch, Outcome, Topic};
 use crate::suites::model::world::{
-    Producer, Source, World, configs, draw_records, persist, pick_partition,
+    CONTEXT, Producer, Source, World, configs, draw_records, persist, pick_partition,
 };
 
 pub(super) const OPERATION: Operation =
@@ -38,12 +39,17 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         write_to_source(&mut source, random)?;
     }
     let (name, from) = (source.name.clone(), source.address.plain.clone());
+    let schemas = format!(
+        "--schema-registry http://{}/registry --schema-context {CONTEXT}",
+        source.registry.admin()
+    );
     world.source = Some(source);
     match linked {
         Some(false) => return Ok(Done::NotApplicable),
         Some(true) => follow_source(world)?,
         None => {
-            let words = format!("link create {LINK} --from {from} --topics {name} --groups *");
+            let words =
+                format!("link create {LINK} --from {from} --topics {name} --groups * {schemas}");
             persist(|| world.cluster.admin(&words)?.output())?;
             follow_source(world)?;
             // Readers cannot tell whether a topic is linked, so a restore must not have to guess.
@@ -69,7 +75,7 @@ pub(super) fn follow_source(world: &mut World) -> Result<()> {
     let mut topic = world.topic(name).unwrap_or_else(|_| {
         let mut topic = Topic { history, replicas: 3, is_linked: true, ..source.clone() };
         topic.is_original = false;
-        topic.configure(&configs(&[("remote.storage.enable", "true")]));
+        topic.configure(&configs(&[("remote.storage.enable", "true"), (CONTEXT_CONFIG, CONTEXT)]));
         topic
     });
     topic.logs.clone_from(&source.logs);
@@ -87,7 +93,7 @@ pub(super) fn follow_source(world: &mut World) -> Result<()> {
                 return Err(Mismatch::wrong("a lag of 0 is not true", detail).into());
             }
         }
-        Ok(())
+        world.source.iter().try_for_each(|source| source.check_schemas(world.cluster.any()))
     })?;
     world.compare()
 }
@@ -115,10 +121,13 @@ fn create_source(world: &World, random: &mut SmallRng) -> Result<Source> {
         Topic::new(0, random.random_range(1..=2), 1, all),
     );
     persist(|| address.create_topic(&name, &topic))?;
-    Ok(Source { address, name, topic, transaction: None })
+    let registry =
+        BrokerOptions::new(world.dir.join("source-registry")).allow_warnings().start()?;
+    Ok(Source { address, name, topic, transaction: None, registry, schemas: Vec::new() })
 }
 
 fn write_to_source(source: &mut Source, random: &mut SmallRng) -> Result<()> {
+    source.register_schema()?;
     for _ in 0..random.random_range(2..=4) {
         decide(source, draw_outcome(random))?;
         let is_transactional = random.random_bool(0.7);

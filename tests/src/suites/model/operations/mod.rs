@@ -42,6 +42,7 @@ mod restore;
 mod restore_copy;
 mod restore_tenant;
 mod rolling_restart;
+mod schema;
 mod snapshot;
 mod store_lost;
 mod store_outage;
@@ -92,6 +93,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     restore_tenant::OPERATION,
     apply::OPERATION,
     rolling_restart::OPERATION,
+    schema::OPERATION,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,

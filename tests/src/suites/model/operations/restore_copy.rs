@@ -92,7 +92,8 @@ pub(super) fn identify(
         persist(|| ports.check_locked_out())?;
         persist(|| ports.set_suspended(false))?;
     }
-    let observe = || anyhow::Ok(Seen { terms, ..ports.address().observe()? });
+    let observe =
+        || anyhow::Ok(Seen { terms, subjects: ports.subjects()?, ..ports.address().observe()? });
     let state = persist(|| Ok(window.identify(&observe()?, source)?));
     let state =
         state.with_context(|| format!("the restore reported {}", Value::from(rows.clone())))?;

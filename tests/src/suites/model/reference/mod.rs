@@ -4,6 +4,7 @@
 
 mod log;
 mod mismatch;
+mod schemas;
 mod seen;
 mod tenant;
 mod timeline;
@@ -12,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use self::log::{Log, Outcome, Record};
 pub(crate) use self::mismatch::Mismatch;
+pub(crate) use self::schemas::{CONTEXT_CONFIG, Subjects};
 pub(crate) use self::seen::{Read, Rights, Seen, SeenLog, SeenTopic};
 pub(crate) use self::tenant::{Erased, TENANT, Terms, is_tenants};
 pub(crate) use self::timeline::{Timeline, Window};
@@ -35,6 +37,7 @@ pub(crate) struct Reference {
     /// Who may read which topic: the user and the topic.
     pub(crate) acls: BTreeSet<(String, String)>,
     pub(crate) terms: Terms,
+    pub(crate) subjects: Subjects,
 }
 
 #[derive(Debug, Clone)]
@@ -81,6 +84,7 @@ impl Reference {
         let names: Vec<_> = self.served(path).map(|(name, _)| name).collect();
         Mismatch::unless_equal("other topics", "", &names, &seen.topics.keys().collect())?;
         Mismatch::unless_equal("other ACLs", "", &self.acls, &seen.acls)?;
+        Mismatch::unless_equal("other schemas", "", &self.subjects, &seen.subjects)?;
         if path != Path::Replica {
             Mismatch::unless_equal("other terms", TENANT, &self.terms, &seen.terms)?;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Configs, Offsets, Record, Terms};
+use super::{Configs, Offsets, Record, Subjects, Terms};
 
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
@@ -11,6 +11,7 @@ pub(crate) struct Seen {
     pub(crate) users: BTreeMap<String, Rights>,
     pub(crate) acls: BTreeSet<(String, String)>,
     pub(crate) terms: Terms,
+    pub(crate) subjects: Subjects,
 }
 
 /// The topics of one user.

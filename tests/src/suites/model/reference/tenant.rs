@@ -57,6 +57,7 @@ impl Reference {
         if matches!(erased, Erased::Tenant) {
             self.users.retain(|user| !is_tenants(user));
             self.acls.retain(|(user, _)| !is_tenants(user));
+            self.subjects.retain(|subject, _| !is_tenants(subject));
             self.terms = Terms::default();
         }
     }
@@ -70,6 +71,8 @@ impl Reference {
             let topic = Topic { offsets: topic.offsets.clone(), ..topic.copy(next_history()) };
             self.topics.insert(name.clone(), topic);
         }
+        self.subjects
+            .extend(former.subjects.clone().into_iter().filter(|(name, _)| is_tenants(name)));
         self.users.extend(former.users.iter().filter(|user| is_tenants(user)).cloned());
         self.acls.extend(former.acls.iter().filter(|(user, _)| is_tenants(user)).cloned());
     }

@@ -7,6 +7,7 @@ mod node;
 mod observer;
 mod producer;
 mod requests;
+mod schemas;
 mod session;
 mod source;
 mod tenant;
@@ -28,7 +29,7 @@ pub(crate) use self::observer::{GROUPS, TENANT_ADMIN};
 pub(crate) use self::producer::{Batch, Producer, draw_records};
 pub(crate) use self::requests::{TIMEOUT_MS, TOPIC, configs};
 pub(crate) use self::session::{Address, PASSWORD, Session, To, check};
-pub(crate) use self::source::{Kafka, Source};
+pub(crate) use self::source::{CONTEXT, Kafka, Source};
 pub(crate) use self::waiting::{TIMEOUT, now, past_now, persist};
 use super::reference::{Configs, Mismatch, Path, Reference, Timeline, Topic, qualified, split};
 
@@ -62,6 +63,8 @@ pub(crate) struct World {
     pub(crate) expects_errors: bool,
     /// If so, its name is no longer free for a tenant that exists only by name.
     pub(crate) has_deleted_tenant: bool,
+    /// The highest schema id that was ever given, by tenant.
+    pub(crate) schema_ids: BTreeMap<String, i64>,
     last_number: u64,
     trace: File,
 }
@@ -103,6 +106,7 @@ impl World {
             transactions: BTreeMap::new(),
             expects_errors: false,
             has_deleted_tenant: false,
+            schema_ids: BTreeMap::new(),
             last_number: 0,
         })
     }

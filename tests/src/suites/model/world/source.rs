@@ -3,10 +3,14 @@
 use std::path::Path;
 
 use anyhow::Result;
+use serde_json::Value;
 use strandline_harness::apache_kafka::ApacheKafka;
+use strandline_harness::broker::Broker;
 
-use super::{Address, Producer};
-use crate::suites::model::reference::Topic;
+use super::{Address, Ports, Producer};
+use crate::suites::admin::Api;
+use crate::suites::model::reference::{Mismatch, Topic};
+use crate::suites::registry::{Registry, record_schema};
 
 const SETTINGS: [(&str, &str); 3] = [
     ("offsets.topic.num.partitions", "1"),
@@ -25,6 +29,33 @@ pub(crate) struct Source {
     pub(crate) topic: Topic,
     /// The producer whose transaction is open.
     pub(crate) transaction: Option<Producer>,
+    /// Stands in for the source's schema registry, which Apache Kafka does not have.
+    pub(crate) registry: Broker,
+    /// What it has: each id with its schema.
+    pub(crate) schemas: Vec<(i64, Value)>,
+}
+
+/// The context that the link copies schemas into.
+pub(crate) const CONTEXT: &str = "old";
+
+impl Source {
+    pub(crate) fn register_schema(&mut self) -> Result<()> {
+        let schema = record_schema([1_000 + self.schemas.len() as u64]);
+        let id = Registry(Api::new(self.registry.admin()))
+            .register(&format!("{}-value", self.name), &schema)?;
+        self.schemas.push((id, schema));
+        Ok(())
+    }
+
+    /// Fails unless a cluster has all schemas of the source under their ids.
+    pub(crate) fn check_schemas(&self, copy: Ports) -> Result<()> {
+        for (id, schema) in &self.schemas {
+            let found =
+                copy.registry()?.get(&format!("/contexts/.{CONTEXT}/schemas/ids/{id}/schema"))?;
+            Mismatch::unless_equal("another schema", &id.to_string(), schema, &found)?;
+        }
+        Ok(())
+    }
 }
 
 impl Kafka {

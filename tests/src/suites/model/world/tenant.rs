@@ -13,7 +13,7 @@ use crate::suites::model::reference::{Mismatch, Seen, TENANT, Terms, is_tenants}
 impl Ports {
     /// Reads everything that the cluster of this broker has, with the tenant's terms.
     pub(crate) fn observe(self) -> Result<Seen> {
-        Ok(Seen { terms: self.terms()?, ..self.address().observe()? })
+        Ok(Seen { terms: self.terms()?, subjects: self.subjects()?, ..self.address().observe()? })
     }
 
     pub(crate) fn terms(self) -> Result<Terms> {

@@ -1,0 +1,53 @@
+//! The schema registry, as the user of a page may use it.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use strandline_registry::client::Client;
+use strandline_registry::{Caller, Decoder};
+
+use crate::command::Command;
+use crate::context::{ADMIN, Context};
+use crate::error::Error;
+
+impl Context<'_> {
+    pub(crate) fn registry(&self) -> Client {
+        Client::new(&self.api(), None)
+    }
+
+    /// Decodes the records of a topic with the schemas that the user may read.
+    pub(crate) fn decoder(&self, topic: &str) -> Decoder {
+        let (options, user) = (&self.console.options, self.user.clone());
+        let (tenant, topology) = (self.user.tenant.name(), options.usages.metadata.topology());
+        let config =
+            topology.topic_by_name(tenant, topic).map(|of| options.settings.topic(&of.configs));
+        let authorizer = Arc::clone(&options.authorizer);
+        let caller = Caller::new(user.tenant.clone(), move |operation, resource| {
+            let (principal, tenant, host) = (&user.principal, &user.tenant, user.host);
+            authorizer.check(
+                strandline_security::Caller { principal, tenant, host },
+                operation,
+                resource,
+            )
+        });
+        options.registry.decoder(
+            caller,
+            (tenant, topic),
+            config.as_ref().map_or("", |of| &of.schemas.context),
+        )
+    }
+
+    /// Names the admin port in a command for records that also needs schemas.
+    pub(crate) fn with_registry(&self, command: Command) -> Command {
+        command.optional("--admin", if self.host == ADMIN { "" } else { self.host })
+    }
+}
+
+impl From<strandline_registry::Error> for Error {
+    fn from(error: strandline_registry::Error) -> Self {
+        Self::new(
+            StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_REQUEST),
+            error.message,
+        )
+    }
+}

@@ -1,0 +1,194 @@
+//! JSON Schema, from draft 4 to 2020-12. A schema without `$schema` is of draft 7.
+
+mod compatibility;
+mod containers;
+mod graph;
+mod metered;
+mod scalars;
+
+use std::cell::Cell;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use jsonschema::{PatternOptions, Validator};
+use referencing::{Draft, Retrieve, Uri};
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use self::graph::Graph;
+use self::metered::{Metered, MeteredNode};
+use crate::error::refuse;
+use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, check_memory, deeper};
+use crate::ordered_json::Json;
+use crate::schema::{Texts, in_reference, json_too_large};
+use crate::wire::utf8;
+use crate::{Error, Result, Source};
+
+/// The address of a schema that has no `$id`. The library gives it the same one.
+const BASE_URI: &str = "json-schema:///";
+
+/// The memory of one compiled pattern: its limit, and an estimate of a usual one.
+const PATTERN_BYTES_MAX: usize = 1 << 20;
+const PATTERN_MEMORY: usize = 64 << 10;
+
+/// The steps that a pattern with look-around or back references may take on one string.
+const BACKTRACKS_MAX: usize = 100_000;
+
+/// The reads of values that validating a document may take: a base, and so many for each byte.
+const READS_BASE: usize = 20_000;
+const READS_PER_BYTE: usize = 256;
+
+/// The same for finding the reason of a refusal, which allocates for every read.
+const EXPLAINING_READS_MAX: usize = 50_000;
+
+/// Upper bounds for the memory of a parsed object, and of any value, in bytes.
+const OBJECT_MEMORY: usize = 700;
+const VALUE_MEMORY: usize = 150;
+
+/// An upper bound for the stack that the library takes for each schema that it is inside of.
+const STACK_PER_LEVEL: usize = 24 << 10;
+
+#[derive(Debug)]
+pub(crate) struct JsonSchema {
+    graph: Graph,
+    /// `None` only while it is dropped.
+    validator: Option<Validator<Metered>>,
+    title: Option<String>,
+}
+
+/// The documents of the references by name. It is the only source of other documents.
+#[derive(Clone)]
+struct References(Arc<HashMap<String, Value>>);
+
+impl JsonSchema {
+    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts)> {
+        let json = Json::parse(text)?;
+        let document = |source: &Source| {
+            let value = Json::parse(&source.text).map_err(in_reference(source))?.to_value();
+            Ok((source.name.clone(), value))
+        };
+        let references =
+            References(Arc::new(references.iter().map(document).collect::<Result<_>>()?));
+        let mut root = json.to_value();
+        let draft = match Draft::Draft7.detect(&root) {
+            Draft::Unknown => {
+                root.as_object_mut().and_then(|members| members.remove("$schema"));
+                Draft::Draft7
+            }
+            known => known,
+        };
+        let graph = Graph::build(&root, draft, references.clone())?;
+        let patterns = PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX);
+        let options = jsonschema::options_for::<Metered>()
+            .with_draft(draft)
+            .with_retriever(references)
+            .should_validate_formats(false)
+            .with_pattern_options(patterns.size_limit(PATTERN_BYTES_MAX));
+        let validator = with_levels(graph.nodes.len(), || options.build(&root))
+            .map_err(|error| Error::new(format!("at `#{}`: {error}", error.instance_path())))?;
+        let title = root["title"].as_str().map(str::to_owned);
+        let texts = Texts { canonical: json.to_string(), normalized: json.sorted().to_string() };
+        Ok((Self { graph, validator: Some(validator), title }, texts))
+    }
+
+    pub(crate) fn title(&self) -> Option<&str> {
+        self.title.as_deref()
+    }
+
+    pub(crate) fn pattern_memory(&self) -> usize {
+        self.graph.patterns.len() * PATTERN_MEMORY
+    }
+
+    pub(crate) fn validate(&self, body: &[u8]) -> Result<()> {
+        let (document, depth) = read_document(body)?;
+        let validator = self.validator.as_ref().expect("it is not being dropped");
+        with_levels((depth + 1) * self.graph.combination_depth, || {
+            let reads = Cell::new(READS_BASE + READS_PER_BYTE * body.len());
+            let is_valid = validator.is_valid(MeteredNode::new(&document, &reads));
+            if reads.get() == 0 {
+                refuse!("the record has too many combinations with the schema to be validated");
+            }
+            if is_valid {
+                return Ok(());
+            }
+            reads.set(EXPLAINING_READS_MAX);
+            match validator.validate(MeteredNode::new(&document, &reads)) {
+                Err(error) if reads.get() > 0 => {
+                    refuse!("at `#{}`: {}", error.instance_path(), error.masked())
+                }
+                _ => refuse!("the record does not match the schema"),
+            }
+        })
+    }
+
+    /// The document on one line. Its numbers and the order of its keys stay as they are.
+    pub(crate) fn decode(body: &[u8]) -> Result<String> {
+        if body.len() > JSON_BYTES_MAX {
+            return Err(json_too_large());
+        }
+        serde_json::from_slice::<IgnoredAny>(body).map_err(invalid_json)?;
+        Ok(utf8(body)?.trim().replace(['\r', '\n'], ""))
+    }
+}
+
+impl Drop for JsonSchema {
+    fn drop(&mut self) {
+        // The validator is as deep as the longest chain of `$ref`.
+        with_levels(self.graph.nodes.len(), || drop(self.validator.take()));
+    }
+}
+
+impl Retrieve for References {
+    fn retrieve(
+        &self,
+        uri: &Uri<String>,
+    ) -> Result<Value, Box<dyn std::error::Error + Send + Sync>> {
+        // A relative name was resolved against the address of the schema that has it.
+        let is_meant = |name: &str| {
+            let relative = name.trim_start_matches(['.', '/']).trim_end_matches('#');
+            uri.as_str()
+                .strip_suffix(relative)
+                .is_some_and(|base| base.is_empty() || base.ends_with('/'))
+        };
+        let found = self.0.iter().filter(|(name, _)| is_meant(name));
+        let found = found.max_by_key(|(name, _)| (name.len(), *name));
+        Ok(found.ok_or("the schema has no reference with this name")?.1.clone())
+    }
+}
+
+/// Runs `work` with the stack for so many levels of the library's recursion.
+fn with_levels<T>(levels: usize, work: impl FnOnce() -> T) -> T {
+    let bytes = (levels + 8) * STACK_PER_LEVEL;
+    stacker::maybe_grow(bytes, bytes + STACK_PER_LEVEL, work)
+}
+
+/// Parses a record that is JSON, unless it is nested too deeply or would take too much memory.
+/// Returns its depth too.
+pub(crate) fn read_document(bytes: &[u8]) -> Result<(Value, usize)> {
+    let (mut depth, mut deepest, mut memory) = (0, 0, bytes.len());
+    let (mut in_string, mut is_escaped) = (false, false);
+    for byte in bytes {
+        match byte {
+            _ if in_string => {
+                in_string = is_escaped || *byte != b'"';
+                is_escaped = !is_escaped && *byte == b'\\';
+            }
+            b'"' => in_string = true,
+            b'{' | b'[' => {
+                depth = deeper(depth)?;
+                deepest = deepest.max(depth);
+                memory += if *byte == b'{' { OBJECT_MEMORY } else { VALUE_MEMORY };
+            }
+            b'}' | b']' => depth = depth.saturating_sub(1),
+            b',' => memory += VALUE_MEMORY,
+            _ => {}
+        }
+    }
+    debug_assert!(deepest <= DEPTH_MAX);
+    check_memory(memory)?;
+    Ok((serde_json::from_slice(bytes).map_err(invalid_json)?, deepest))
+}
+
+fn invalid_json(error: serde_json::Error) -> Error {
+    Error::new(format!("invalid JSON: {error}"))
+}

@@ -1,0 +1,26 @@
+//! Avro, Protobuf and JSON Schema: parsing, canonical text, compatibility, and the conversion of
+//! records to and from JSON. This crate does no I/O, so a schema can never read a file or a URL.
+//!
+//! The entry point is [`Schema`]. [`Framed`] finds the id of the schema in a record.
+//!
+//! Schemas and records are untrusted. [`limits`] bounds the time, memory and stack that any of them
+//! can take.
+
+#![allow(missing_docs, reason = "the library of one binary, not of others")]
+
+mod avro;
+mod compatibility;
+mod error;
+mod json_schema;
+pub mod limits;
+mod ordered_json;
+mod protobuf;
+mod schema;
+mod text;
+mod wire;
+
+pub use compatibility::{Issue, Level, Policy};
+pub use error::{Error, Result};
+pub use schema::{Format, Schema, Source};
+pub use text::{Line, diff, readable};
+pub use wire::{Framed, Part, SchemaId};
