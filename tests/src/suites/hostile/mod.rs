@@ -182,10 +182,10 @@ fn withstands(
     attack: Attack,
     target: &mut Target,
 ) -> Result<()> {
-    resources::reset_peak(broker)?;
+    let code_bytes = resources::reset_peak(broker)?;
     let mut settle = || before.wait_until_back(broker);
     let latencies = Latencies::measure(run, name, attack, target, &mut settle)?;
-    let peak = resources::peak(broker)?;
+    let peak = resources::peak(broker, code_bytes)?;
     let (check, mib) = (resources::check_peak(peak), peak >> 20);
     run.check(format_args!("{name}: memory"), check);
     run.note(format_args!("{name:<44} peak {mib:>4} MiB, {latencies}"));

@@ -8,19 +8,23 @@ use strandline_harness::http::metric_sum;
 
 use super::MEMORY_BYTES;
 
-/// What the process may hold beyond the budget: code, stacks, allocator.
-const MEMORY_SLACK_BYTES: u64 = 64 << 20;
+/// What the process may hold beyond the budget, for stacks and the allocator. Its code does not
+/// count: how much of it is resident depends on the size of the build and on the page cache.
+const MEMORY_SLACK_BYTES: u64 = 22 << 20;
 
 /// Makes the kernel forget the peak of resident memory, so that each attack has its own.
-pub(super) fn reset_peak(broker: &mut Broker) -> Result<()> {
+/// Returns the resident bytes of code.
+pub(super) fn reset_peak(broker: &mut Broker) -> Result<u64> {
     let path = format!("/proc/{}/clear_refs", broker.process().pid());
-    std::fs::write(path, "5").context("failed to reset the peak of resident memory")
+    std::fs::write(path, "5").context("failed to reset the peak of resident memory")?;
+    broker.process().status_bytes("RssFile")
 }
 
-/// The peak of resident memory in bytes.
-pub(super) fn peak(broker: &mut Broker) -> Result<u64> {
-    let peak = broker.process().status_bytes("VmHWM");
-    peak.context("the broker is gone")
+/// The peak of resident memory without code, in bytes. The kernel may have dropped code since the
+/// peak, so `code_before` counts if it is more.
+pub(super) fn peak(broker: &mut Broker, code_before: u64) -> Result<u64> {
+    let peak = broker.process().status_bytes("VmHWM").context("the broker is gone")?;
+    Ok(peak.saturating_sub(broker.process().status_bytes("RssFile")?.max(code_before)))
 }
 
 /// Whether a peak is within what is allowed.
