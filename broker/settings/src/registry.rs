@@ -255,9 +255,18 @@ mod tests {
         let own: Vec<_> =
             TOPIC.iter().filter(|s| !kafka.iter().any(|(n, _)| *n == s.name)).collect();
         let own: Vec<_> = own.iter().map(|s| s.name).collect();
-        let is_for_schemas =
-            |name: &&str| name.starts_with("schema.") || name.starts_with("confluent.");
-        let own: Vec<_> = own.into_iter().filter(|name| !is_for_schemas(name)).collect();
-        assert_eq!(own, ["link.name", "tier.local.copy", "tier.seal.max.age"]);
+        let expected = [
+            "link.name",
+            "tier.local.copy",
+            "tier.seal.max.age",
+            "schema.validation",
+            "schema.key.validation",
+            "confluent.key.schema.validation",
+            "confluent.key.subject.name.strategy",
+            "confluent.value.schema.validation",
+            "confluent.value.subject.name.strategy",
+            "confluent.schema.validation.context.name",
+        ];
+        assert_eq!(own, expected);
     }
 }

@@ -1,5 +1,5 @@
 //! Avro. Its canonical text and its compatibility rules are those of Apache Avro's Java library,
-//! which `tests/avro_oracle.rs` compares them with.
+//! which the suite `registry` compares them with.
 
 mod compatibility;
 mod decimal;
