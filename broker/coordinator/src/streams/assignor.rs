@@ -1,6 +1,7 @@
 //! The sticky assignor: a pure function from members and tasks to targets. Active tasks are spread evenly and stay where they
 //! are if they can. One that has to move waits at its member until a warm-up has copied its state.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_protocol::codec::StrBytes;
@@ -18,7 +19,12 @@ pub(super) struct Assignor<'a> {
     pub(super) options: &'a StreamsOptions,
     pub(super) members: Vec<&'a Member>,
     pub(super) is_caught_up: &'a dyn Fn(&Member, &Task) -> bool,
+    pub(super) on_disk: OnDisk<'a>,
 }
+
+/// The offsets of the state that each process has reported, by process id. Its members share the
+/// state directory, which outlives them.
+pub(super) type OnDisk<'a> = BTreeMap<&'a StrBytes, BTreeMap<&'a Task, i64>>;
 
 /// The members that have each task in their target.
 type Holders<'a> = BTreeMap<&'a Task, Vec<usize>>;
@@ -47,7 +53,8 @@ impl Assignor<'_> {
             let from = before[&task];
             // Without an owner or a copy there is no state that could be used meanwhile.
             let has_state = owners.contains_key(&task)
-                || copies.get(&task).is_some_and(|copies| copies.contains(&from));
+                || copies.get(&task).is_some_and(|copies| copies.contains(&from))
+                || self.offset_on_disk(from, &task).is_some();
             let waits = has_state && self.needs_warmup(&task, from, to);
             targets[if waits { from } else { to }].insert(task.clone(), Role::Active);
             waiting.extend(waits.then_some((task, to)));
@@ -61,7 +68,8 @@ impl Assignor<'_> {
         targets
     }
 
-    /// Leaves tasks with their owners. Others go to a member with a copy, or to the one with the fewest tasks.
+    /// Leaves tasks with their owners. Others go to a member with a copy, then to one with the
+    /// newest state on its disk, and otherwise to the one with the fewest tasks.
     fn place(&self, owners: &BTreeMap<&Task, usize>, copies: &Holders<'_>) -> Vec<BTreeSet<Task>> {
         let mut planned = vec![BTreeSet::new(); self.members.len()];
         let mut homeless = Vec::new();
@@ -77,6 +85,13 @@ impl Assignor<'_> {
                 None => homeless.push(task),
             }
         }
+        let reporters = self.reporters();
+        homeless.retain(|task| {
+            let rank =
+                |at: &&usize| (Reverse(self.offset_on_disk(**at, task)), planned[**at].len());
+            let best = reporters.get(task).and_then(|members| members.iter().min_by_key(rank));
+            best.map(|at| planned[*at].insert(task.clone())).is_none()
+        });
         let mut loads = loads(&planned);
         for task in homeless {
             if let Some((load, at)) = loads.pop_first() {
@@ -85,6 +100,25 @@ impl Assignor<'_> {
             }
         }
         planned
+    }
+
+    /// The members whose process has state of each task on its disk.
+    fn reporters(&self) -> Holders<'_> {
+        let mut reporters = Holders::new();
+        for (member, at) in self.members.iter().zip(0..) {
+            for task in self.tasks_on_disk(member) {
+                reporters.entry(task).or_default().push(at);
+            }
+        }
+        reporters
+    }
+
+    fn tasks_on_disk(&self, member: &Member) -> impl Iterator<Item = &Task> {
+        self.on_disk.get(&member.process_id).into_iter().flat_map(BTreeMap::keys).copied()
+    }
+
+    fn offset_on_disk(&self, at: usize, task: &Task) -> Option<i64> {
+        self.on_disk.get(&self.members[at].process_id)?.get(task).copied()
     }
 
     /// Moves tasks from the fullest member to the emptiest, until they differ by one at most.
@@ -115,13 +149,13 @@ impl Assignor<'_> {
     }
 
     /// The copies that a member has, the most useful ones first.
-    fn copies_of<'m>(&self, member: &'m Member) -> Vec<&'m Task> {
+    fn copies_of<'m>(&'m self, member: &'m Member) -> Vec<&'m Task> {
         let mut copies: Vec<_> =
             member.target.iter().filter(|(_, r)| **r != Role::Active).collect();
         copies.sort_by_key(|(task, role)| {
             (!(self.is_caught_up)(member, task), **role != Role::Warmup)
         });
-        copies.into_iter().map(|(task, _)| task).collect()
+        copies.into_iter().map(|(task, _)| task).chain(self.tasks_on_disk(member)).collect()
     }
 
     fn needs_warmup(&self, task: &Task, from: usize, to: usize) -> bool {

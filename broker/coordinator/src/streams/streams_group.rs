@@ -9,7 +9,7 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::streams_group_heartbeat_request::Topology;
 
-use super::assignor::Assignor;
+use super::assignor::{Assignor, OnDisk};
 use super::member::{Member, Session};
 use super::options::StreamsOptions;
 use super::tasks::{Role, Task, Tasks};
@@ -223,13 +223,32 @@ impl StreamsGroup {
             self.sessions.get(&member.member_id).is_some_and(|s| s.is_caught_up(task, options, now))
         };
         let members: Vec<&Member> = self.members.values().collect();
-        let targets = Assignor { topology, options, members, is_caught_up: &is_caught_up }.assign();
+        let on_disk = self.on_disk();
+        let targets =
+            Assignor { topology, options, members, on_disk, is_caught_up: &is_caught_up }.assign();
         let members: Vec<Member> = self.members.values().cloned().collect();
         for (member, target) in members.into_iter().zip(targets) {
             self.note_warmups(&member.member_id, &target, now);
             self.put(Member { target, ..member });
         }
         (self.assignment_epoch, self.unsaved.is_new) = (self.epoch, true);
+    }
+
+    fn on_disk(&self) -> OnDisk<'_> {
+        let mut on_disk = OnDisk::new();
+        for (id, member) in &self.members {
+            let reported = self.sessions.get(id).and_then(|session| session.offsets.as_ref());
+            // A negative offset is unknown.
+            let known = reported
+                .into_iter()
+                .flatten()
+                .filter(|(task, offset)| **offset >= 0 && self.configured.is_stateful(task));
+            on_disk
+                .entry(&member.process_id)
+                .or_default()
+                .extend(known.map(|(task, offset)| (task, *offset)));
+        }
+        on_disk
     }
 
     pub(super) fn note_warmups(&mut self, member_id: &StrBytes, target: &Tasks, now: Duration) {

@@ -272,3 +272,36 @@ fn a_task_with_an_unknown_end_moves_once_its_copy_stops_advancing() {
     world.settle(false);
     assert_eq!(world.count(2, Role::Active), before + 2);
 }
+
+#[test]
+fn after_a_full_restart_tasks_return_to_the_newest_state_on_disk() {
+    let mut world = World::new();
+    let initial_delay = Duration::from_secs(3);
+    world.group.set_options(StreamsOptions { initial_delay, ..world.group.options.clone() });
+    // Each client with the partitions and offsets in its state directory.
+    let disks = [(0, [(0, 900), (3, 900)]), (2, [(1, 900), (3, 10)]), (4, [(2, 900), (4, 900)])];
+    for (number, disk) in disks {
+        let offset =
+            |(partition, offset)| TaskOffset { subtopology_id: "1".into(), partition, offset };
+        let join = StreamsGroupHeartbeatRequest {
+            rebalance_timeout_ms: 1000,
+            topology: Some(topology()),
+            process_id: Some((number / 2).to_string().into()),
+            task_offsets: Some(disk.map(offset).into()),
+            active_tasks: Some(Vec::new()),
+            standby_tasks: Some(Vec::new()),
+            warmup_tasks: Some(Vec::new()),
+            ..Default::default()
+        };
+        assert_eq!(world.send(number, join).response.error_code, 0);
+    }
+    world.group.rebalance(initial_delay, &AllTopics, false);
+    let stateful = world.group.members.values().map(|member| {
+        let tasks = member
+            .target
+            .iter()
+            .filter(|((id, _), role)| id.as_str() == "1" && **role == Role::Active);
+        tasks.map(|((_, partition), _)| *partition).collect()
+    });
+    assert_eq!(stateful.collect::<Vec<Vec<_>>>(), [vec![0, 3], vec![1], vec![2, 4]]);
+}
