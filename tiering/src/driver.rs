@@ -548,11 +548,12 @@ impl TierDriver {
         let Some(first) = partition.segments.first() else {
             return Ok(());
         };
-        let segments: Vec<RetainedSegment> = partition.retained().collect();
+        let now_ms = self.clock.unix_millis();
+        let segments = partition.retained_locally(now_ms);
         let scan = RetentionScan::local(
             &partition.retention,
             segments.iter().map(|segment| segment.size_bytes).sum(),
-            Some(self.clock.unix_millis()),
+            Some(now_ms),
             self.tier.tiered_end_offset(tp),
         );
         let Some(below) = crate::retention::start_after_retention(scan, segments) else {

@@ -25,6 +25,10 @@ impl SegmentSource for SealedSegment {
         if info.max_timestamp >= 0 { info.max_timestamp } else { info.created_ms }
     }
 
+    fn created_ms(&self) -> Option<i64> {
+        Some(self.info().created_ms)
+    }
+
     fn leader_epochs(&self) -> Vec<EpochStart> {
         let epochs = Self::leader_epochs(self).into_iter();
         epochs

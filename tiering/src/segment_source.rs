@@ -33,6 +33,10 @@ pub trait SegmentSource: Send + Sync {
     fn size_bytes(&self) -> u64;
     /// Largest record timestamp in milliseconds, -1 if there is none.
     fn max_timestamp(&self) -> i64;
+    /// When its first batch was appended, in milliseconds, if it is a segment of a local log.
+    fn created_ms(&self) -> Option<i64> {
+        None
+    }
     /// Leader epochs of the log that concern the range, by start offset; the first may begin before
     /// the range.
     fn leader_epochs(&self) -> Vec<EpochStart>;

@@ -92,6 +92,20 @@ impl LedPartition {
         });
         sealed.chain(self.active)
     }
+
+    /// The same for local retention. A segment with a timestamp in the future ages from its
+    /// creation, or one record would keep it and all later segments on the disk.
+    pub(crate) fn retained_locally(&self, now_ms: i64) -> Vec<RetainedSegment> {
+        let mut retained: Vec<_> = self.retained().collect();
+        for (retained, segment) in retained.iter_mut().zip(&self.segments) {
+            if retained.max_timestamp > now_ms
+                && let Some(created_ms) = segment.created_ms()
+            {
+                retained.max_timestamp = created_ms;
+            }
+        }
+        retained
+    }
 }
 
 impl std::fmt::Debug for LedPartition {
