@@ -71,22 +71,23 @@ fn read_source(
     };
     let mut builder = ObjectBuilder::new(identity, facts);
     let (mut pieces, mut gathered) = (Vec::new(), 0);
-    for batches in source.batches() {
-        let batches = batches.map_err(unreadable)?;
-        let mut batches = builder.push(batches)?;
-        while gathered + batches.len() >= part_bytes {
-            pieces.push(batches.split_to(part_bytes - gathered));
+    let mut add = |mut bytes: Bytes| {
+        while gathered + bytes.len() > part_bytes {
+            pieces.extend((gathered < part_bytes).then(|| bytes.split_to(part_bytes - gathered)));
             let full = Part { pieces: std::mem::take(&mut pieces), last: false };
             parts.blocking_send(full).map_err(|_| TierError::Closed)?;
             gathered = 0;
         }
-        gathered += batches.len();
-        if !batches.is_empty() {
-            pieces.push(batches);
-        }
+        gathered += bytes.len();
+        pieces.extend((!bytes.is_empty()).then_some(bytes));
+        Ok::<_, TierError>(())
+    };
+    for batches in source.batches() {
+        add(builder.push(batches.map_err(unreadable)?)?)?;
     }
     let built = builder.finish()?;
-    pieces.extend(built.end.iter().filter(|part| !part.is_empty()).cloned());
+    // The footer is split too: Cloudflare R2 rejects a last part that is larger than the others.
+    built.end.iter().cloned().try_for_each(add)?;
     parts.blocking_send(Part { pieces, last: true }).map_err(|_| TierError::Closed)?;
     Ok(built)
 }

@@ -138,3 +138,22 @@ async fn nothing_is_borrowed_after_a_timeout() {
     uploaded.unwrap();
     assert_eq!(gate.peak(), 2);
 }
+
+/// Cloudflare R2 requires this.
+#[tokio::test]
+async fn the_footer_does_not_make_the_last_part_larger_than_the_others() {
+    let log = TestLog::random(&mut rng(2), 30, Shape::default());
+    let segment = log.segment(0, log.end_offset);
+    let part_bytes = segment.size_bytes() as usize / 2 + 1;
+    let parts = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&parts);
+    let plan: Arc<FaultPlan> = Arc::new(move |_, operation, _| {
+        counted.fetch_add(usize::from(operation == Operation::PutPart), Ordering::SeqCst);
+        None
+    });
+    let store = Arc::new(FaultStore::new(Arc::new(InMemory::new()), plan));
+    let options = TierOptions { put_bytes_max: 1, part_bytes, ..options() };
+    let fixture = Fixture::over(store, MemoryLog::new(), options);
+    let bytes = fixture.tier.upload(tp(0), 0, segment).await.unwrap().entry.object_bytes as usize;
+    assert_eq!(parts.load(Ordering::SeqCst), bytes.div_ceil(part_bytes));
+}
