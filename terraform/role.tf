@@ -26,25 +26,33 @@ resource "aws_iam_role_policy" "broker" {
         Effect = "Allow"
         Action = [
           "s3:ListBucket",
-          # For erasures.
+          # For erasures, the removal of tails, and `tier cost`.
           "s3:ListBucketVersions",
           "s3:ListBucketMultipartUploads",
+          # For the daily check of the bucket.
+          "s3:GetBucketAcl",
           "s3:GetBucketObjectLockConfiguration",
+          "s3:GetBucketPolicy",
+          "s3:GetBucketPublicAccessBlock",
+          "s3:GetBucketVersioning",
+          "s3:GetEncryptionConfiguration",
+          "s3:GetIntelligentTieringConfiguration",
+          "s3:GetLifecycleConfiguration",
         ]
         Resource = [aws_s3_bucket.history.arn]
       },
       {
         Effect   = "Allow"
-        Action   = ["s3:GetObject", "s3:PutObject"]
+        Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"]
         Resource = ["${aws_s3_bucket.history.arn}/cluster/*"]
       },
       {
         Effect   = "Allow"
-        Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
+        Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"]
         Resource = ["${aws_s3_bucket.history.arn}/tier/*"]
       },
-      # An erasure deletes old versions too. Without this, it reports that it is blocked, and stolen
-      # credentials of a broker cannot destroy the old versions.
+      # An erasure deletes old versions too. If you allow s3:DeleteObjectVersion only for
+      # `tier/*.tail`, it waits until they expire, and stolen credentials cannot destroy segments.
       {
         Effect   = "Allow"
         Action   = ["s3:GetObjectVersion", "s3:DeleteObjectVersion"]

@@ -48,8 +48,8 @@ use self::metrics::{
 };
 pub use self::start_error::StartError;
 use strandline_backup::{
-    Drills, FollowedManifests, LineageCheck, RestorePoints, StoredTopics, TierMove, UNFINISHED,
-    check_directory,
+    BucketWatch, Drills, FollowedManifests, LineageCheck, RestorePoints, StoredTopics, TierMove,
+    UNFINISHED, check_directory,
 };
 use strandline_link::Links;
 use strandline_metrics::Metrics;
@@ -107,6 +107,7 @@ struct AdminServices {
     tier_move: Arc<OnceLock<Arc<TierMove>>>,
     stored_topics: Arc<OnceLock<StoredTopics>>,
     drills: Arc<OnceLock<Arc<Drills>>>,
+    bucket: Arc<OnceLock<Arc<BucketWatch>>>,
     lineage: Arc<OnceLock<Arc<LineageCheck>>>,
     links: Arc<OnceLock<Links>>,
     usage_counters: Arc<OnceLock<Arc<strandline_metering::Counters>>>,

@@ -25,10 +25,12 @@ use bytes::Bytes;
 use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload};
+use strandline_bucket::Version;
 use strandline_protocol::{TopicPartition, Uuid};
 
 pub use self::catalog::Catalog;
 pub use self::erasures::Erasures;
+pub(crate) use self::erasures::{ENTRY_BYTES_MAX, decode_erasure};
 pub use self::name::{BackupKind, BackupObject};
 use crate::checksum::Crc32c;
 use crate::error::TierError;
@@ -47,7 +49,7 @@ const DIRECTORY_BYTES_MAX: usize = 64 << 20;
 const POINT_BYTES_MAX: usize = 1 << 30;
 
 /// Upper bound of the owner object.
-const OWNER_BYTES_MAX: u64 = 64 << 10;
+pub(crate) const OWNER_BYTES_MAX: u64 = 64 << 10;
 
 /// The batches that go into one tail object.
 #[derive(Debug, Default)]
@@ -163,13 +165,21 @@ impl BackupStore {
     }
 
     fn parse(&self, meta: ObjectMeta) -> Option<BackupObject> {
-        let (store_id, name) = {
-            let rest = meta.location.as_ref().strip_prefix(self.prefix().as_ref())?;
-            rest.strip_prefix('/')?.split_once('/')?
-        };
-        let object = self.object(store_id.parse().ok()?, name)?;
+        let object = self.object_at(meta.location.as_ref())?;
         let modified_ms = meta.last_modified.timestamp_millis();
         Some(BackupObject { bytes: meta.size, modified_ms, ..object })
+    }
+
+    /// The object that reads one version in a bucket.
+    pub(crate) fn version_of(&self, of: &Version) -> Option<BackupObject> {
+        let (bytes, modified_ms, version) = (of.bytes, of.written_ms, Some(of.id.clone()));
+        Some(BackupObject { bytes, modified_ms, version, ..self.object_at(&of.key)? })
+    }
+
+    fn object_at(&self, key: &str) -> Option<BackupObject> {
+        let rest = key.strip_prefix(self.prefix().as_ref())?;
+        let (store_id, name) = rest.strip_prefix('/')?.split_once('/')?;
+        self.object(store_id.parse().ok()?, name)
     }
 
     /// The object with a [name](BackupObject::name) in a life, without its length. `None` for
@@ -240,7 +250,11 @@ impl BackupStore {
     }
 
     /// Reads a part of an object, or of the old version that it stands for.
-    async fn read(&self, object: &BackupObject, range: Range<u64>) -> Result<Bytes, TierError> {
+    pub(crate) async fn read(
+        &self,
+        object: &BackupObject,
+        range: Range<u64>,
+    ) -> Result<Bytes, TierError> {
         let key = &object.key;
         if object.version.is_none() || range.is_empty() {
             let read = get_exact(self.store.as_ref(), key, range, usize::MAX).await?;

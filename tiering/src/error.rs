@@ -59,13 +59,20 @@ pub enum StoreFaultClass {
     PermissionDenied,
     /// The response was shorter than the requested range, or was cut off.
     Truncated,
+    /// The object is in a storage class from which it has to be restored first.
+    Archived,
+    /// The KMS key of the bucket is disabled, or may not be used.
+    EncryptionKey,
+    /// The identity service of Google or Azure did not issue a token. That is usual in the first
+    /// seconds of a pod.
+    NoToken,
     /// Anything else.
     Other,
 }
 
 impl StoreFaultClass {
     /// All classes, for metrics that show zeroes.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 19] = [
         Self::CredentialsMissing,
         Self::CredentialsWrong,
         Self::AccessDenied,
@@ -81,6 +88,9 @@ impl StoreFaultClass {
         Self::StoreFull,
         Self::PermissionDenied,
         Self::Truncated,
+        Self::Archived,
+        Self::EncryptionKey,
+        Self::NoToken,
         Self::Other,
     ];
 
@@ -102,6 +112,9 @@ impl StoreFaultClass {
             Self::StoreFull => "store_full",
             Self::PermissionDenied => "permission_denied",
             Self::Truncated => "truncated",
+            Self::Archived => "archived",
+            Self::EncryptionKey => "encryption_key",
+            Self::NoToken => "no_token",
             Self::Other => "other",
         }
     }
@@ -114,7 +127,7 @@ impl StoreFaultClass {
     /// True if the same request may succeed later, with nothing changed.
     pub fn is_outage(self) -> bool {
         self.is_unresponsive()
-            || matches!(self, Self::SlowDown | Self::ServerError | Self::Truncated)
+            || matches!(self, Self::SlowDown | Self::ServerError | Self::Truncated | Self::NoToken)
     }
 
     /// True if an operator has to change something before it can work.
@@ -127,6 +140,7 @@ impl StoreFaultClass {
                 | Self::BucketMissing
                 | Self::WrongRegion
                 | Self::ClockSkew
+                | Self::EncryptionKey
                 | Self::PermissionDenied
         )
     }
@@ -299,6 +313,12 @@ pub enum TierError {
     Closed,
 }
 
+impl From<strandline_bucket::BucketError> for TierError {
+    fn from(error: strandline_bucket::BucketError) -> Self {
+        Self::Invalid(error.to_string())
+    }
+}
+
 impl TierError {
     /// Builds a corruption error.
     pub fn corrupt(
@@ -339,15 +359,16 @@ impl TierError {
     /// True if the cause is the store or its ownership, so that the error lasts until that is
     /// fixed.
     pub(crate) fn is_about_store(&self) -> bool {
-        matches!(
-            self,
-            Self::Store(_)
-                | Self::PrefixOwned { .. }
-                | Self::PrefixInUse { .. }
-                | Self::StoreReplaced { .. }
-                | Self::StoreAhead
-                | Self::ObjectMissing { .. }
-        )
+        !self.is_archived()
+            && matches!(
+                self,
+                Self::Store(_)
+                    | Self::PrefixOwned { .. }
+                    | Self::PrefixInUse { .. }
+                    | Self::StoreReplaced { .. }
+                    | Self::StoreAhead
+                    | Self::ObjectMissing { .. }
+            )
     }
 
     /// The class of the store failure, if that is what happened.
@@ -356,6 +377,11 @@ impl TierError {
             Self::Store(fault) => Some(fault.class),
             _ => None,
         }
+    }
+
+    /// True if an object exists, but is archived. The rest of the store is not affected.
+    pub fn is_archived(&self) -> bool {
+        self.store_class() == Some(StoreFaultClass::Archived)
     }
 
     /// One word for what went wrong, to tell causes apart.
@@ -446,7 +472,8 @@ fn explain_store(fault: &StoreFault) -> String {
         }
         StoreFaultClass::AccessDenied => {
             "the credentials lack a permission: allow GetObject, PutObject, DeleteObject, \
-             AbortMultipartUpload and ListBucket on the bucket and prefix"
+             AbortMultipartUpload and ListBucket on the bucket and prefix (Google: Storage Object \
+             User; Azure: Storage Blob Data Contributor)"
         }
         StoreFaultClass::BucketMissing => {
             "the bucket does not exist: create it, or correct its name"
@@ -480,6 +507,18 @@ fn explain_store(fault: &StoreFault) -> String {
         StoreFaultClass::Truncated => {
             "the object store's response was truncated; the request is retried"
         }
+        StoreFaultClass::Archived => {
+            "the object is archived, and cannot be read until you restore it to another storage \
+             class; `strandline tier check` names the rule that archives objects"
+        }
+        StoreFaultClass::EncryptionKey => {
+            "the bucket's KMS key cannot be used: enable it, and allow kms:GenerateDataKey and \
+             kms:Decrypt"
+        }
+        StoreFaultClass::NoToken => {
+            "no access token was issued: give the pod or machine an identity, or set \
+             GOOGLE_APPLICATION_CREDENTIALS for gs:// or AZURE_STORAGE_ACCOUNT_KEY for az://"
+        }
         StoreFaultClass::Other => "the object store returned an unexpected response",
     };
     format!("failed to {} {}: {advice} ({detail})", fault.operation, fault.key)
@@ -491,7 +530,8 @@ fn root_cause(error: &dyn std::error::Error) -> String {
     while let Some(source) = last.source() {
         last = source;
     }
-    let mut text = last.to_string();
+    // Azure indents its XML.
+    let mut text = last.to_string().lines().map(str::trim).collect::<Vec<_>>().join(" ");
     if text.len() > 300 {
         let mut end = 300;
         while !text.is_char_boundary(end) {

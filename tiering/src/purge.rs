@@ -9,6 +9,7 @@
 
 use std::collections::HashSet;
 use std::path::{Path as FilePath, PathBuf};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -28,6 +29,10 @@ use crate::tier::Tier;
 
 /// Number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 16;
+
+/// How long after the request of an erasure a broker may still have put its records into a tail,
+/// with a wide margin for clocks. It matters only for tails that cannot be read.
+const LATE_TAILS_MS: i64 = 3_600_000;
 
 /// Why a purge has not finished.
 #[derive(Debug, Error)]
@@ -54,7 +59,7 @@ impl From<TierError> for PurgeError {
 impl From<BucketError> for PurgeError {
     fn from(error: BucketError) -> Self {
         match error {
-            BucketError::Failed { .. } => Self::Store(TierError::Invalid(error.to_string())),
+            BucketError::Failed { .. } => Self::Store(error.into()),
             _ => Self::Blocked(error.to_string()),
         }
     }
@@ -67,22 +72,30 @@ pub struct Purge<'a> {
     backup: BackupStore,
     keys: Keys,
     /// Of a bucket.
-    versions: Option<Versions>,
+    versions: Option<Arc<dyn Versions>>,
     /// Of a store in a file system.
     dir: Option<PathBuf>,
     /// The files of unfinished tail uploads that were in `dir` at the beginning.
     staged: Vec<PathBuf>,
     /// Tails and their old versions that have none of the records.
     clean: HashSet<(Path, Option<String>)>,
+    /// Tails that were created later have none of the records.
+    last_tail_ms: i64,
+    /// An object that may have records, and that this round has found soft-deleted.
+    soft_deleted: Option<String>,
 }
 
 impl<'a> Purge<'a> {
-    /// Begins the purge of `tier`, which is at `location`. Before the first round, the caller waits
-    /// for the uploads that are running now.
+    /// Begins the purge of `tier`, which is at `location`, for an erasure of the time `requested_ms`.
+    /// Before the first round, the caller waits for the uploads that are running now.
     ///
     /// # Errors
     /// If a directory cannot be read.
-    pub async fn begin(tier: &'a Tier, location: &StoreLocation) -> Result<Self, PurgeError> {
+    pub async fn begin(
+        tier: &'a Tier,
+        location: &StoreLocation,
+        requested_ms: i64,
+    ) -> Result<Self, PurgeError> {
         let backup = tier.backup();
         let (dir, staged) = match location {
             StoreLocation::Directory(dir) => {
@@ -92,8 +105,19 @@ impl<'a> Purge<'a> {
             _ => (None, Vec::new()),
         };
         let (keys, versions) = (Keys::new(backup.cluster_id()), open_versions(location).boxed());
-        let versions = versions.await;
-        Ok(Self { tier, backup, keys, versions, dir, staged, clean: HashSet::new() })
+        let versions = versions.await?;
+        let last_tail_ms = requested_ms.saturating_add(LATE_TAILS_MS);
+        Ok(Self {
+            tier,
+            backup,
+            keys,
+            versions,
+            dir,
+            staged,
+            clean: HashSet::new(),
+            last_tail_ms,
+            soft_deleted: None,
+        })
     }
 
     /// The deleted restore points that a bucket still has as old versions.
@@ -105,7 +129,8 @@ impl<'a> Purge<'a> {
         while let Some(from) = next {
             let listed;
             (listed, next) = self.old_backup(from, BackupKind::RestorePoint).await?;
-            points.extend(listed.into_iter().map(|(point, _)| point));
+            let readable = listed.into_iter().filter(|(_, version)| !version.is_soft_deleted);
+            points.extend(readable.map(|(point, _)| point));
         }
         Ok(points)
     }
@@ -126,9 +151,13 @@ impl<'a> Purge<'a> {
             found += self.delete_versions(*topic_id).boxed().await?;
         }
         found += self.delete_old_tails(topics).boxed().await?;
-        match damaged {
-            None => Ok(found > 0),
-            Some(key) => Err(PurgeError::Blocked(format!(
+        match (damaged, self.soft_deleted.take()) {
+            (None, Some(key)) if found == 0 => Err(PurgeError::Blocked(format!(
+                "the bucket's soft delete still keeps `{key}`: the erasure completes when that \
+                 retention has passed"
+            ))),
+            (None, _) => Ok(found > 0),
+            (Some(key), _) => Err(PurgeError::Blocked(format!(
                 "the tail object `{key}` is damaged and may have such records: delete it, because \
                  no restore can use it"
             ))),
@@ -240,8 +269,8 @@ impl<'a> Purge<'a> {
         Ok(found)
     }
 
-    async fn delete_versions(&self, topic_id: Uuid) -> Result<usize, PurgeError> {
-        let Some(versions) = &self.versions else {
+    async fn delete_versions(&mut self, topic_id: Uuid) -> Result<usize, PurgeError> {
+        let Some(versions) = self.versions.clone() else {
             return Ok(0);
         };
         let (prefix, mut found) = (format!("{}/", self.keys.topic(topic_id)), 0);
@@ -250,6 +279,9 @@ impl<'a> Purge<'a> {
             let (mut next, mut has_markers) = (Some(Position::default()), false);
             while let Some(from) = next {
                 let mut page = versions.list(&prefix, from).await?;
+                if let Some(kept) = page.versions.extract_if(.., |of| of.is_soft_deleted).last() {
+                    self.soft_deleted = Some(kept.key);
+                }
                 has_markers |= page.versions.iter().any(|version| version.is_marker);
                 page.versions.retain(|version| version.is_marker == are_markers);
                 found += self.delete_all(&page.versions).await?;
@@ -266,8 +298,13 @@ impl<'a> Purge<'a> {
     async fn delete_old_tails(&mut self, topics: &HashSet<Uuid>) -> Result<usize, PurgeError> {
         let (mut found, mut next) = (0, Some(Position::default()));
         while let Some(from) = next {
-            let listed;
+            let mut listed;
             (listed, next) = self.old_backup(from, BackupKind::Tail).await?;
+            for (tail, kept) in listed.extract_if(.., |(_, of)| of.is_soft_deleted) {
+                if tail.created_ms <= self.last_tail_ms {
+                    self.soft_deleted = Some(kept.key);
+                }
+            }
             let (tails, versions): (Vec<_>, Vec<_>) = listed.into_iter().unzip();
             let contents = self.inspect(&tails, topics).await?;
             let versions = versions.into_iter().zip(contents);
@@ -291,9 +328,7 @@ impl<'a> Purge<'a> {
         let page = versions.list(&prefix, from).await?;
         let old = page.versions.into_iter().filter(|of| !of.is_latest && !of.is_marker);
         let old = old.filter_map(|old| {
-            let (store_id, name) = old.key.strip_prefix(&prefix)?.split_once('/')?;
-            let object = self.backup.object(store_id.parse().ok()?, name)?;
-            let object = BackupObject { bytes: old.bytes, version: Some(old.id.clone()), ..object };
+            let object = self.backup.version_of(&old)?;
             (object.kind == kind).then_some((object, old))
         });
         Ok((old.collect(), page.next))

@@ -4,6 +4,9 @@
 //! Each object has a fixed time within the interval, derived from its id. The scrub therefore needs
 //! no state, its load is even, and a restart does not reset it. A damaged object is uploaded again
 //! from the local log if its records are still there.
+//!
+//! Of an object in a cheaper storage class, only the length is checked. A read would be billed, and
+//! Intelligent-Tiering or Autoclass would move the object back to the most expensive class.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,6 +18,9 @@ use tokio::sync::watch;
 
 use crate::driver::TierHost;
 use crate::error::{ErrorKind, TierError};
+use crate::format::SegmentEntry;
+use crate::object::Keys;
+use crate::store::CurrentBucket;
 use crate::tier::Tier;
 
 /// The interval has this many steps, each between [`STEP_MIN`] and [`STEP_MAX`].
@@ -25,37 +31,48 @@ const STEP_MAX: Duration = Duration::from_secs(3_600);
 /// Bytes per second that are read at most.
 const BYTES_PER_SECOND_MAX: u64 = 32 << 20;
 
+/// How often, and which objects, a [`Scrubber`] reads.
+#[derive(Debug)]
+pub struct ScrubOptions {
+    /// Each object is checked once in this time; never if it is zero.
+    pub interval: Duration,
+    /// The age from which objects are in a cheaper class, or are left unread to get there.
+    pub cold_age: Option<Duration>,
+    /// Knows the class that an object has now.
+    pub bucket: Arc<CurrentBucket>,
+}
+
 /// Checks the objects of the partitions that a broker leads.
 pub struct Scrubber {
     tier: Arc<Tier>,
     host: Arc<dyn TierHost>,
     clock: Arc<dyn Clock>,
-    interval: Duration,
+    options: ScrubOptions,
 }
 
 impl std::fmt::Debug for Scrubber {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Scrubber").field("interval", &self.interval).finish_non_exhaustive()
+        f.debug_struct("Scrubber").field("options", &self.options).finish_non_exhaustive()
     }
 }
 
 impl Scrubber {
-    /// Checks each object once per `interval`; never if that is zero.
+    /// For the partitions of `host`.
     pub fn new(
         tier: Arc<Tier>,
         host: Arc<dyn TierHost>,
         clock: Arc<dyn Clock>,
-        interval: Duration,
+        options: ScrubOptions,
     ) -> Self {
-        Self { tier, host, clock, interval }
+        Self { tier, host, clock, options }
     }
 
     /// Runs until `stop` is true or its sender is dropped.
     pub async fn run(self, mut stop: watch::Receiver<bool>) {
-        if self.interval.is_zero() {
+        if self.options.interval.is_zero() {
             return;
         }
-        let step = (self.interval / STEPS_PER_INTERVAL).clamp(STEP_MIN, STEP_MAX);
+        let step = (self.options.interval / STEPS_PER_INTERVAL).clamp(STEP_MIN, STEP_MAX);
         let mut done_ms = self.clock.unix_millis();
         loop {
             tokio::select! {
@@ -76,7 +93,7 @@ impl Scrubber {
 
     /// Checks the objects whose time is after `from_ms` and not after `to_ms`.
     async fn pass(&self, from_ms: i64, to_ms: i64) -> Result<(), TierError> {
-        let period = i64::try_from(self.interval.as_millis()).unwrap_or(i64::MAX);
+        let period = i64::try_from(self.options.interval.as_millis()).unwrap_or(i64::MAX);
         for tp in self.host.partitions() {
             if self.host.partition(tp).is_some_and(|partition| partition.is_led()) {
                 self.scrub(tp, |id| is_due(id, period, from_ms, to_ms)).await?;
@@ -94,18 +111,40 @@ impl Scrubber {
         while let Some(entries) = pages.next().await? {
             referenced.extend(entries.iter().map(|entry| entry.object_id));
             for entry in entries.iter().filter(|entry| is_due(&entry.object_id)) {
-                match self.tier.verify(tp, entry).await {
+                match self.check(tp, entry).await {
                     // `verify` has recorded and logged the damage, which triggers a re-upload.
                     Err(error) if error.kind() == ErrorKind::Corrupt => {}
-                    verified => verified?,
+                    Err(error) if error.is_archived() => self.tier.report(Some(tp), &error),
+                    checked => checked?,
                 }
-                let bytes = u64::try_from(entry.object_bytes).unwrap_or(0);
-                tokio::time::sleep(Duration::from_millis(bytes * 1_000 / BYTES_PER_SECOND_MAX))
-                    .await;
             }
         }
         self.tier.forget_replaced_damage(tp, &referenced);
         Ok(())
+    }
+
+    async fn check(&self, tp: TopicPartition, entry: &SegmentEntry) -> Result<(), TierError> {
+        if self.is_cold(tp, entry).await {
+            match self.tier.check_length(tp, entry).await {
+                Err(error) if error.kind() == ErrorKind::Corrupt => {}
+                checked => return checked,
+            }
+        }
+        let verified = self.tier.verify(tp, entry).await;
+        let bytes = u64::try_from(entry.object_bytes).unwrap_or(0);
+        tokio::time::sleep(Duration::from_millis(bytes * 1_000 / BYTES_PER_SECOND_MAX)).await;
+        verified
+    }
+
+    async fn is_cold(&self, tp: TopicPartition, entry: &SegmentEntry) -> bool {
+        let key = Keys::new(self.tier.options().cluster_id).object(tp, entry);
+        let age = self.clock.unix_millis().saturating_sub(entry.created_at_ms);
+        let age = Duration::from_millis(u64::try_from(age).unwrap_or(0));
+        match self.options.bucket.current(&key).await {
+            // The read of an archived object fails at no cost, and tells the operator.
+            Some(version) if version.class.is_some() => !version.is_archived,
+            _ => self.options.cold_age.is_some_and(|cold| age >= cold),
+        }
     }
 }
 

@@ -288,7 +288,9 @@ impl Tier {
             return;
         }
         let what = error.explain();
-        if error.kind() == ErrorKind::Misconfigured {
+        if error.is_archived() {
+            tracing::warn!(tp, "{what}");
+        } else if error.kind() == ErrorKind::Misconfigured {
             tracing::error!(tp, "tiering is blocked until an operator fixes this: {what}");
         } else {
             tracing::warn!(tp, "tiering is interrupted: {what}");

@@ -31,7 +31,7 @@ use crate::store::deadline::DeadlineStore;
 use crate::store::{Bucket, StoreLocation, StoreOptions, get_all, open_store};
 
 const INCOMPLETE: &str = "incomplete";
-const MOVED: &str = "moved";
+pub(crate) const MOVED: &str = "moved";
 
 /// Maximum size of the two marker objects and of the owner object.
 const NOTE_BYTES_MAX: u64 = 64 << 10;
@@ -93,7 +93,7 @@ pub async fn open_new(
             ));
         }
         StoreLocation::Directory(_) => {}
-        StoreLocation::S3 { .. } => {
+        StoreLocation::Bucket(_) => {
             let bucket = Bucket::new(location.clone(), options.clone(), create_bucket);
             if create_bucket {
                 Box::pin(bucket.create()).await?;

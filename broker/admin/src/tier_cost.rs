@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_admin_api::types::{Prices, TopicCost};
+use strandline_admin_api::types::{Prices, StoredKind, TopicCost};
 
 pub const GIGABYTE: f64 = 1e9;
 const MONTH: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -26,6 +26,18 @@ pub fn priced(topic: TopicCost, prices: &Prices, retention: Option<Duration>) ->
         storage_with_retention: retention.map(|retention| kept(retention) * prices.storage),
         ..topic
     }
+}
+
+/// The monthly cost of the requests for tails or restore points, of which `per_hour` are written.
+pub fn backup_requests(kind: StoredKind, per_hour: u64, prices: &Prices) -> f64 {
+    // The approximate requests in the life of one object. Listings cost as much as writes.
+    let (puts, gets) = match kind {
+        StoredKind::Tails => (2.0, 2.0),
+        StoredKind::RestorePoints => (13.0, 4.0),
+        _ => return 0.0,
+    };
+    let per_month = per_hour as f64 * MONTH.as_secs_f64() / 3_600.0;
+    per_month * (puts * prices.put + gets * prices.get) / 1_000.0
 }
 
 #[cfg(test)]

@@ -17,7 +17,10 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_tiering::{BackupObject, Catalog, Erasures, Garbage, TailRange, TierError};
+use strandline_tiering::store::CurrentBucket;
+use strandline_tiering::{
+    BackupKind, BackupObject, Catalog, Erasures, Garbage, TailRange, TierError,
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{RestorePointError, is_damage};
@@ -41,6 +44,7 @@ const CONCURRENT_PARTITIONS: usize = 8;
 #[derive(Debug)]
 pub struct Collection {
     service: Arc<StoreService>,
+    bucket: Arc<CurrentBucket>,
     retention: Duration,
     /// What only saves requests, and is forgotten when another broker becomes the controller.
     known: Known,
@@ -70,9 +74,9 @@ struct Known {
 impl Collection {
     /// Waits for the brokers through `service`.
     #[must_use]
-    pub fn new(service: Arc<StoreService>) -> Self {
+    pub fn new(service: Arc<StoreService>, bucket: Arc<CurrentBucket>) -> Self {
         let retention = service.tier.options().trash_retention;
-        Self { service, retention, known: Known::default() }
+        Self { service, bucket, retention, known: Known::default() }
     }
 
     /// Makes a pass every `interval` while this broker is the controller, until `stop` is
@@ -274,6 +278,14 @@ impl Collection {
             if !self.service.tier.collector().delete_backup(&objects).await? {
                 return Ok(());
             }
+            // Every record is written to a tail once, so their old versions would double the bill,
+            // and their markers would slow down every listing (ADR 0022).
+            let tails = objects.into_iter().filter(|object| object.kind == BackupKind::Tail);
+            let tails: Vec<_> = tails.map(|tail| tail.key).collect();
+            if let Err(error) = self.bucket.remove_versions(&tails).boxed().await {
+                // The check of the bucket warns of a missing right or a lock.
+                tracing::debug!("deleted tails stay as old versions: {error}");
+            }
         }
         self.known.collected_for = catalog.points().to_vec();
         Ok(())
@@ -291,8 +303,7 @@ impl Collection {
         objects.retain(|object| match lives.contains(&object.store_id) {
             true => {
                 let ranges = ranges.get(&object.key).map_or(&[][..], Vec::as_slice);
-                object.kind == strandline_tiering::BackupKind::Tail
-                    && !roots.needs_tail(object, ranges)
+                object.kind == BackupKind::Tail && !roots.needs_tail(object, ranges)
             }
             // The life has not made its first point yet, or its last one has expired.
             false => object.store_id != own && expiry_ms(object.modified_ms, self.retention) <= now,

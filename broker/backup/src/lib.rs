@@ -15,9 +15,11 @@
 //! it can be restored, and [`LineageCheck`] that the cluster is not older than it.
 
 mod admission;
+mod bucket_watch;
 mod cluster_copy;
 mod collection;
 mod comparison;
+mod completeness;
 mod deleted_tails;
 mod drill;
 mod erased_topics;
@@ -47,7 +49,9 @@ mod transactions;
 mod verification;
 
 pub use admission::Admission;
+pub use bucket_watch::{BucketWatch, transitions};
 pub use collection::Collection;
+pub use completeness::Completeness;
 pub use drill::{DrillWatch, Drills};
 pub use error::{RestoreError, RestorePointError};
 pub use lineage::LineageCheck;

@@ -150,7 +150,7 @@ impl StoreEraser {
         }
         let place = self.place().await?;
         let location = self.locator.locations().current.parse()?;
-        let mut purge = Purge::begin(&service.tier, &location).await?;
+        let mut purge = Purge::begin(&service.tier, &location, erasure.requested_ms).await?;
         // Clones, drills and another leader's purge end; then the uploads of tails do.
         service.wait_for_operations().await?;
         service.wait_for_uploads().await?;

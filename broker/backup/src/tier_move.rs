@@ -124,8 +124,12 @@ impl TierMove {
         let _one = self.working.lock().await;
         let (location, state) = (parse(url)?, self.state().await);
         let url = location.to_string();
-        if !self.metadata.topology().supports_backup() {
-            let text = "not all brokers support moving the object store: run `strandline cluster upgrade \
+        let needs_level_4 = matches!(&location, StoreLocation::Bucket(bucket) if !bucket.is_s3());
+        let topology = self.metadata.topology();
+        if !topology.supports_backup()
+            || needs_level_4 && topology.level < strandline_metadata::level::FOURTH
+        {
+            let text = "not all brokers support this move of the object store: run `strandline cluster upgrade \
                  --finalize` first";
             return Err(TierMoveError::Invalid(text.to_owned()));
         }
@@ -149,11 +153,6 @@ impl TierMove {
     ) -> Result<(), TierMoveError> {
         self.tier.claim().await?;
         let (old, new) = (self.locator.locations().current, location.to_string());
-        let is_within = |inner: &str, outer: &str| {
-            inner
-                .strip_prefix(outer.trim_end_matches('/'))
-                .is_some_and(|rest| rest.starts_with('/'))
-        };
         if is_within(&new, &old) || is_within(&old, &new) {
             // Deleting the old prefix would also delete the new one.
             return Err(TierMoveError::Invalid(format!(
@@ -255,9 +254,17 @@ fn parse(url: &str) -> Result<StoreLocation, TierMoveError> {
     }
     match url.parse()? {
         StoreLocation::Directory(dir) if dir.is_relative() => invalid(format!(
-            "`{url}` is neither s3://BUCKET/PREFIX nor an absolute path that all brokers can \
+            "`{url}` is neither the URL of a bucket nor an absolute path that all brokers can \
              access"
         )),
         location => Ok(location),
     }
+}
+
+/// Whether one location is below another one in the same store.
+fn is_within(inner: &str, outer: &str) -> bool {
+    let [(inner, inner_query), (outer, outer_query)] =
+        [inner, outer].map(|url| url.split_once('?').unwrap_or((url, "")));
+    let rest = inner.strip_prefix(outer.trim_end_matches('/'));
+    inner_query == outer_query && rest.is_some_and(|rest| rest.starts_with('/'))
 }

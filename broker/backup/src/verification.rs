@@ -52,7 +52,8 @@ fn at(
     error: &TierError,
 ) -> Damage {
     let topic = topic.map_or_else(|| "-".to_owned(), qualified_name);
-    Damage { topic, partition, start, end, reason: error.to_string() }
+    let reason = if error.is_archived() { error.explain() } else { error.to_string() };
+    Damage { topic, partition, start, end, reason }
 }
 
 impl Verification {
@@ -84,7 +85,7 @@ impl Verification {
                 while let Some((verified, entry)) = verified.next().await {
                     let damage = match verified {
                         Err(_) if service.metadata.topology().is_erased(&tp.topic_id) => continue,
-                        Err(error) if error.kind() == ErrorKind::Corrupt => {
+                        Err(error) if error.kind() == ErrorKind::Corrupt || error.is_archived() => {
                             let offsets = (entry.base_offset, entry.end_offset);
                             vec![at(Some(&topic), tp.partition, offsets, &error)]
                         }

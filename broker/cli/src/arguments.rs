@@ -38,7 +38,7 @@ pub(super) use self::restore::Restore;
 pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
 pub(super) use self::tenant::{Plan, PlanCommand, Tenant, TenantCommand};
 pub(super) use self::tenant_restore::TenantRestore;
-pub(super) use self::tier::{Tier, TierCommand};
+pub(super) use self::tier::{Approval, Bucket, Tier, TierCommand, TierRecover, TierSetup};
 pub(super) use self::usage::{TenantUsage, UsageFormat, UsageRows};
 use super::record_format::RecordFormat;
 use super::timestamp::timestamp;
@@ -221,7 +221,7 @@ pub(super) struct Dev {
     /// Keep all data in a temporary directory that is deleted when the broker stops
     #[arg(long, conflicts_with_all = ["data", "reset"])]
     pub(super) ephemeral: bool,
-    /// Object store: a directory, or s3://bucket/prefix?endpoint=URL [default: DATA/tier]
+    /// Object store: a directory, or a URL with s3://, gs:// or az:// [default: DATA/tier]
     #[arg(long, value_name = "DIR-or-URL")]
     pub(super) tier: Option<String>,
     /// Override a setting by its Kafka or Strandline name, e.g. num.partitions=4
@@ -262,7 +262,7 @@ pub(super) struct Server {
     /// never writes to it
     #[arg(long)]
     pub(super) read_only: bool,
-    /// Object store for --read-only: a directory, or s3://bucket/prefix?endpoint=URL [default:
+    /// Object store for --read-only: a directory, or a URL with s3://, gs:// or az:// [default:
     /// tier.url]
     #[arg(long, value_name = "DIR-or-URL", requires = "read_only")]
     pub(super) from: Option<String>,

@@ -56,9 +56,12 @@ mod tenant_restore;
 mod tenant_usage;
 mod text_file;
 mod tier;
+mod tier_bucket;
 mod tier_cat;
 mod tier_cost;
 mod tier_drill;
+mod tier_recover;
+mod tier_setup;
 mod topic;
 mod user;
 

@@ -183,7 +183,7 @@ async fn copy(restore: &Restore, original: Arc<dyn ObjectStore>) -> Result<()> {
     }
 }
 
-fn explained(error: strandline_tiering::TierError) -> anyhow::Error {
+pub(super) fn explained(error: strandline_tiering::TierError) -> anyhow::Error {
     anyhow::Error::msg(error.explain())
 }
 

@@ -15,7 +15,7 @@ use super::answer::check_partition;
 use super::arguments::{Bootstrap, DataFormat, Tier, TierCommand};
 use super::operation::{Interrupt, follow};
 use super::output::{changed, line, note, table};
-use super::{home, tier_cat, tier_cost, tier_drill};
+use super::{home, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover, tier_setup};
 
 const OBJECT_COLUMNS: [&str; 7] = ["TOPIC", "PARTITION", "USE", "START", "END", "BYTES", "KEY"];
 
@@ -40,6 +40,9 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         TierCommand::Cost { retention, admin } => {
             tier_cost::run(&AdminPort::new(admin, config)?, format, retention).await
         }
+        TierCommand::Setup(setup) => Box::pin(tier_setup::run(setup, format)).await,
+        TierCommand::Check(bucket) => Box::pin(tier_bucket::check(&bucket, format)).await,
+        TierCommand::Recover(recover) => Box::pin(tier_recover::run(recover, format)).await,
         TierCommand::Adopt { execute, admin } => {
             adopt(&AdminPort::new(admin, config)?, execute).await
         }
@@ -87,8 +90,8 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
     table(format, &["TOPIC", "PARTITION", "START", "END", "DAMAGE"], &rows.collect::<Vec<_>>())?;
     bail!(
         "{} of {objects} objects are damaged. The broker uploads them again if it leads the \
-         partition and still has the records; otherwise restore them from a version of the \
-         bucket, or discard them with `strandline topic repair`",
+         partition and still has the records; otherwise try `strandline tier recover`, or \
+         discard them with `strandline topic repair`. Archived objects only need to be restored",
         found.damaged
     );
 }

@@ -16,6 +16,7 @@ use strandline_tiering::{
 use super::arguments::DataFormat;
 use super::consume::Printer;
 use super::output::note;
+use super::restore::explained;
 
 pub(super) async fn run(object: &str, format: DataFormat, verbose: bool) -> Result<()> {
     let (folder, name) = split(object);
@@ -40,7 +41,7 @@ pub(super) async fn run(object: &str, format: DataFormat, verbose: bool) -> Resu
 /// The folder or prefix of an object, and its name there.
 fn split(object: &str) -> (String, &str) {
     let (place, query) = match object.split_once('?') {
-        Some((place, query)) if object.starts_with("s3://") => (place, format!("?{query}")),
+        Some((place, query)) if place.contains("://") => (place, format!("?{query}")),
         _ => (object, String::new()),
     };
     match place.rsplit_once('/') {
@@ -64,7 +65,7 @@ async fn erasures(folder: &StoreLocation) -> Result<Erasures, TierError> {
     };
     match &mut root {
         StoreLocation::Directory(dir) => parent.clone_into(dir),
-        StoreLocation::S3 { prefix, .. } => *prefix = parent.to_string_lossy().into_owned(),
+        StoreLocation::Bucket(bucket) => bucket.prefix = parent.to_string_lossy().into_owned(),
         StoreLocation::Memory => {}
     }
     let clock = Arc::new(SystemClock::default());
@@ -113,10 +114,6 @@ async fn print_tail(
         printer.print(range.partition, range.start_offset, &Records::from(batches)).await?;
     }
     Ok(())
-}
-
-fn explained(error: TierError) -> anyhow::Error {
-    anyhow::Error::msg(error.explain())
 }
 
 #[cfg(test)]

@@ -5,7 +5,9 @@ use std::time::Duration;
 use anyhow::Result;
 use serde_json::{Value, json};
 use strandline_admin::tier_cost::GIGABYTE;
-use strandline_admin_api::types::ListCosts;
+use strandline_admin_api::types::{
+    Footprint, GetFootprint, GetPrices, ListCosts, StoredKind, TopicCost,
+};
 
 use super::admin::AdminPort;
 use super::arguments::DataFormat;
@@ -18,13 +20,24 @@ pub(super) async fn run(
 ) -> Result<()> {
     let retention_ms = retention.map(|time| i64::try_from(time.as_millis())).transpose()?;
     let retention_ms = retention_ms.map(i64::unsigned_abs);
-    let topics = admin.all(ListCosts { retention_ms, ..Default::default() }).await?;
+    let mut costs = admin.all(ListCosts { retention_ms, ..Default::default() }).await?;
+    let footprint = match admin.call(GetFootprint {}).await {
+        // A read-only replica, or a user who may not see the whole cluster.
+        Err(problem) if problem.status < 500 => {
+            let uncounted = vec![format!("only the segments of topics are counted: {problem}")];
+            Footprint { items: Vec::new(), uncounted }
+        }
+        footprint => footprint?,
+    };
+    let price = admin.call(GetPrices {}).await?.storage;
+    costs.extend(beside_topics(&costs, &footprint, price));
     let mut columns = vec!["TOPIC", "GB", "GB-PER-MONTH", "STORAGE", "REQUESTS", "TOTAL"];
     columns.extend(retention.map(|_| "TOTAL-WITH-RETENTION"));
     let (mut rows, mut all) = (Vec::new(), [0.0; 4]);
-    for cost in &topics {
+    for cost in &costs {
         let total = cost.storage + cost.requests;
-        let changed = cost.storage_with_retention.map(|storage| storage + cost.requests);
+        let changed =
+            retention.map(|_| cost.storage_with_retention.unwrap_or(cost.storage) + cost.requests);
         let sums = [cost.storage, cost.requests, total, changed.unwrap_or(0.0)];
         all.iter_mut().zip(sums).for_each(|(all, sum)| *all += sum);
         let mut row = vec![
@@ -44,14 +57,40 @@ pub(super) async fn run(
         let other = retention
             .map_or_else(String::new, |_| format!("; {changed:.2} with the other retention"));
         note(format!(
-            "all topics: {total:.2} a month, {storage:.2} for storage and {requests:.2} for requests{other}"
+            "in total: {total:.2} a month, {storage:.2} for storage and {requests:.2} for requests{other}"
         ));
     }
+    footprint.uncounted.iter().for_each(|reason| note(format!("The bill is higher: {reason}")));
     Ok(())
+}
+
+/// The rows that, together with `topics`, add up to the whole store. Their names have parentheses,
+/// which no topic has. `price` is that of the standard class, at which the topics are priced.
+fn beside_topics(topics: &[TopicCost], footprint: &Footprint, price: f64) -> Vec<TopicCost> {
+    let named = |name: &str| TopicCost { topic: format!("({name})"), ..TopicCost::default() };
+    let standard = |bytes: u64| bytes as f64 / GIGABYTE * price;
+    let mut rows = Vec::new();
+    for items in footprint.items.chunk_by(|one, other| one.kind == other.kind) {
+        let bytes: u64 = items.iter().map(|item| item.bytes).sum();
+        let (name, bytes) = match items[0].kind {
+            StoredKind::Segments => (
+                "other-segments",
+                bytes.saturating_sub(topics.iter().map(|topic| topic.bytes).sum()),
+            ),
+            kind => (kind.word(), bytes),
+        };
+        let requests = items.iter().map(|item| item.requests).sum();
+        rows.push(TopicCost { bytes, storage: standard(bytes), requests, ..named(name) });
+    }
+    let classed = footprint.items.iter().filter(|item| item.class.is_some());
+    let saved =
+        classed.map(|item| item.storage - standard(item.bytes)).reduce(|sum, one| sum + one);
+    rows.extend(saved.map(|storage| TopicCost { storage, ..named("storage-classes") }));
+    rows
 }
 
 /// Keeps four decimals for amounts below 1, and two otherwise.
 fn rounded(number: f64) -> Value {
-    let digits = if number < 1.0 { 10_000.0 } else { 100.0 };
+    let digits = if number.abs() < 1.0 { 10_000.0 } else { 100.0 };
     json!((number * digits).round() / digits)
 }

@@ -49,6 +49,7 @@ mod schema_validation;
 pub mod security_settings;
 pub mod setting;
 mod settings;
+mod storage_classes;
 mod throttled_replicas;
 mod topic_config;
 pub mod topic_settings;

@@ -79,7 +79,7 @@ fn errors_have_file_line_and_suggestion() {
         ("auto.create.topics.enable = 1", "expected true or false, found integer"),
         ("listeners = \"9092\"", "expected NAME://HOST:PORT"),
         ("listeners = [1]", "expected a list of strings"),
-        ("tier.url = \"gs://x\"", "gs:// is not supported"),
+        ("tier.url = \"ftp://x\"", "ftp:// is not supported"),
         ("tier.url = \"s3:///prefix\"", "the bucket is missing"),
         (
             "log.dirs = \"a\"\ndata.dir = \"b\"",

@@ -9,6 +9,7 @@ use super::destinations::DESTINATIONS;
 use super::listeners::{ADDRESS, split_host_port};
 use super::machine::Machine;
 use super::setting::{Fallback, Unit, settings};
+use super::storage_classes::{CLASS_AGES, CLASS_PRICES};
 use super::validator::Validator;
 use super::value::Value;
 
@@ -41,25 +42,27 @@ fn replication_connections(machine: &Machine) -> Value {
 }
 
 const TIER_URL_RULE: Validator = Validator::Rule(
-    "a directory, file:///DIR, s3://BUCKET/PREFIX?endpoint=URL&region=R, or memory",
+    "a directory, file:///DIR, s3://BUCKET/PREFIX?endpoint=URL&region=R, gs://BUCKET/PREFIX, \
+     az://CONTAINER/PREFIX?account=NAME, or memory",
     |value| match value {
         Value::Text(text) if text.is_empty() => Err("must not be empty".to_owned()),
         Value::Text(text) => match text.split_once("://") {
-            Some(("s3", rest)) if rest.is_empty() || rest.starts_with(['/', '?']) => {
-                Err("the bucket is missing: s3://BUCKET/PREFIX".to_owned())
+            Some((scheme @ ("s3" | "gs" | "az"), rest))
+                if rest.is_empty() || rest.starts_with(['/', '?']) =>
+            {
+                Err(format!("the bucket is missing: {scheme}://BUCKET/PREFIX"))
             }
-            None | Some(("s3" | "file", _)) => Ok(()),
+            None | Some(("s3" | "gs" | "az" | "file", _)) => Ok(()),
             Some((scheme, _)) => {
-                Err(format!("{scheme}:// is not supported: use s3:// or a directory"))
+                Err(format!("{scheme}:// is not supported: use s3://, gs://, az:// or a directory"))
             }
         },
         _ => Ok(()),
     },
 );
 
-const JOIN_RULE: Validator = Validator::Rule(
-    "HOST:PORT,... or one s3://BUCKET/PREFIX?endpoint=URL&region=R or file:///DIR",
-    |value| match value {
+const JOIN_RULE: Validator =
+    Validator::Rule("HOST:PORT,... or one URL as in tier.url", |value| match value {
         Value::List(items) if items.len() == 1 && items[0].contains("://") => {
             TIER_URL_RULE.check(&Value::Text(items[0].clone()))
         }
@@ -67,8 +70,7 @@ const JOIN_RULE: Validator = Validator::Rule(
             split_host_port(item).map(drop).map_err(|e| format!("{item}: {e}"))
         }),
         _ => Ok(()),
-    },
-);
+    });
 
 const PRICE: Validator = Validator::BetweenDouble(0.0, 1_000_000.0);
 
@@ -322,11 +324,12 @@ settings! {
         };
     OTLP_ENDPOINT: Option<String> = BrokerStatic "otlp.endpoint",
         "An OpenTelemetry collector that accepts OTLP over HTTP, such as http://localhost:4318. \
-         It gets the metrics of the broker and its clients, and traces of slow requests." {
+         It gets the metrics of the broker and its clients, and traces of slow requests. If \
+         not set, the variables OTEL_EXPORTER_OTLP_* apply." {
             validator: HTTP_URL,
         };
     OTLP_HEADERS: Option<Secret> = BrokerStatic "otlp.headers",
-        "Headers for the collector, as NAME=VALUE,NAME=VALUE." {
+        "Headers for the collector, as NAME=VALUE,NAME=VALUE. Values may be percent-encoded." {
             sensitive: true,
         };
     OTLP_INTERVAL: Duration = BrokerStatic "otlp.interval",
@@ -378,8 +381,16 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(0),
         };
+    TIER_CHECK_INTERVAL: Duration = BrokerStatic "tier.check.interval",
+        "Time between two checks of the bucket's configuration, whose problems `strandline status` \
+         shows. While it has problems, it is checked every ten minutes. 0 means never." {
+            default: Fallback::Text("86400000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
     TIER_CREATE_BUCKET: bool = BrokerStatic "tier.create.bucket",
-        "Whether the buckets of tier.url and cluster.join are created if they do not exist." {
+        "Whether the buckets of tier.url and cluster.join are created if they do not exist. \
+         Those of Google are not." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };
@@ -403,6 +414,12 @@ settings! {
             default: Fallback::Text("3600000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
+        };
+    TIER_PRICE_CLASSES: Vec<String> = BrokerStatic "tier.price.classes",
+        "The price of a gigabyte for a month in each storage class, for `strandline tier cost`. \
+         Classes that are not listed cost tier.price.storage." {
+            default: Fallback::Text("STANDARD_IA:0.0125,ONEZONE_IA:0.01,GLACIER_IR:0.004"),
+            validator: CLASS_PRICES,
         };
     TIER_PRICE_GET: f64 = BrokerStatic "tier.price.get",
         "The price of 1,000 read requests to the object store, for `strandline tier cost`. The \
@@ -447,6 +464,13 @@ settings! {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1_000),
         };
+    TIER_STORAGE_CLASS: Vec<String> = BrokerStatic "tier.storage.class",
+        "The storage classes of objects by age, such as STANDARD_IA:30d,GLACIER_IR:90d. A \
+         lifecycle rule of the bucket moves the objects: `strandline tier setup` creates it for \
+         S3, and brokers warn if it is missing. The scrub does not read objects of these ages." {
+            default: Fallback::Text(""),
+            validator: CLASS_AGES,
+        };
     TIER_TAIL_INTERVAL: Duration = BrokerStatic "tier.tail.interval",
         "Maximum time until new records of tiered topics are backed up to the object store for a \
          restore. Segments are uploaded later, when they are sealed. A read-only replica polls \
@@ -470,8 +494,8 @@ settings! {
             validator: Validator::Between(64 << 20, 64 << 30),
         };
     TIER_URL: Option<String> = BrokerStatic "tier.url",
-        "The object store for sealed segments: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=R. \
-         Credentials come from the usual AWS variables and profiles. Without it there is no tiering; dev \
+        "The object store for sealed segments: a directory, or a bucket of S3, Google or Azure. \
+         Credentials come from the cloud's usual variables, files and identities. Without it there is no tiering; dev \
          uses a directory in its data directory." {
             validator: TIER_URL_RULE,
         };

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use strandline_admin_api::{Code, Result};
-use strandline_backup::{Drills, LineageCheck, RestorePoints, StoredTopics, TierMove};
+use strandline_backup::{BucketWatch, Drills, LineageCheck, RestorePoints, StoredTopics, TierMove};
 use strandline_console::Console;
 use strandline_link::Links;
 use strandline_metadata::Metadata;
@@ -84,6 +84,7 @@ pub struct AdminState {
     pub tier_move: Arc<OnceLock<Arc<TierMove>>>,
     pub stored_topics: Arc<OnceLock<StoredTopics>>,
     pub drills: Arc<OnceLock<Arc<Drills>>>,
+    pub bucket: Arc<OnceLock<Arc<BucketWatch>>>,
     pub lineage: Arc<OnceLock<Arc<LineageCheck>>>,
     /// These are empty until the broker serves clients.
     pub forwarding: OnceLock<Forwarding>,

@@ -136,6 +136,7 @@ impl Parts {
             tier_move: services.tier_move,
             stored_topics: services.stored_topics,
             drills: services.drills,
+            bucket: services.bucket,
             lineage: services.lineage,
             forwarding: OnceLock::new(),
             links: services.links,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_backup::{
-    Collection, Drills, LineageCheck, RestorePoints, StoreService, StoredTopics,
+    BucketWatch, Collection, Drills, LineageCheck, RestorePoints, StoreService, StoredTopics,
     StoredTopicsOptions, TailUploads, TierMove,
 };
 use strandline_log::JournalOptions;
@@ -15,6 +15,7 @@ use strandline_settings::own_settings::{
     TIER_TRASH_RETENTION,
 };
 use strandline_tiering::Tier;
+use strandline_tiering::store::CurrentBucket;
 
 use super::Node;
 
@@ -38,7 +39,7 @@ impl Node {
     }
 
     /// Keeps in the store what a restore needs beside the segments, and deletes what none needs.
-    pub(super) fn back_up(&self, tier: &Arc<Tier>, host: BrokerTier) {
+    pub(super) fn back_up(&self, tier: &Arc<Tier>, host: BrokerTier, bucket: &Arc<CurrentBucket>) {
         let (broker, stop) = (&self.broker, || self.stop_background.clone());
         let (settings, metadata) = (&broker.settings, || broker.metadata.clone());
         let (tier, clock) = (|| Arc::clone(tier), || Arc::clone(&broker.clock));
@@ -56,7 +57,9 @@ impl Node {
         let partitions = Arc::clone(&broker.partitions);
         let drills = Arc::new(Drills::new(Arc::clone(&points), partitions, scratch, clock()));
         broker.metrics.add_source(Box::new(Arc::clone(&drills)));
-        let collection = Collection::new(Arc::clone(&service));
+        let collection = Collection::new(Arc::clone(&service), Arc::clone(bucket));
+        let watch = Arc::new(BucketWatch::new(tier(), Arc::clone(bucket), settings));
+        self.background.spawn(stop().run_until_cancelled_owned(Arc::clone(&watch).run()));
         self.background.spawn(uploads.run(settings.get(&TIER_TAIL_INTERVAL), stop()));
         self.background
             .spawn(Arc::clone(&points).run(settings.get(&TIER_RESTORE_INTERVAL), stop()));
@@ -75,5 +78,6 @@ impl Node {
         let _ = self.services.restore_points.set(points);
         let _ = self.services.stored_topics.set(topics);
         let _ = self.services.drills.set(drills);
+        let _ = self.services.bucket.set(watch);
     }
 }

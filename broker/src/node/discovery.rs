@@ -32,7 +32,7 @@ use strandline_settings::broker_settings::NODE_ID;
 use strandline_settings::own_settings::{
     CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_CREATE_BUCKET,
 };
-use strandline_tiering::store::classify::classify;
+use strandline_tiering::store::classify::{class_of, classify};
 use strandline_tiering::store::get_all;
 use strandline_tiering::transfer::open_new;
 use strandline_tiering::{StoreFaultClass, StoreLocation, StoreOptions, TierError, open_store};
@@ -117,7 +117,7 @@ impl Discovery {
     }
 
     async fn create_bucket(&self) -> Result<(), TierError> {
-        let location @ StoreLocation::S3 { .. } = self.url.parse()? else { return Ok(()) };
+        let location @ StoreLocation::Bucket(_) = self.url.parse()? else { return Ok(()) };
         Box::pin(open_new(&location, true, Arc::new(SystemClock::default()))).await.map(drop)
     }
 
@@ -349,7 +349,7 @@ impl Discovery {
         let key = Path::from(key);
         match self.store.put_opts(&key, text.into(), PutMode::Create.into()).await {
             Ok(_) => Ok(true),
-            Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
+            Err(error) if class_of(&error) == StoreFaultClass::Exists => Ok(false),
             Err(error) => Err(failed(&self.url, classify("put", &key, error))),
         }
     }

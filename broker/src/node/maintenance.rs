@@ -2,12 +2,14 @@
 //! a cluster that does.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use strandline_backup::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
 use strandline_replica::compaction::Compactor;
-use strandline_replica::tier::{BrokerTier, DeletedTopics, UntieredRetention};
-use strandline_settings::own_settings::{TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL};
-use strandline_tiering::{Scrubber, TierDriver, TierHost};
+use strandline_replica::tier::{BrokerTier, DeletedTopics, StoreLocator, UntieredRetention};
+use strandline_settings::own_settings::{TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL, TIER_URL};
+use strandline_tiering::store::CurrentBucket;
+use strandline_tiering::{ScrubOptions, Scrubber, TierDriver, TierHost};
 
 use super::Node;
 
@@ -30,12 +32,18 @@ impl Node {
         let deleted = DeletedTopics::new(host.clone(), metadata, tier, broker.node_id);
         self.background.spawn(deleted.run(self.stop_background.clone()));
         if let Some(tier) = &broker.tier {
-            self.back_up(tier, host.clone());
+            let url = broker.settings.get(&TIER_URL).unwrap_or_default();
+            let bucket =
+                Arc::new(CurrentBucket::new(StoreLocator::new(broker.metadata.clone(), url)));
+            self.back_up(tier, host.clone(), &bucket);
             let host: Arc<dyn TierHost> = Arc::new(host.clone());
             let (tier, clock) = (Arc::clone(tier), Arc::clone(&broker.clock));
             let interval = broker.settings.get(&TIER_SCRUB_INTERVAL);
+            let cold_days = broker.settings.storage_classes().into_keys().next();
+            let cold_age = cold_days.map(|days| Duration::from_hours(24) * days.unsigned_abs());
+            let options = ScrubOptions { interval, cold_age, bucket };
             let scrubber =
-                Scrubber::new(Arc::clone(&tier), Arc::clone(&host), Arc::clone(&clock), interval);
+                Scrubber::new(Arc::clone(&tier), Arc::clone(&host), Arc::clone(&clock), options);
             self.background.spawn(scrubber.run(self.stop_tier.subscribe()));
             let task = TierDriver::new(tier, host, clock)
                 .with_waker(broker.partitions.tier_waker().clone());

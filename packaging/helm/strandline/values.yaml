@@ -12,14 +12,20 @@ image:
   pullSecrets: []
 
 bucket:
+  # s3, gs for Google Cloud Storage, or az for Azure Blob Storage.
+  scheme: s3
   # Required. Anyone who can read the bucket can join the cluster.
   name: ""
   # NAMESPACE/NAME of the release by default. Each cluster needs its own.
   prefix: ""
+  # Only for s3.
   region: ""
-  # For stores other than Amazon S3, such as http://minio.minio:9000.
+  # The storage account, only for az.
+  account: ""
+  # For other stores than those of the three clouds, such as http://minio.minio:9000.
   endpoint: ""
-  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Omit it for workload identity.
+  # A Secret with variables such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Omit it for
+  # workload identity.
   existingSecret: ""
 
 serviceAccount:

@@ -19,6 +19,7 @@ pub mod batch;
 pub mod broker;
 mod cgroup;
 pub mod clients;
+pub mod clouds;
 pub mod cluster;
 pub mod command;
 pub mod connect;

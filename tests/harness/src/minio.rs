@@ -108,6 +108,26 @@ impl Minio {
         request.arg(format!("{}/{path}", self.endpoint())).output()
     }
 
+    /// Deletes every object in `bucket`, as a stolen key would.
+    ///
+    /// # Errors
+    /// When it refuses.
+    pub fn delete_objects(&self, bucket: &str) -> Result<()> {
+        let delete =
+            |key: &String| self.request("DELETE", &format!("{bucket}/{key}"), &[], "").map(drop);
+        self.objects(bucket)?.iter().try_for_each(delete)
+    }
+
+    /// MinIO's own client with these words. It knows this server as `store`.
+    ///
+    /// # Errors
+    /// When it cannot be installed.
+    pub fn client(&self, words: &str) -> Result<Cmd> {
+        let host = format!("http://{ACCESS_KEY}:{SECRET_KEY}@{}", self.address);
+        let command = Cmd::new(tools::minio_client()?).env("MC_HOST_store", host);
+        Ok(command.env("MC_CONFIG_DIR", self.dir.with_extension("client")).args(words.split(' ')))
+    }
+
     /// Ends it; clients see refused connections.
     ///
     /// # Errors
@@ -183,6 +203,15 @@ impl Minio {
         keys.sort();
         Ok(keys)
     }
+}
+
+/// The text of the first element of this name in an XML document.
+///
+/// # Errors
+/// When there is none.
+pub fn element<'a>(xml: &'a str, name: &str) -> Result<&'a str> {
+    let rest = xml.split_once(&format!("<{name}>")).and_then(|(_, rest)| rest.split_once('<'));
+    Ok(rest.with_context(|| format!("there is no {name} in {xml}"))?.0)
 }
 
 fn launch(program: &Path, dir: &Path, address: &str, network: Option<&str>) -> Result<Process> {

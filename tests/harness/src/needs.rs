@@ -45,6 +45,10 @@ pub enum Need {
     Browser,
     /// MinIO.
     Minio,
+    /// MinIO's client.
+    MinioClient,
+    /// Azurite.
+    Azurite,
     /// versitygw and SeaweedFS.
     OtherStores,
     /// Packaging tools, systemd, Prometheus and Terraform.
@@ -99,6 +103,8 @@ impl Need {
             Self::Connect => tools::connect_plugins().and_then(|_| tools::postgresql()).map(drop),
             Self::Browser => tools::browser().map(drop),
             Self::Minio => tools::minio().map(drop),
+            Self::MinioClient => tools::minio_client().map(drop),
+            Self::Azurite => tools::azurite().map(drop),
             Self::OtherStores => tools::versitygw().and_then(|_| tools::seaweedfs()).map(drop),
             Self::Deployment => tools::deployment(),
             Self::Helm => tools::helm().map(drop),

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
+use crate::clouds::Store;
 use crate::command::Cmd;
 use crate::http;
 use crate::minio::{ACCESS_KEY, Minio, SECRET_KEY};
@@ -94,12 +95,10 @@ impl ObjectStore {
     pub fn endpoint(&self) -> &str {
         &self.endpoint
     }
+}
 
-    /// Creates a bucket.
-    ///
-    /// # Errors
-    /// When the store refuses.
-    pub fn create_bucket(&self, bucket: &str) -> Result<()> {
+impl Store for ObjectStore {
+    fn create_bucket(&self, bucket: &str) -> Result<()> {
         // The checksum of no content, which S3 wants to have signed.
         const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
         let create = Cmd::new(tools::curl()?)
@@ -111,9 +110,7 @@ impl ObjectStore {
         create.output().map(drop)
     }
 
-    /// A location in this store, as settings take it.
-    #[must_use]
-    pub fn location(&self, bucket: &str, prefix: &str) -> String {
+    fn location(&self, bucket: &str, prefix: &str) -> String {
         format!("s3://{bucket}/{prefix}?endpoint={}&region=us-east-1", self.endpoint)
     }
 }

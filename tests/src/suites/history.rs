@@ -289,7 +289,9 @@ fn cost(broker: &Broker, store: &Path) -> Result<()> {
     let command = ["tier", "cost", "--output", "json", "--retention", "60days", "--admin"];
     let said = strandline(broker, &command)?.arg(broker.admin()).output()?;
     let rows: Vec<serde_json::Value> = serde_json::from_str(&said)?;
-    let gigabytes: f64 = rows.iter().filter_map(|row| row["gb"].as_f64()).sum();
+    let is_topic =
+        |row: &&serde_json::Value| row["topic"].as_str().is_some_and(|name| !name.starts_with('('));
+    let gigabytes: f64 = rows.iter().filter(is_topic).filter_map(|row| row["gb"].as_f64()).sum();
     let sizes = segments(store)?.iter().map(|path| Ok(path.metadata()?.len())).sum::<Result<u64>>();
     let stored = sizes? as f64 / 1e9;
     // It is rounded.

@@ -5,6 +5,7 @@ mod backup;
 mod bad_days;
 mod bench;
 mod brokers;
+mod bucket;
 mod cargo_test;
 mod chaos;
 mod clients;
@@ -79,6 +80,8 @@ pub(crate) const SUITES: &[Suite] = &[
     transactions::SUITE,
     restore::SUITE,
     backup::SUITE,
+    bucket::SUITE,
+    bucket::CLOUDS_SUITE,
     history::SUITE,
     model::SUITE,
     compaction::SUITE,

@@ -111,7 +111,7 @@ fn read(topic: &Topic) -> Result<Contents> {
 }
 
 /// Checks that a command fails, and says why.
-fn fails(command: Cmd, why: &str) -> Result<()> {
+pub(super) fn fails(command: Cmd, why: &str) -> Result<()> {
     let finished = command.finish()?;
     ensure!(
         !finished.is_success() && finished.all().contains(why),

@@ -28,7 +28,7 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    pub(super) fn new(store_ids: Vec<Uuid>, objects: Vec<BackupObject>) -> Self {
+    pub(crate) fn new(store_ids: Vec<Uuid>, objects: Vec<BackupObject>) -> Self {
         let mut catalog = Self { store_ids, ..Self::default() };
         let mut numbers = HashMap::new();
         for object in objects {

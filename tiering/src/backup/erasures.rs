@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use object_store::path::Path;
@@ -19,7 +20,7 @@ use crate::store::get_all;
 pub(super) const EXTENSION: &str = "erasure";
 
 /// Upper bound of an entry: four million topics.
-const ENTRY_BYTES_MAX: usize = 64 << 20;
+pub(crate) const ENTRY_BYTES_MAX: usize = 64 << 20;
 
 /// Number of entries that are read concurrently.
 const CONCURRENT_READS: usize = 16;
@@ -115,12 +116,15 @@ impl BackupStore {
 
     async fn read_erasure(&self, key: &Path) -> Result<ErasureEntry, TierError> {
         let stored = get_all(self.store.as_ref(), key, ENTRY_BYTES_MAX as u64).await?;
-        let body = envelope::open(Kind::Erasure, key, &stored, ENTRY_BYTES_MAX);
-        body.and_then(|body| format::decode(key, body)).map_err(|error| {
+        decode_erasure(key, &stored).map_err(|error| {
             TierError::Invalid(format!(
                 "the list of erasures cannot be read: {error}. Put back an intact version of that \
                  object, or delete it: a restore can then bring back names and users that it erased"
             ))
         })
     }
+}
+
+pub(crate) fn decode_erasure(key: &Path, stored: &Bytes) -> Result<ErasureEntry, TierError> {
+    format::decode(key, envelope::open(Kind::Erasure, key, stored, ENTRY_BYTES_MAX)?)
 }

@@ -48,6 +48,19 @@ impl BackupStore {
         self.put(key, former.into()).await?;
         Err(TierError::Invalid(format!("`{key}` differs from what was written")))
     }
+
+    /// A tail object without the batches of `erased`; `None` if it has none of them.
+    pub(crate) async fn tail_without(
+        &self,
+        tail: &BackupObject,
+        erased: &HashSet<Uuid>,
+    ) -> Result<Option<Bytes>, TierError> {
+        let mut kept = self.tail_ranges(tail).await?;
+        if kept.extract_if(.., |range| erased.contains(&range.topic_id)).count() == 0 {
+            return Ok(None);
+        }
+        with_only(&self.read(tail, 0..tail.bytes).await?, kept).map(Some)
+    }
 }
 
 fn place(range: &TailRange) -> Option<std::ops::Range<usize>> {

@@ -1,19 +1,32 @@
 //! Classifies errors of the store's client as [`StoreFaultClass`].
 //!
-//! object_store keeps the HTTP status and the XML body of S3 only as text in the error chain, so
-//! this module searches that text for the S3 error code. All such knowledge is in the table below.
+//! object_store keeps the HTTP status and the XML body only as text in the error chain, so this
+//! module searches that text for the error code. All such knowledge is in the table below.
 
 use std::sync::Arc;
 
 use object_store::Error as StoreError;
+use strandline_bucket::BucketError;
 
 use crate::error::{StoreFault, StoreFaultClass, TierError};
 
-/// S3 error codes and client phrases, most specific first. The first that occurs in the chain
-/// decides.
+/// Error codes of the three clouds and client phrases, most specific first. The first that occurs in
+/// the chain decides.
 const PHRASES: &[(&str, StoreFaultClass)] = &[
     ("no credentials were found", StoreFaultClass::CredentialsMissing),
     ("NoSuchBucket", StoreFaultClass::BucketMissing),
+    ("ContainerNotFound", StoreFaultClass::BucketMissing),
+    ("InvalidObjectState", StoreFaultClass::Archived),
+    ("BlobArchived", StoreFaultClass::Archived),
+    ("BlobBeingRehydrated", StoreFaultClass::Archived),
+    ("Error performing token request", StoreFaultClass::NoToken),
+    ("AuthenticationFailed", StoreFaultClass::CredentialsWrong),
+    ("KMS.ThrottlingException", StoreFaultClass::SlowDown),
+    ("<Code>KMS.", StoreFaultClass::EncryptionKey),
+    ("kms:GenerateDataKey", StoreFaultClass::EncryptionKey),
+    ("kms:Decrypt", StoreFaultClass::EncryptionKey),
+    // A 409 of S3: another write of the key was in progress, and may have failed too.
+    ("ConditionalRequestConflict", StoreFaultClass::ServerError),
     ("InvalidAccessKeyId", StoreFaultClass::CredentialsWrong),
     ("SignatureDoesNotMatch", StoreFaultClass::CredentialsWrong),
     ("ExpiredToken", StoreFaultClass::CredentialsWrong),
@@ -71,6 +84,15 @@ pub fn classify(
     })
 }
 
+/// As [`classify`], for a request that did not go through `object_store`.
+pub(super) fn classify_bucket(operation: &'static str, key: &str, error: BucketError) -> TierError {
+    let class = match &error {
+        BucketError::Denied { .. } => StoreFaultClass::AccessDenied,
+        error => class_of_text(&error.to_string()).unwrap_or(StoreFaultClass::Other),
+    };
+    TierError::Store(StoreFault { class, operation, key: key.to_owned(), source: Arc::new(error) })
+}
+
 /// The class of an error of the store.
 pub fn class_of(error: &StoreError) -> StoreFaultClass {
     let by_text = class_of_text(&chain_text(error));
@@ -80,9 +102,12 @@ pub fn class_of(error: &StoreError) -> StoreFaultClass {
             StoreFaultClass::BucketMissing
         }
         StoreError::NotFound { .. } => StoreFaultClass::NotFound,
-        StoreError::AlreadyExists { .. } | StoreError::Precondition { .. } => {
-            StoreFaultClass::Exists
-        }
+        // Every 409 comes as AlreadyExists.
+        StoreError::AlreadyExists { .. } => match by_text {
+            Some(class @ (StoreFaultClass::Archived | StoreFaultClass::ServerError)) => class,
+            _ => StoreFaultClass::Exists,
+        },
+        StoreError::Precondition { .. } => StoreFaultClass::Exists,
         StoreError::PermissionDenied { .. } => by_text.unwrap_or(StoreFaultClass::AccessDenied),
         StoreError::Unauthenticated { .. } => by_text.unwrap_or(StoreFaultClass::CredentialsWrong),
         _ => by_text.unwrap_or(StoreFaultClass::Other),
@@ -90,7 +115,7 @@ pub fn class_of(error: &StoreError) -> StoreFaultClass {
 }
 
 /// The class that a text names, if it names one.
-pub(crate) fn class_of_text(text: &str) -> Option<StoreFaultClass> {
+fn class_of_text(text: &str) -> Option<StoreFaultClass> {
     PHRASES.iter().find(|(phrase, _)| text.contains(phrase)).map(|(_, class)| *class)
 }
 
@@ -139,6 +164,16 @@ mod tests {
             class_of(&StoreError::AlreadyExists { path: "k".into(), source: source() }),
             StoreFaultClass::Exists
         );
+    }
+
+    #[test]
+    fn a_conflict_does_not_always_mean_that_the_object_exists() {
+        let class = |code: &str| {
+            class_of(&StoreError::AlreadyExists { path: "k".into(), source: code.into() })
+        };
+        assert_eq!(class("BlobAlreadyExists"), StoreFaultClass::Exists);
+        assert_eq!(class("BlobArchived"), StoreFaultClass::Archived);
+        assert!(class("ConditionalRequestConflict").is_outage());
     }
 
     #[test]

@@ -5,16 +5,20 @@
 //!                          InstrumentedStore   requests, bytes, errors per operation
 //!                          DeadlineStore       a timeout on every request
 //!                          MovingStore         the location that the metadata names; two during a move
-//!                          AmazonS3 | LocalFileSystem (fsync) | InMemory
+//!                          S3 | Google | Azure | LocalFileSystem (fsync) | InMemory
 //! ```
 //!
-//! Transient failures are retried inside object_store's S3 client ([`StoreOptions::retry_max`]).
+//! Transient failures are retried inside object_store's clients ([`StoreOptions::retry_max`]).
 //! Longer ones are retried by the driver, which first decides again what to do.
 
 mod bucket;
+mod bucket_location;
+mod check;
 pub mod classify;
+mod clients;
 pub(crate) mod copy;
 mod credentials;
+mod current_bucket;
 pub mod deadline;
 mod get;
 pub mod instrument;
@@ -28,9 +32,13 @@ mod read_only;
 mod s3;
 
 pub use bucket::Bucket;
+pub use bucket_location::{BucketLocation, Cloud};
+pub use check::{check_configuration, check_objects};
+pub use clients::open_s3_bucket;
+pub(crate) use clients::open_versions;
+pub use current_bucket::CurrentBucket;
 pub use get::{get_all, get_exact};
 pub use location::StoreLocation;
 pub use moving::{Locations, Locator, MovingStore};
-pub(crate) use open::open_versions;
 pub use open::{StoreOptions, open_store};
 pub use read_only::ReadOnlyStore;

@@ -3,17 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum, S3ConditionalPut};
+use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::prefix::PrefixStore;
-use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
-use strandline_bucket::Versions;
 use strandline_protocol::clock::Clock;
 
 use super::StoreLocation;
-use super::credentials::{ChainCredentials, load_config};
-use super::s3::S3Address;
+use super::clients::bucket_store;
 use crate::error::TierError;
 
 /// How a store is reached.
@@ -52,7 +49,7 @@ impl Default for StoreOptions {
     }
 }
 
-/// Opens a store. For S3 no request is sent yet, because a broker must start while its object store
+/// Opens a store. For a bucket no request is sent yet, because a broker must start while its object store
 /// is unavailable.
 ///
 /// # Errors
@@ -65,7 +62,11 @@ pub async fn open_store(
     match location {
         StoreLocation::Memory => Ok(Arc::new(InMemory::new())),
         StoreLocation::Directory(path) => open_directory(path.clone(), options).await,
-        StoreLocation::S3 { .. } => open_s3(location, options, clock).await,
+        StoreLocation::Bucket(location) => {
+            let (store, prefix) =
+                (bucket_store(location, options, clock).await?, location.prefix.as_str());
+            Ok(if prefix.is_empty() { store } else { Arc::new(PrefixStore::new(store, prefix)) })
+        }
     }
 }
 
@@ -90,96 +91,4 @@ async fn open_directory(
     opened.map(|store| Arc::new(store) as Arc<dyn ObjectStore>).map_err(|error| {
         TierError::Invalid(format!("the tier directory `{shown}` cannot be used: {error}"))
     })
-}
-
-async fn open_s3(
-    location: &StoreLocation,
-    options: &StoreOptions,
-    clock: Arc<dyn Clock>,
-) -> Result<Arc<dyn ObjectStore>, TierError> {
-    let (store, _) = bucket_client(location, options, clock).await?;
-    let prefix = location.prefix();
-    Ok(if prefix.is_empty() { Arc::new(store) } else { Arc::new(PrefixStore::new(store, prefix)) })
-}
-
-/// Access to the old versions in a bucket, with the address and credentials of [`open_store`].
-/// `None` for other stores.
-pub(crate) async fn open_versions(location: &StoreLocation) -> Option<Versions> {
-    let StoreLocation::S3 { bucket, prefix, endpoint, region } = location else {
-        return None;
-    };
-    let address = S3Address::resolve(bucket, endpoint.as_deref(), region.as_deref(), None).await;
-    let config = load_config(None, Some(&address.region)).await;
-    Some(Versions::new(&config, address.endpoint.as_deref(), bucket, prefix))
-}
-
-/// The client of a whole bucket, and where its requests go.
-pub(super) async fn bucket_client(
-    location: &StoreLocation,
-    options: &StoreOptions,
-    clock: Arc<dyn Clock>,
-) -> Result<(AmazonS3, S3Address), TierError> {
-    let StoreLocation::S3 { bucket, endpoint, region, .. } = location else {
-        return Err(TierError::Invalid(format!("`{location}` is not a bucket")));
-    };
-    let profile = options.profile.as_deref();
-    let address = S3Address::resolve(bucket, endpoint.as_deref(), region.as_deref(), profile).await;
-    let region = address.region.clone();
-    let credentials = ChainCredentials::new(options.profile.clone(), Some(region.clone()), clock);
-    let url = address.url();
-    let encrypted = url.starts_with("https://");
-    let mut builder = AmazonS3Builder::new()
-        .with_bucket_name(bucket)
-        .with_region(region)
-        .with_credentials(Arc::new(credentials))
-        .with_conditional_put(S3ConditionalPut::ETagMatch)
-        .with_virtual_hosted_style_request(!address.is_path_style())
-        .with_client_options(client_options(options, !encrypted))
-        .with_retry(retry_config(options))
-        // A signed payload would be hashed a second time. TLS protects the bytes in transit,
-        // loopback needs no protection, and every object is read back before it is committed.
-        .with_unsigned_payload(encrypted || is_loopback(&url))
-        .with_endpoint(url)
-        .with_allow_http(!encrypted);
-    // A bucket with Object Lock rejects uploads without a checksum. Other stores often do not
-    // support this algorithm, and every object is read back and verified with our own checksums
-    // anyway.
-    if address.endpoint.is_none() {
-        builder = builder.with_checksum_algorithm(Checksum::CRC64NVME);
-    }
-    let store = builder
-        .build()
-        .map_err(|error| TierError::Invalid(format!("`{location}` cannot be used: {error}")))?;
-    Ok((store, address))
-}
-
-/// Sets no timeout for a whole request, because a large segment on a slow connection can take
-/// arbitrarily long. [`DeadlineStore`] aborts requests that make no progress.
-///
-/// [`DeadlineStore`]: super::deadline::DeadlineStore
-fn client_options(options: &StoreOptions, allow_http: bool) -> ClientOptions {
-    ClientOptions::new()
-        .with_allow_http(allow_http)
-        .with_connect_timeout(options.connect_timeout)
-        .with_timeout_disabled()
-        .with_pool_idle_timeout(Duration::from_secs(20))
-        .with_pool_max_idle_per_host(options.idle_connections)
-}
-
-fn retry_config(options: &StoreOptions) -> RetryConfig {
-    RetryConfig {
-        backoff: BackoffConfig {
-            init_backoff: options.retry_pause,
-            max_backoff: options.retry_pause * 10,
-            base: 2.0,
-        },
-        max_retries: options.retry_max,
-        retry_timeout: options.retry_timeout,
-    }
-}
-
-/// True for an endpoint on this machine.
-fn is_loopback(endpoint: &str) -> bool {
-    let host = endpoint.split("://").nth(1).unwrap_or("").split('/').next().unwrap_or("");
-    host.starts_with("127.") || host.starts_with("localhost") || host.starts_with("[::1]")
 }

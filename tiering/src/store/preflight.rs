@@ -9,25 +9,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
-use object_store::aws::AmazonS3;
 use object_store::path::Path;
-use object_store::signer::Signer as _;
 use object_store::{ObjectStore, ObjectStoreExt as _, PutMode};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use reqwest::{Method, StatusCode};
+use strandline_bucket::Change;
 use strandline_protocol::clock::SystemClock;
 
-use super::classify::{class_of_text, classify};
-use super::open::bucket_client;
-use super::{StoreLocation, StoreOptions};
+use super::classify::{classify, classify_bucket};
+use super::clients::{azure_container, bucket_store, open_s3_bucket};
+use super::{Cloud, StoreLocation, StoreOptions, copy};
 use crate::error::{StoreFault, StoreFaultClass, TierError};
-
-/// Validity of the signed request that creates a bucket.
-const SIGNATURE_VALIDITY: Duration = Duration::from_secs(60);
-
-/// The region whose buckets are created without naming it.
-const DEFAULT_REGION: &str = "us-east-1";
 
 /// One thing that was tried.
 #[derive(Debug, Clone)]
@@ -43,6 +35,8 @@ pub struct PreflightStep {
 pub struct PreflightReport {
     /// In the order in which they were tried; the last one may have failed.
     pub steps: Vec<PreflightStep>,
+    /// Why objects cannot be deleted. That is no failure: some buckets keep everything on purpose.
+    pub undeletable: Option<TierError>,
 }
 
 impl PreflightReport {
@@ -72,7 +66,7 @@ impl fmt::Display for PreflightReport {
 /// Checks a bucket. Directories and memory need no check.
 pub async fn preflight(location: &StoreLocation, options: &StoreOptions) -> PreflightReport {
     let mut report = PreflightReport::default();
-    let StoreLocation::S3 { bucket, .. } = location else {
+    let StoreLocation::Bucket(place) = location else {
         return report;
     };
     let mut note = |name, outcome: Result<(), TierError>| {
@@ -80,14 +74,14 @@ pub async fn preflight(location: &StoreLocation, options: &StoreOptions) -> Pref
         report.steps.push(PreflightStep { name, error: outcome.err() });
         is_good
     };
-    let store = match bucket_client(location, options, Arc::new(SystemClock::default())).await {
-        Ok((store, _)) => store,
+    let store = match bucket_store(place, options, Arc::new(SystemClock::default())).await {
+        Ok(store) => store,
         Err(error) => {
             note("the location is valid", Err(error));
             return report;
         }
     };
-    if !note("the bucket exists and may be seen", see(&store, bucket).await) {
+    if !note("the bucket exists and may be seen", see(&store, &place.bucket).await) {
         return report;
     }
     let key = probe_key(location);
@@ -102,9 +96,9 @@ pub async fn preflight(location: &StoreLocation, options: &StoreOptions) -> Pref
     if !note("conditional writes are honoured", conditional_write(&store, &key).await) {
         return report;
     }
-    if let Err(error) = outcome("delete", &key, store.delete(&key).await) {
-        // Some buckets keep everything on purpose.
+    if let Err(error) = delete(&store, &key).await {
         tracing::warn!(%error, "the object store does not allow deleting objects: expired data will remain there");
+        report.undeletable = Some(error);
     }
     report
 }
@@ -120,14 +114,14 @@ fn outcome<T>(
 }
 
 /// Lists an empty prefix; the response shows whether the bucket exists.
-async fn see(store: &AmazonS3, bucket: &str) -> Result<(), TierError> {
+async fn see(store: &dyn ObjectStore, bucket: &str) -> Result<(), TierError> {
     let nothing = Path::from("preflight-lists-nothing");
     let listed = store.list(Some(&nothing)).try_next().await;
     listed.map(drop).map_err(|error| classify("list", bucket, error))
 }
 
 /// Writes an object that exists already on the condition that it does not: the store must refuse.
-async fn conditional_write(store: &AmazonS3, key: &Path) -> Result<(), TierError> {
+async fn conditional_write(store: &dyn ObjectStore, key: &Path) -> Result<(), TierError> {
     match store.put_opts(key, BODY.into(), PutMode::Create.into()).await {
         Err(
             object_store::Error::AlreadyExists { .. } | object_store::Error::Precondition { .. },
@@ -142,6 +136,17 @@ async fn conditional_write(store: &AmazonS3, key: &Path) -> Result<(), TierError
     }
 }
 
+/// MinIO closes the connection on which it has refused the conditional write. The client may reuse
+/// it just before, and does not repeat a deletion, because S3 takes that as a POST.
+async fn delete(store: &dyn ObjectStore, key: &Path) -> Result<(), TierError> {
+    match copy::delete(store, key).await {
+        Err(error) if error.store_class().is_some_and(StoreFaultClass::is_outage) => {
+            copy::delete(store, key).await
+        }
+        deleted => deleted,
+    }
+}
+
 /// Creates the bucket of a location unless it exists.
 ///
 /// # Errors
@@ -150,43 +155,21 @@ pub async fn create_bucket_if_missing(
     location: &StoreLocation,
     options: &StoreOptions,
 ) -> Result<(), TierError> {
-    let StoreLocation::S3 { bucket, .. } = location else {
+    let StoreLocation::Bucket(location) = location else {
         return Ok(());
     };
-    let clock = Arc::new(SystemClock::default());
-    let (store, address) = bucket_client(location, options, clock).await?;
-    match see(&store, bucket).await {
-        Err(error) if error.store_class() == Some(StoreFaultClass::BucketMissing) => {}
+    let store = bucket_store(location, options, Arc::new(SystemClock::default())).await?;
+    let missing = match see(&store, &location.bucket).await {
+        Err(error) if error.store_class() == Some(StoreFaultClass::BucketMissing) => error,
         seen => return seen,
-    }
-    // object_store has no CreateBucket request, but it can sign any request.
-    let signed = store.signed_url(Method::PUT, &Path::default(), SIGNATURE_VALIDITY).await;
-    let url = signed.map_err(|error| classify("create", bucket, error))?;
-    let body = if address.endpoint.is_none() && address.region != DEFAULT_REGION {
-        format!(
-            "<CreateBucketConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><LocationConstraint>{}\
-             </LocationConstraint></CreateBucketConfiguration>",
-            address.region
-        )
-    } else {
-        String::new()
     };
-    let failed = |error: &reqwest::Error| {
-        fault(StoreFaultClass::Unreachable, "create", bucket, &error.to_string())
+    let created = match (&location.cloud, open_s3_bucket(location, options).await) {
+        (_, Some(bucket)) => bucket.apply(&Change::Create).await,
+        (Cloud::Azure { account }, _) => azure_container(location, account)?.create().await,
+        // Google needs a project and a place, which the URL does not have.
+        _ => return Err(missing),
     };
-    let answer = reqwest::Client::new().put(url).body(body).send().await;
-    let answer = answer.map_err(|error| failed(&error.without_url()))?;
-    let status = answer.status();
-    let text = answer.text().await.map_err(|error| failed(&error.without_url()))?;
-    if status.is_success() || text.contains("BucketAlreadyOwnedByYou") {
-        return Ok(());
-    }
-    let class = class_of_text(&text).unwrap_or_else(|| match status {
-        StatusCode::FORBIDDEN => StoreFaultClass::AccessDenied,
-        status if status.is_server_error() => StoreFaultClass::ServerError,
-        _ => StoreFaultClass::Other,
-    });
-    Err(fault(class, "create", bucket, &format!("{status}: {text}")))
+    created.map_err(|error| classify_bucket("create", &location.bucket, error))
 }
 
 /// The store did not answer in time.

@@ -7,6 +7,7 @@ use aws_config::{SdkConfig, imds};
 use aws_types::service_config::ServiceConfigKey;
 use futures::FutureExt as _;
 
+use super::BucketLocation;
 use super::credentials::load_config;
 
 /// Region of a store that has none of its own: every S3-compatible store accepts it.
@@ -37,20 +38,19 @@ impl S3Address {
     /// What the location leaves out comes from the AWS configuration: environment, profile,
     /// instance.
     pub(crate) async fn resolve(
-        bucket: &str,
-        endpoint: Option<&str>,
+        location: &BucketLocation,
         region: Option<&str>,
         profile: Option<&str>,
     ) -> Self {
         // Boxed: the SDK's futures are nested so deeply that callers exceed the compiler's limit.
         let config = load_config(profile, region).boxed().await;
-        let endpoint = endpoint.map(str::to_owned).or_else(|| configured_endpoint(&config));
+        let endpoint = location.endpoint.clone().or_else(|| configured_endpoint(&config));
         let region = match config.region() {
             Some(region) => region.to_string(),
             None if endpoint.is_some() => ANY_REGION.to_owned(),
             None => region_of_instance().boxed().await.unwrap_or_else(|| ANY_REGION.to_owned()),
         };
-        Self { bucket: bucket.to_owned(), region, endpoint }
+        Self { bucket: location.bucket.clone(), region, endpoint }
     }
 
     /// Whether the bucket is in the path instead of the host name. Other stores would need a DNS

@@ -121,6 +121,15 @@ impl Tier {
         Ok(next.min(end))
     }
 
+    /// Checks that the object of an entry exists and has its length, without reading it.
+    pub(crate) async fn check_length(
+        &self,
+        tp: TopicPartition,
+        entry: &SegmentEntry,
+    ) -> Result<(), TierError> {
+        self.reader.manifests().check_stored(tp, entry).await
+    }
+
     /// Reads the whole object of an entry, bypassing all caches, and verifies its checksums. The
     /// leader uploads a damaged object again if the records are still local.
     ///
@@ -135,6 +144,9 @@ impl Tier {
             Err(TierError::Corrupt { .. }) => verify_stored(store, &key, entry).await,
             verified => verified,
         };
+        if verified.as_ref().is_err_and(TierError::is_archived) {
+            return verified;
+        }
         count(&self.counters.scrubbed_bytes, entry.object_bytes);
         let manifests = self.reader.manifests();
         let error = match verified {

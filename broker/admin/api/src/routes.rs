@@ -151,6 +151,8 @@ routes! {
             seconds 600;
         ListCosts: Get "/v1/tier/costs" => 200 Page<TopicCost>,
             needs [Describe Cluster], audit [], errors [NoStore];
+        GetFootprint: Get "/v1/tier/footprint" => 200 Footprint,
+            needs [Describe Cluster], audit [], errors [NoStore], seconds 600;
         GetPrices: Get "/v1/tier/prices" => 200 Prices,
             needs [Describe Cluster], audit [];
         VerifyTier: Post "/v1/tier/verify" => 202 Operation,

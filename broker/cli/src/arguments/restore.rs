@@ -7,7 +7,7 @@ use crate::timestamp::timestamp;
 
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
-    /// The object store: a directory, or s3://bucket/prefix?endpoint=URL [default: tier.url]
+    /// The object store: a directory, or a URL with s3://, gs:// or az:// [default: tier.url]
     #[arg(long, value_name = "DIR-or-URL")]
     pub(crate) from: Option<String>,
     /// Create an independent copy of the cluster that writes to this store; the store is only read

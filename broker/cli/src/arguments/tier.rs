@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::{Bootstrap, Output};
+use super::{Bootstrap, Configured, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct Tier {
@@ -53,7 +53,8 @@ pub(crate) enum TierCommand {
     },
     /// Estimate the monthly object store cost per topic, optionally for a different retention
     ///
-    /// Prices come from the settings tier.price.storage, tier.price.put and tier.price.get.
+    /// Rows in parentheses are the rest of the bucket, such as tails and old versions. Prices come
+    /// from the settings tier.price.*.
     Cost {
         /// Also estimate the cost with this retention time, such as 90days
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
@@ -62,6 +63,20 @@ pub(crate) enum TierCommand {
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
+    /// Create or configure an S3 bucket as recommended, and print the IAM policy for brokers
+    ///
+    /// It shows its plan first, and keeps the lifecycle rules of others. Storage classes come from
+    /// the setting tier.storage.class.
+    Setup(TierSetup),
+    /// Check a bucket for harmful lifecycle rules, public access, locks and missing rights
+    ///
+    /// Run it with the credentials of a broker. It exits with status 1 if it finds a problem.
+    Check(Bucket),
+    /// Undo deletions and overwrites in an S3 bucket with versioning
+    ///
+    /// Objects that were created since are kept, and erased records never come back. It exits with
+    /// status 1 unless the newest restore point has all its objects afterwards.
+    Recover(TierRecover),
     /// Adopt a store other than the one this broker wrote to, after the original objects were
     /// permanently lost
     ///
@@ -88,7 +103,7 @@ pub(crate) enum TierCommand {
     /// The move continues if the command is interrupted. If its broker stops, run the command again.
     /// Until the move is completed or cancelled, brokers write to both stores.
     Move {
-        /// Empty destination: s3://bucket/prefix?endpoint=URL, or a directory shared by all brokers
+        /// Empty destination: a URL with s3://, gs:// or az://, or a directory shared by all brokers
         #[arg(required_unless_present = "cancel")]
         url: Option<String>,
         /// Cancel the move that is in progress
@@ -134,4 +149,53 @@ pub(crate) enum TierCommand {
         #[arg(default_value_t = 0)]
         partition: i32,
     },
+}
+
+/// The bucket of a command that needs no broker.
+#[derive(Debug, Args)]
+pub(crate) struct Bucket {
+    /// The bucket and prefix, such as s3://bucket/tier [default: tier.url]
+    pub(crate) url: Option<String>,
+    #[command(flatten)]
+    pub(crate) configured: Configured,
+}
+
+/// Whether a plan is carried out.
+#[derive(Debug, Args)]
+pub(crate) struct Approval {
+    /// Only show the plan
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Skip the confirmation
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(crate) yes: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TierSetup {
+    #[command(flatten)]
+    pub(crate) bucket: Bucket,
+    /// How long deleted objects can be recovered [default: as the bucket has it, or 7]
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(i32).range(1..=36_500))]
+    pub(crate) keep_days: Option<i32>,
+    /// Encrypt with this KMS key
+    #[arg(long, value_name = "ARN")]
+    pub(crate) kms_key: Option<String>,
+    /// Let the policy delete all old versions, so that an erasure does not wait until they expire.
+    /// A stolen key can then destroy them too
+    #[arg(long)]
+    pub(crate) allow_erasure: bool,
+    #[command(flatten)]
+    pub(crate) approval: Approval,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TierRecover {
+    #[command(flatten)]
+    pub(crate) bucket: Bucket,
+    /// A time before the damage began: an age such as 2h, or a UTC date
+    #[arg(long, value_name = "TIME", value_parser = crate::timestamp::timestamp)]
+    pub(crate) at: i64,
+    #[command(flatten)]
+    pub(crate) approval: Approval,
 }

@@ -59,13 +59,14 @@ pub(super) async fn cost(cx: &Context<'_>) -> Result<Page> {
         @if topics.is_empty() { (empty("Nothing is uploaded yet", "A segment is uploaded when it reaches segment.bytes or segment.ms.")) }
         @else {
             (figures([
-                ("In the bucket", html! { (size(topics.iter().map(|topic| topic.bytes as f64).sum())) }),
+                ("Stored by topics", html! { (size(topics.iter().map(|topic| topic.bytes as f64).sum())) }),
                 ("Segments", html! { (count(topics.iter().map(|topic| topic.objects).sum::<u64>())) }),
                 ("Cost per month", html! { (money(total.sum())) }),
             ]))
             (table("Cost by topic", &["Topic", "#Segments", "#Stored", "#Written per month", "#Storage per month", "#Requests per month"], rows)) (pager)
             p.muted { "Prices and currency come from tier.price.storage, tier.price.put and \
-                 tier.price.get." }
+                 tier.price.get. The command strandline tier cost also counts tails, old versions \
+                 and storage classes, for which it lists the whole bucket." }
         }
     };
     Ok(tabbed(cx, &body, cx.admin_command("tier cost")))

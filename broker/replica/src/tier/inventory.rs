@@ -1,6 +1,6 @@
 //! Lists the objects of this broker's tier.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -128,7 +128,10 @@ impl TierInventory {
     /// `Store` or `Corrupt` if a manifest cannot be read.
     pub async fn stored_topics(&self, now_ms: i64) -> Result<Vec<StoredTopic>, TierError> {
         let mut topics: BTreeMap<Uuid, (StoredTopic, i64)> = BTreeMap::new();
-        for (of, tp) in self.tiered_partitions(None) {
+        // An object that clones share is stored once, and counts for the oldest topic.
+        let (mut partitions, mut counted) = (self.tiered_partitions(None), HashSet::new());
+        partitions.sort_by_key(|(topic, _)| topic.created_index);
+        for (of, tp) in partitions {
             let new = || {
                 let (tenant, name) = (of.tenant.to_string(), of.name.to_string());
                 (StoredTopic { tenant, name, ..Default::default() }, now_ms)
@@ -136,7 +139,7 @@ impl TierInventory {
             let (topic, oldest) = topics.entry(tp.topic_id).or_insert_with(new);
             let mut pages = self.tier.segment_pages(tp);
             while let Some(entries) = pages.next().await? {
-                for entry in &entries {
+                for entry in entries.iter().filter(|entry| counted.insert(entry.object_id)) {
                     let bytes = u64::try_from(entry.object_bytes).unwrap_or(0);
                     topic.objects += 1;
                     topic.bytes += bytes;

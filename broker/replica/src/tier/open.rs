@@ -95,7 +95,7 @@ pub async fn open(
         options.idle_connections.max(defaults.upload_bytes / defaults.part_bytes);
     let store = open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?;
     let create = settings.get(&TIER_CREATE_BUCKET);
-    let bucket = matches!(location, StoreLocation::S3 { .. })
+    let bucket = matches!(location, StoreLocation::Bucket(_))
         .then(|| Bucket::new(location, options, create));
     let disk = usize::try_from(settings.get(&TIER_CACHE_SIZE)).unwrap_or(0);
     let options = TierOptions {

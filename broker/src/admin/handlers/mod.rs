@@ -104,6 +104,7 @@ handlers! {
     RemoveBroker => brokers::remove,
     ReplaceBroker => brokers::replace,
     ListObjects => tier::objects,
+    GetFootprint => tier::footprint,
     ListCosts => tier::costs,
     GetPrices => tier::prices,
     VerifyTier => backup::verify,

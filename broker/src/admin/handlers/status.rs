@@ -45,6 +45,7 @@ pub(super) async fn get(cx: &Session, request: GetStatus) -> Result<BrokerStatus
         tier_backlog_bytes: whole("tier_upload_debt_bytes"),
         tier_recovery_point_seconds: number("tier_recovery_point_seconds"),
         tier_problem: state.inventory.get().and_then(TierInventory::problem),
+        bucket_problems: state.bucket.get().map_or_else(Vec::new, |bucket| bucket.problems()),
         clock_problems: state.metadata.get().map_or_else(Vec::new, clocks::lines),
         erasure_problems: erasures::problems(cx),
         connections: whole("connections"),

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use strandline_admin::tier_cost;
 use strandline_admin_api::types::{
-    AdoptStore, CancelOperation, CancelTierMove, GetPrices, ListCosts, ListObjects, ListOperations,
-    MoveTier, ObjectUse, Operation, OperationKind, Outcome, Prices, Progress, StoredObject,
-    TopicCost,
+    AdoptStore, CancelOperation, CancelTierMove, Footprint, GetFootprint, GetPrices, ListCosts,
+    ListObjects, ListOperations, MoveTier, ObjectUse, Operation, OperationKind, Outcome, Prices,
+    Progress, StoredCost, StoredKind, StoredObject, TopicCost,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_backup::{TierMove, TierMoveError};
 use strandline_replica::tier::{ObjectCursor, StoredTopic, TierInventory};
 use strandline_settings::own_settings::{TIER_PRICE_GET, TIER_PRICE_PUT, TIER_PRICE_STORAGE};
+use strandline_tiering::footprint::{Amount, Kind};
 use strandline_tiering::transfer::Copied;
 use strandline_tiering::{ErrorKind, TierError};
 
@@ -80,6 +81,28 @@ pub(super) async fn costs(cx: &Session, request: ListCosts) -> Result<Page<Topic
         tier_cost::priced(usage, &prices, request.retention_ms.map(Duration::from_millis))
     });
     Ok(request.page(costs, |of| of.topic.clone()))
+}
+
+pub(super) async fn footprint(cx: &Session, _: GetFootprint) -> Result<Footprint> {
+    let (prices, by_class) = (prices(cx, GetPrices {}).await?, cx.state.settings.class_prices());
+    let listed = stored(&cx.state.bucket)?.footprint(cx.state.clock.unix_millis()).await;
+    let listed = listed.map_err(unavailable)?;
+    let items = listed.amounts.into_iter().map(|((kind, class), amount)| {
+        let kind = match kind {
+            Kind::Segments => StoredKind::Segments,
+            Kind::Tails => StoredKind::Tails,
+            Kind::RestorePoints => StoredKind::RestorePoints,
+            Kind::Other => StoredKind::Other,
+            Kind::OldVersions => StoredKind::OldVersions,
+            Kind::Uploads => StoredKind::Uploads,
+        };
+        let Amount { objects, bytes, recent_objects } = amount;
+        let price = class.as_ref().and_then(|class| by_class.get(class)).unwrap_or(&prices.storage);
+        let storage = bytes as f64 / tier_cost::GIGABYTE * price;
+        let requests = tier_cost::backup_requests(kind, recent_objects, &prices);
+        StoredCost { kind, class, objects, bytes, storage, requests }
+    });
+    Ok(Footprint { items: items.collect(), uncounted: listed.uncounted })
 }
 
 pub(super) async fn adopt(cx: &Session, _: AdoptStore) -> Result<()> {

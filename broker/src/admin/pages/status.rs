@@ -26,6 +26,7 @@ pub(super) fn page(status: &BrokerStatus) -> String {
         format!("tier        {}", tier(status)),
     ];
     lines.extend(status.tier_problem.iter().map(|problem| format!("            {problem}")));
+    lines.extend(status.bucket_problems.iter().map(|line| format!("bucket      {line}")));
     lines.extend(status.clock_problems.iter().map(|line| format!("time        {line}")));
     lines.extend(status.erasure_problems.iter().map(|line| format!("erasure     {line}")));
     lines.push(format!(
@@ -62,6 +63,7 @@ pub(super) fn json(status: &BrokerStatus) -> Value {
     json!({
         "uptime_seconds": status.uptime_ms / 1_000,
         "tier_problem": status.tier_problem,
+        "bucket_problems": status.bucket_problems,
         "clocks": status.clock_problems,
         "erasures": status.erasure_problems,
         "warnings": status.warnings.as_deref().unwrap_or_default(),

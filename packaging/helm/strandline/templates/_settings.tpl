@@ -18,7 +18,8 @@
 {{- $query := list -}}
 {{- with $bucket.endpoint }}{{ $query = append $query (printf "endpoint=%s" .) }}{{ end -}}
 {{- with $bucket.region }}{{ $query = append $query (printf "region=%s" .) }}{{ end -}}
-s3://{{ $bucket.name }}/{{ $prefix }}/{{ index . 1 }}{{ with $query }}?{{ join "&" . }}{{ end }}
+{{- with $bucket.account }}{{ $query = append $query (printf "account=%s" .) }}{{ end -}}
+{{ $bucket.scheme | default "s3" }}://{{ $bucket.name }}/{{ $prefix }}/{{ index . 1 }}{{ with $query }}?{{ join "&" . }}{{ end }}
 {{- end }}
 
 {{/*

@@ -4,6 +4,10 @@
 {{- $hasCertificate := or $tls.existingSecret $tls.issuerRef.name -}}
 {{- if not .Values.image.repository -}}
 {{- fail "image.repository is required: push the image that packaging/build makes to your registry" -}}
+{{- else if eq (eq (.Values.bucket.scheme | default "s3") "az") (empty .Values.bucket.account) -}}
+{{- fail "bucket.account and bucket.scheme=az need each other" -}}
+{{- else if and .Values.bucket.region (ne (.Values.bucket.scheme | default "s3") "s3") -}}
+{{- fail "bucket.region is only for bucket.scheme=s3" -}}
 {{- else if not .Values.bucket.name -}}
 {{- fail "bucket.name is required: brokers find each other in a bucket, and keep their history there" -}}
 {{- else if eq (int .Values.brokers) 2 -}}

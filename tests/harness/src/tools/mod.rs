@@ -30,10 +30,13 @@ pub(crate) use maven::CLASS_ARCHIVE;
 pub use maven::{
     java, java_client_classes, java_client_jars, kafka_jars, old_kafka_jars, oldest_kafka_jars,
 };
-pub use operations::{aws_provider, curl, deployment, ip, prometheus, seaweedfs, terraform};
+pub use operations::{
+    aws_provider, curl, deployment, ip, minio_client, prometheus, seaweedfs, terraform,
+};
 pub use previous::previous_program;
 pub use scripts::{
-    browser, cargo_fuzz, javascript_checker, node_client, openapi_tool, python, python_client,
+    azurite, browser, cargo_fuzz, javascript_checker, node_client, openapi_tool, python,
+    python_client,
 };
 pub(crate) use serializers::install_serializers;
 pub use serializers::{SERIALIZERS, avro_oracle, serializer};

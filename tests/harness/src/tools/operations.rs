@@ -64,6 +64,14 @@ pub fn seaweedfs() -> Result<PathBuf> {
     conda::program("weed", "seaweedfs")
 }
 
+/// `mc`, which manages the users and storage classes of MinIO.
+///
+/// # Errors
+/// When it cannot be installed, or there is no `micromamba`.
+pub fn minio_client() -> Result<PathBuf> {
+    conda::program("mc", "minio-client")
+}
+
 /// `terraform`, from the search path or else from conda-forge.
 ///
 /// # Errors

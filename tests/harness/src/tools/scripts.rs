@@ -81,6 +81,15 @@ pub fn javascript_checker(name: &str) -> Result<Cmd> {
     Ok(node(&modules)?.arg(modules.join(".bin").join(name)).dir(workspace::root()))
 }
 
+/// Azurite's blob service.
+///
+/// # Errors
+/// When it cannot be installed.
+pub fn azurite() -> Result<Cmd> {
+    let modules = node_modules("azurite")?;
+    Ok(node(&modules)?.arg(modules.join(".bin/azurite-blob")))
+}
+
 pub(super) fn node(modules: &Path) -> Result<Cmd> {
     Ok(Cmd::new(debian::program("node", "node")?).env("NODE_PATH", modules))
 }

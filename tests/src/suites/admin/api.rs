@@ -85,7 +85,7 @@ impl Api {
     }
 
     /// A command of the CLI for this port.
-    pub(super) fn command(&self, words: &str) -> Result<Cmd> {
+    pub(crate) fn command(&self, words: &str) -> Result<Cmd> {
         Ok(Broker::command_line()?.args(words.split(' ')).args(["--admin", &self.address]))
     }
 }

@@ -10,7 +10,7 @@ use super::api::{Api, TIMEOUT};
 use crate::suite::Run;
 
 /// Commands whose output does not change by itself.
-const STEADY: [&str; 10] = [
+const STEADY: [&str; 9] = [
     "cluster status",
     "cluster status --output json",
     "cluster moves",
@@ -19,7 +19,6 @@ const STEADY: [&str; 10] = [
     "tier objects copy",
     "tier objects copy --output json",
     "tier verify copy",
-    "tier cost --retention 30days --output json",
     "tier move --cancel",
 ];
 
@@ -45,6 +44,11 @@ pub(super) fn run(run: &Run) -> Result<()> {
         let (then, now) = (former(words)?, Api::new(broker.admin()).command(words)?.output()?);
         ensure!(then == now, "{words} prints\n{now}\ninstead of\n{then}");
     }
+    // The rows for the rest of the bucket follow those of the topics.
+    let words = "tier cost --retention 30days --output json";
+    let [then, now] = [former(words)?, Api::new(broker.admin()).command(words)?.output()?];
+    let rows = serde_json::from_str::<Vec<serde_json::Value>>;
+    ensure!(rows(&now)?.starts_with(&rows(&then)?), "{words} prints\n{now}\ninstead of\n{then}");
     says("status", "\nwarnings")?;
     says("status --output json", "\"journal_space_level\":0.0")?;
     says("cluster upgrade --finalize", "nothing is left to do")?;

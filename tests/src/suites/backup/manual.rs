@@ -7,10 +7,10 @@ use strandline_harness::workspace;
 pub(super) const PAGES: [&str; 2] = ["docs/operations/README.md", "docs/operations/backup.md"];
 
 /// Where the manual keeps the configuration file.
-pub(super) const CONFIG_FILE: &str = "/etc/strandline/strandline.toml";
+pub(crate) const CONFIG_FILE: &str = "/etc/strandline/strandline.toml";
 
 /// The names and values in the configuration file.
-pub(super) fn settings() -> Result<Vec<(String, String)>> {
+pub(crate) fn settings() -> Result<Vec<(String, String)>> {
     let section = section(PAGES[0], "Three brokers with a bucket")?;
     let file = section.split("```").find_map(|block| block.strip_prefix("toml"));
     let pairs =

@@ -7,7 +7,7 @@ mod clusters;
 mod going_back;
 mod growth;
 mod links;
-mod manual;
+pub(super) mod manual;
 mod node;
 mod promises;
 mod site;

@@ -21,7 +21,7 @@ pub(crate) const SUITE: Suite = Suite {
 const REQUIRED: &str = "image.repository=example/strandline,bucket.name=history";
 
 /// Values, and a part of what they render. The first ones need no custom resources.
-pub(super) const VARIANTS: [(&str, &str); 7] = [
+pub(super) const VARIANTS: [(&str, &str); 8] = [
     ("config.log.retention.ms=604800000,config.super.users=User:x", "= \"User:admin;User:x\""),
     ("brokers=1,racks.label=,networkPolicy.enabled=false", "automountServiceAccountToken: false"),
     ("external.type=NodePort,auth.enabled=true,racks.strict=true", "EXTERNAL:SASL_PLAINTEXT"),
@@ -40,11 +40,13 @@ pub(super) const VARIANTS: [(&str, &str); 7] = [
         "strandline-2.example.com",
     ),
     ("monitoring.enabled=true", "strandline_brokers{job=\"default/strandline\",state=\"fenced\"}"),
+    ("bucket.scheme=az,bucket.account=acme", "az://history/default/strandline/tier?account=acme"),
 ];
 
-const MISTAKES: [(&str, &str); 9] = [
+const MISTAKES: [(&str, &str); 10] = [
     ("bucket.name=", "bucket.name is required"),
     ("image.repository=", "image.repository is required"),
+    ("bucket.scheme=az", "bucket.account"),
     ("brokers=2", "at least 3"),
     ("replicas=5", "replicas"),
     ("external.type=Ingress", "LoadBalancer"),

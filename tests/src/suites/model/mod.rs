@@ -37,7 +37,7 @@ pub(crate) const SUITE: Suite = Suite {
     when: When::Always,
     class: Class::Waiting,
     budget_seconds: 300,
-    needs: &[Need::Kafka, Need::Faketime],
+    needs: &[Need::Kafka, Need::Faketime, Need::Minio],
     inputs: &[],
     run,
 };

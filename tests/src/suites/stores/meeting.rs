@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use strandline_harness::broker::Broker;
+use strandline_harness::clouds::Store;
 use strandline_harness::command::Cmd;
 use strandline_harness::http;
-use strandline_harness::minio::Minio;
-use strandline_harness::object_store::ObjectStore;
 use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
@@ -38,7 +37,7 @@ struct Member {
 
 struct Members<'a> {
     dir: &'a Path,
-    store: &'a ObjectStore,
+    store: &'a dyn Store,
     all: Vec<Member>,
     written: u64,
     /// Lines of brokers that have ended.
@@ -51,7 +50,7 @@ fn ready(line: &str) -> Option<(String, String)> {
     Some((bootstrap.to_owned(), admin.split(' ').next()?.to_owned()))
 }
 
-pub(super) fn run(dir: &Path, store: &ObjectStore) -> Result<()> {
+pub(super) fn run(dir: &Path, store: &dyn Store) -> Result<()> {
     store.create_bucket(BUCKET)?;
     let mut members = Members { dir, store, all: Vec::new(), written: 0, earlier: Vec::new() };
     members.add(&[1, 2, 3])?;
@@ -87,9 +86,9 @@ impl Members<'_> {
         self.all.iter().map(|member| &*member.bootstrap).collect::<Vec<_>>().join(",")
     }
 
-    fn command(settings: &Path) -> Result<Cmd> {
+    fn command(settings: &Path, store: &dyn Store) -> Result<Cmd> {
         let command = Broker::command_line()?.args(["server", "--config"]).arg(settings);
-        let credentials = Minio::credentials().into_iter();
+        let credentials = store.variables().into_iter();
         Ok(credentials.fold(command, |command, (name, value)| command.env(name, value)))
     }
 
@@ -100,7 +99,7 @@ impl Members<'_> {
             let settings = self.dir.join(format!("{number}.toml"));
             std::fs::create_dir_all(self.dir)?;
             write_settings(&settings, self.store)?;
-            let process = Process::start("a broker", Self::command(&settings)?)?;
+            let process = Process::start("a broker", Self::command(&settings, self.store)?)?;
             starting.push((settings, process));
         }
         for (settings, process) in starting {
@@ -120,7 +119,7 @@ impl Members<'_> {
         }
         self.earlier.extend(member.process.lines());
         write_settings(&member.settings, self.store)?;
-        member.process = Process::start("a broker", Self::command(&member.settings)?)?;
+        member.process = Process::start("a broker", Self::command(&member.settings, self.store)?)?;
         let ready = member.process.wait_for("it was ready", TIMEOUT, ready)?;
         (member.bootstrap, member.admin) = ready;
         self.wait_for_live(live)
@@ -212,7 +211,7 @@ impl Members<'_> {
 }
 
 /// Settings with addresses that nobody has had.
-fn write_settings(file: &Path, store: &ObjectStore) -> Result<()> {
+fn write_settings(file: &Path, store: &dyn Store) -> Result<()> {
     let setting = |name: &str, value: &dyn std::fmt::Display| format!("{name} = \"{value}\"\n");
     let text = [
         setting("data.dir", &file.with_extension("data").display()),

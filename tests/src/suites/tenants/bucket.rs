@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
-use strandline_harness::minio::Minio;
+use strandline_harness::minio::{Minio, element};
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
 use strandline_protocol::compression::Codec;
@@ -72,12 +72,6 @@ fn strandline(words: &[&str]) -> Result<Cmd> {
 fn key(minio: &Minio, extension: &str) -> Result<String> {
     let found = minio.objects(BUCKET)?.into_iter().find(|key| key.ends_with(extension));
     found.with_context(|| format!("the bucket has no {extension}"))
-}
-
-/// The text of the first element of this name in an XML document.
-fn element<'a>(xml: &'a str, name: &str) -> Result<&'a str> {
-    let rest = xml.split_once(&format!("<{name}>")).and_then(|(_, rest)| rest.split_once('<'));
-    Ok(rest.with_context(|| format!("there is no {name} in {xml}"))?.0)
 }
 
 /// Restores the earlier of two points, so that only the former life knows the topic `late`.

@@ -20,6 +20,7 @@ mod site;
 use anyhow::{Result, ensure};
 
 pub(super) use self::search::search;
+pub(super) use self::site::eventually;
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {

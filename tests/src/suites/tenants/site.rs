@@ -74,7 +74,7 @@ struct Node {
 }
 
 /// Repeats `attempt` until it succeeds, for at most [`TIMEOUT`].
-pub(super) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
+pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         match attempt() {

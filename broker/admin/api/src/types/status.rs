@@ -39,6 +39,8 @@ objects! {
         tier_recovery_point_seconds: Option<f64>,
         /// Why it cannot upload.
         tier_problem: Option<String>,
+        /// What its last check has found wrong with the configuration of the bucket.
+        bucket_problems: Vec<String> = default,
         /// What is wrong with the clocks of the brokers.
         clock_problems: Vec<String>,
         /// The erasures that are blocked, overdue, or wait for a broker that is down.

@@ -38,11 +38,31 @@ choices! {
         /// An object on such a list.
         Trash = "trash",
     }
+
+    /// What takes space in the object store.
+    enum StoredKind {
+        /// Segments of topics, of restore points and in the trash.
+        Segments = "segments",
+        /// Backups of the newest records.
+        Tails = "tails",
+        /// Restore points.
+        RestorePoints = "restore-points",
+        /// Manifests, usage and whatever else is below the prefix.
+        Other = "other-objects",
+        /// Deleted and overwritten objects that the bucket still keeps, and delete markers.
+        OldVersions = "old-versions",
+        /// The parts of unfinished uploads.
+        Uploads = "unfinished-uploads",
+    }
 }
 
 objects! {
     /// Returns the prices that the cost estimates use.
     struct GetPrices {}
+
+    /// Lists everything below the prefix of the object store, including old versions, and returns
+    /// its size and cost. It takes one request to the store for 1,000 objects.
+    struct GetFootprint {}
 
     /// Reads every object in the store and verifies its checksums.
     struct VerifyTier {
@@ -57,8 +77,7 @@ objects! {
 
     /// Copies all objects to another store and switches to it, or resumes such a move.
     struct MoveTier {
-        /// The empty destination: `s3://BUCKET/PREFIX?endpoint=URL`, or a directory that all
-        /// brokers share.
+        /// The empty destination: a bucket as in `tier.url`, or a directory that all brokers share.
         url: String,
     }
 
@@ -92,7 +111,7 @@ objects! {
     struct TopicCost {
         /// The topic; `TENANT/NAME` for that of a tenant.
         topic: String,
-        /// The number of its segments.
+        /// The number of its segments. Those that clones share count for the oldest topic.
         objects: u64,
         /// Their size.
         bytes: u64,
@@ -106,6 +125,31 @@ objects! {
         requests: f64,
         /// The cost of storage with the requested retention time.
         storage_with_retention: Option<f64>,
+    }
+
+    /// Everything that the object store bills for storage.
+    struct Footprint {
+        /// By kind and storage class.
+        items: Vec<StoredCost>,
+        /// What is missing from `items` and why, for people.
+        uncounted: Vec<String>,
+    }
+
+    /// The objects of one kind and storage class. Costs are per month.
+    struct StoredCost {
+        /// What they are.
+        kind: StoredKind,
+        /// Their storage class; null for the standard one.
+        class: Option<String>,
+        /// Their number.
+        objects: u64,
+        /// Their size.
+        bytes: u64,
+        /// The cost of storage.
+        storage: f64,
+        /// The cost of requests at the rate of the last hour. Those for segments and manifests are
+        /// in the costs of the topics.
+        requests: f64,
     }
 
     /// The prices of the object store.

@@ -37,6 +37,7 @@ mod pause;
 mod power_cut;
 mod produce;
 mod reassign;
+mod recover_bucket;
 mod replace_broker;
 mod restore;
 mod restore_copy;
@@ -99,6 +100,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     power_cut::OPERATION,
     store_outage::OPERATION,
     store_lost::OPERATION,
+    recover_bucket::OPERATION,
     damage::OPERATION,
     wrong_clock::OPERATION,
     older_disks::OPERATION,

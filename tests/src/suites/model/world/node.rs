@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
+use strandline_harness::minio::Minio;
 use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
 
@@ -55,7 +56,8 @@ pub(crate) struct Node {
 
 /// The program with words that are separated by spaces.
 pub(crate) fn strandline(words: &str) -> Result<Cmd> {
-    Ok(Broker::command_line()?.args(words.split(' ')).timeout(2 * TIMEOUT))
+    let command = Broker::command_line()?.args(words.split(' ')).timeout(2 * TIMEOUT);
+    Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
 }
 
 /// The options for settings, each written `NAME=VALUE`.

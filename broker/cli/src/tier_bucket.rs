@@ -1,0 +1,73 @@
+//! `strandline tier check`, and what it shares with `tier setup` and `tier recover`. They talk to
+//! the bucket, and need no broker.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+use strandline_backup::transitions;
+use strandline_bucket::{Finding, S3Bucket, Severity};
+use strandline_settings::Settings;
+use strandline_settings::own_settings::TIER_URL;
+use strandline_tiering::StoreOptions;
+use strandline_tiering::store::{
+    BucketLocation, check_configuration, check_objects, open_s3_bucket,
+};
+
+use super::arguments::{Approval, Bucket, DataFormat};
+use super::output::{self, changed, confirm};
+
+pub(super) async fn check(arguments: &Bucket, format: DataFormat) -> Result<()> {
+    let (location, settings) = arguments.resolve()?;
+    let mut found = Vec::from_iter(check_objects(&location).await);
+    if found.iter().all(|finding| finding.code == "missing-right") {
+        found.extend(check_configuration(&location, &transitions(&settings)).await?);
+    }
+    if format == DataFormat::Json {
+        output::json(&json!(found))?;
+    }
+    report(&found, format)?;
+    Ok(changed(format, format!("no problems were found in {location}"))?)
+}
+
+/// Prints findings for people, and fails if there is a problem among them.
+pub(super) fn report(found: &[Finding], format: DataFormat) -> Result<()> {
+    let is_problem = |finding: &&Finding| finding.severity == Severity::Problem;
+    for finding in found {
+        let severity = if is_problem(&finding) { "problem" } else { "note" };
+        changed(format, format!("{severity:9}{}", finding.message))?;
+    }
+    let problems = found.iter().filter(is_problem).count();
+    ensure!(
+        problems == 0,
+        "the bucket has {problems} problem{}",
+        if problems == 1 { "" } else { "s" }
+    );
+    Ok(())
+}
+
+pub(super) async fn open_s3(location: &BucketLocation) -> Result<S3Bucket> {
+    open_s3_bucket(location, &StoreOptions::default()).await.context(
+        "this command supports only s3://. For Google and Azure, use their own tools, as described \
+         in docs/operations/bucket.md",
+    )
+}
+
+impl Bucket {
+    pub(super) fn resolve(&self) -> Result<(BucketLocation, Settings)> {
+        let settings = super::server::settings(&self.configured)?;
+        let url = self.url.clone().or_else(|| settings.get(&TIER_URL));
+        let url =
+            url.context("no bucket given; pass its URL, or set tier.url in the --config file")?;
+        Ok((url.trim().parse()?, settings))
+    }
+}
+
+impl Approval {
+    /// Fails unless the operator agrees.
+    pub(super) fn ask(&self, question: &str) -> Result<()> {
+        ensure!(
+            self.yes || confirm(question),
+            "nothing was changed; add --yes to skip the confirmation"
+        );
+        Ok(())
+    }
+}

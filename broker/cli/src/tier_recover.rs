@@ -1,0 +1,113 @@
+//! `strandline tier recover`: undoes deletions and overwrites in a versioned bucket.
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::json;
+use strandline_admin::tier_cost::GIGABYTE;
+use strandline_backup::{Completeness, date, point_date};
+use strandline_bucket::S3Bucket;
+use strandline_protocol::clock::{Clock, SystemClock};
+use strandline_tiering::{Recovery, RecoveryPlan};
+
+use super::arguments::{DataFormat, TierRecover};
+use super::output::{self, changed, note};
+use super::progress::ProgressLine;
+use super::restore::{explained, open};
+use super::tier_bucket::open_s3;
+
+/// The number of missing objects that are named.
+const SHOWN_MAX: usize = 20;
+
+pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()> {
+    let TierRecover { bucket, at, approval } = arguments;
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
+    ensure!(at <= clock.unix_millis(), "--at is in the future; dates are in UTC");
+    let (location, _) = bucket.resolve()?;
+    let bucket = open_s3(&location).await?;
+    check_bucket(&bucket).await?;
+    let recovery =
+        Recovery { bucket, store: open(&location.to_string(), &clock).await?, at_ms: at };
+    note(format!("Searching {location} for changes since {}.", date(at)));
+    let mut plan = recovery.plan().await.map_err(explained)?;
+    show(&plan, format)?;
+    if let Some((time, key)) = &plan.earlier_damage {
+        bail!(
+            "nothing was changed, because `{key}` was already deleted or overwritten at {}: choose an earlier --at",
+            date(*time)
+        );
+    }
+    if approval.dry_run {
+        return Ok(());
+    }
+    if !plan.is_empty() && !approval.yes {
+        approval.ask("Recover them?")?;
+        // An erasure may have begun while the question was open.
+        plan = recovery.plan().await.map_err(explained)?;
+    }
+    let (mut progress, all) = (ProgressLine::default(), plan.deleted + plan.overwritten);
+    let executed =
+        recovery.execute(&plan, |done| progress.show(&format!("{done} of {all} objects"))).await;
+    drop(progress);
+    executed.map_err(explained).context("the recovery is incomplete; run it again to continue")?;
+
+    let checked = Box::pin(Completeness::check(recovery.store, clock)).await;
+    let Completeness { created_ms, problems } =
+        checked.context("the cluster cannot be restored")?;
+    problems.iter().take(SHOWN_MAX).for_each(note);
+    ensure!(
+        problems.is_empty(),
+        "{all} objects were recovered, but the newest restore point still lacks {}. Try an earlier \
+         --at. If their old versions are gone, `strandline cluster restore` restores the rest",
+        problems.len()
+    );
+    let message = format!(
+        "{all} objects were recovered, and the newest restore point, of {}, has all its objects. \
+         Running brokers continue by themselves; without any, run `strandline cluster restore`.",
+        point_date(created_ms)
+    );
+    Ok(changed(format, message)?)
+}
+
+async fn check_bucket(bucket: &S3Bucket) -> Result<()> {
+    let configuration = bucket.configuration().await?;
+    ensure!(configuration.exists(), "the bucket does not exist");
+    ensure!(
+        !configuration.is_unversioned(),
+        "the bucket has no versioning, so it has not kept deleted objects"
+    );
+    if let Some(id) = configuration.expiring_rules().next() {
+        bail!("the lifecycle rule {id:?} would delete the objects again: remove it first");
+    }
+    Ok(())
+}
+
+fn show(plan: &RecoveryPlan, format: DataFormat) -> Result<()> {
+    let RecoveryPlan { cluster_id, deleted, overwritten, bytes, erased, incomplete_points, .. } =
+        *plan;
+    note(format!(
+        "Cluster {cluster_id} has {deleted} deleted and {overwritten} overwritten objects to \
+         recover, with {:.3} GB.",
+        bytes as f64 / GIGABYTE
+    ));
+    if erased > 0 {
+        note(format!("Left out: {erased} objects of erased topics."));
+    }
+    if incomplete_points > 0 {
+        note(format!("Left out: {incomplete_points} older restore points, whose tails are gone."));
+    }
+    if let Some(other) = plan.displaced {
+        note(format!("Cluster {other} has claimed the prefix since, and will be locked out."));
+    }
+    if format == DataFormat::Json {
+        output::json(&json!({
+            "cluster_id": cluster_id.to_string(),
+            "deleted": deleted,
+            "overwritten": overwritten,
+            "bytes": bytes,
+            "erased": erased,
+            "incomplete_points": incomplete_points,
+        }))?;
+    }
+    Ok(())
+}

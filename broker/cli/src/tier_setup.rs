@@ -1,0 +1,101 @@
+//! `strandline tier setup`: gives a bucket the recommended configuration.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::json;
+use strandline_backup::transitions;
+use strandline_bucket::{BrokerPolicy, BucketError, Change, Configuration, S3Bucket, Setup};
+use strandline_settings::own_settings::CLUSTER_JOIN;
+use strandline_tiering::store::BucketLocation;
+
+use super::arguments::{DataFormat, TierSetup};
+use super::output::{self, note};
+use super::tier_bucket::{open_s3, report};
+
+/// How long S3 may take to show a change of a bucket's configuration.
+const VISIBLE_WITHIN: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) async fn run(arguments: TierSetup, format: DataFormat) -> Result<()> {
+    let TierSetup { bucket, keep_days, kms_key, allow_erasure, approval } = arguments;
+    let (location, settings) = bucket.resolve()?;
+    ensure!(
+        kms_key.as_ref().is_none_or(|key| !key.is_empty() && !key.contains("alias/")),
+        "--kms-key needs the ARN or id of the key itself, because a policy cannot name an alias"
+    );
+    let setup = Setup { old_version_days: keep_days, kms_key, transitions: transitions(&settings) };
+    let bucket = open_s3(&location).await?;
+    let mut configuration = bucket.configuration().await?;
+    if let Some(id) = setup.conflicting_rule(&configuration) {
+        bail!(
+            "the lifecycle rule {id:?} removes old versions earlier than --keep-days: change it first"
+        );
+    }
+    let plan =
+        setup.plan(&configuration).context("this command needs an administrator's credentials")?;
+    match plan.is_empty() {
+        true => note(format!("{location} needs no changes.")),
+        false => note(format!("The plan for {location}:")),
+    }
+    plan.iter().for_each(|change| note(format!("  - {change}")));
+    let mut unsupported = Vec::new();
+    if !approval.dry_run && !plan.is_empty() {
+        approval.ask("Make these changes?")?;
+        (configuration, unsupported) = apply(&bucket, &setup, &plan).await?;
+    }
+
+    let join = settings.get(&CLUSTER_JOIN).pop().and_then(|url| url.parse().ok());
+    let join = join.filter(BucketLocation::is_s3).map(|join| (join.stored_prefix(), join.bucket));
+    let policy = BrokerPolicy {
+        aws_region: bucket.aws_region(),
+        tier: (&location.bucket, &location.stored_prefix()),
+        join: join.as_ref().map(|(prefix, bucket)| (bucket.as_str(), prefix.as_str())),
+        kms_key: setup.kms_key.as_deref().or_else(|| configuration.kms_key()),
+        allows_erasure: allow_erasure,
+    };
+    let found = if approval.dry_run { Vec::new() } else { configuration.check(&setup.transitions) };
+    let texts = |changes: &[Change]| changes.iter().map(Change::to_string).collect::<Vec<_>>();
+    note("Brokers need this IAM policy:");
+    output::json(&match format {
+        DataFormat::Text => policy.document(),
+        DataFormat::Json => json!({
+            "plan": texts(&plan),
+            "unsupported": texts(&unsupported),
+            "findings": found,
+            "policy": policy.document(),
+        }),
+    })?;
+    // Standard output has JSON in either format.
+    report(&found, DataFormat::Json)
+}
+
+/// Returns the configuration that was read back, and the changes that the store does not support.
+async fn apply(
+    bucket: &S3Bucket,
+    setup: &Setup,
+    plan: &[Change],
+) -> Result<(Configuration, Vec<Change>)> {
+    let mut unsupported = Vec::new();
+    for change in plan {
+        match bucket.apply(change).await {
+            Err(BucketError::Unsupported { .. }) if change.is_optional() => {
+                note(format!("not supported by this store: {change}"));
+                unsupported.push(change.clone());
+                continue;
+            }
+            applied => applied.with_context(|| format!("cannot {change}"))?,
+        }
+        // The next change of the lifecycle rules writes back what it reads.
+        let deadline = Instant::now() + VISIBLE_WITHIN;
+        while setup.plan(&bucket.configuration().await?)?.contains(change) {
+            ensure!(
+                Instant::now() < deadline,
+                "the store has accepted this change, but does not show it: {change}"
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        note(format!("done: {change}"));
+    }
+    Ok((bucket.configuration().await?, unsupported))
+}

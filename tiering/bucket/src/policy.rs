@@ -1,0 +1,130 @@
+//! Policies of IAM: the one that brokers need, and whether that of a bucket is public.
+
+use serde_json::{Value, json};
+
+use crate::versions::folder;
+
+/// The partitions of AWS other than `aws`, by how their regions begin.
+const PARTITIONS: [(&str, &str); 5] = [
+    ("cn-", "aws-cn"),
+    ("eusc-", "aws-eusc"),
+    ("us-gov-", "aws-us-gov"),
+    ("us-isob-", "aws-iso-b"),
+    ("us-iso-", "aws-iso"),
+];
+
+/// What the smallest policy for the brokers of a cluster depends on.
+#[derive(Debug, Clone, Copy)]
+pub struct BrokerPolicy<'a> {
+    /// The region in AWS; `None` for a compatible store.
+    pub aws_region: Option<&'a str>,
+    /// The bucket and prefix of `tier.url`.
+    pub tier: (&'a str, &'a str),
+    /// Those of `cluster.join`.
+    pub join: Option<(&'a str, &'a str)>,
+    /// The key for SSE-KMS.
+    pub kms_key: Option<&'a str>,
+    /// Whether brokers may delete all old versions, and not only those of tails.
+    pub allows_erasure: bool,
+}
+
+impl BrokerPolicy<'_> {
+    /// The policy document.
+    #[must_use]
+    pub fn document(&self) -> Value {
+        let region = self.aws_region.unwrap_or_default();
+        let partition = PARTITIONS.iter().find(|(start, _)| region.starts_with(start));
+        let partition = partition.map_or("aws", |(_, name)| name);
+        let bucket = |(name, _): (&str, &str)| format!("arn:{partition}:s3:::{name}");
+        let objects = |of: (&str, &str), keys| format!("{}/{}{keys}", bucket(of), folder(of.1));
+        let mut checks = vec![
+            "s3:GetBucketVersioning",
+            "s3:GetLifecycleConfiguration",
+            "s3:GetEncryptionConfiguration",
+            "s3:GetBucketPolicy",
+            "s3:GetBucketObjectLockConfiguration",
+        ];
+        // MinIO rejects a policy with actions that it does not know.
+        if self.aws_region.is_some() {
+            checks.extend([
+                "s3:GetBucketAcl",
+                "s3:GetBucketPublicAccessBlock",
+                "s3:GetIntelligentTieringConfiguration",
+            ]);
+        }
+        let lists = ["s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads"];
+        let basic = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"];
+        let further =
+            ["s3:GetObjectVersion", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"];
+        let old = objects(self.tier, if self.allows_erasure { "*" } else { "*.tail" });
+        let mut statements = vec![
+            allow("List", &lists, &bucket(self.tier)),
+            allow("DailyCheck", &checks, &bucket(self.tier)),
+            allow("Objects", &[basic, further].concat(), &objects(self.tier, "*")),
+            allow("OldVersions", &["s3:DeleteObjectVersion"], &old),
+        ];
+        if let Some(join) = self.join {
+            statements.push(allow("Join", &basic, &objects(join, "*")));
+            if join.0 != self.tier.0 {
+                statements.push(allow("ListJoin", &["s3:ListBucket"], &bucket(join)));
+            }
+        }
+        if let Some(key) = self.kms_key.filter(|_| self.aws_region.is_some()) {
+            let by_id = format!("arn:{partition}:kms:{region}:*:key/{key}");
+            let key = if key.starts_with("arn:") { key } else { &by_id };
+            statements.push(allow("Encryption", &["kms:GenerateDataKey", "kms:Decrypt"], key));
+        }
+        json!({ "Version": "2012-10-17", "Statement": statements })
+    }
+}
+
+fn allow(id: &str, actions: &[&str], resource: &str) -> Value {
+    json!({ "Sid": id, "Effect": "Allow", "Action": actions, "Resource": resource })
+}
+
+/// Whether a bucket policy allows anything to everyone.
+pub(crate) fn is_public(policy: &Value) -> bool {
+    one_or_many(&policy["Statement"]).iter().any(|statement| {
+        let principal = &statement["Principal"];
+        let is_everyone = principal == "*"
+            || one_or_many(&principal["AWS"]).iter().any(|name| name == "*")
+            || !statement["NotPrincipal"].is_null();
+        let conditions = statement["Condition"].as_object().into_iter().flatten();
+        let mut keys = conditions.filter_map(|(_, keys)| keys.as_object()).flatten();
+        statement["Effect"] == "Allow"
+            && is_everyone
+            && !keys.any(|(key, _)| restricts_callers(key))
+    })
+}
+
+/// Whether a condition is about the caller's account or network. Anyone can meet the others.
+fn restricts_callers(key: &str) -> bool {
+    let starts = ["aws:principal", "aws:source", "aws:vpc", "aws:userid", "s3:dataaccesspoint"];
+    starts.iter().any(|start| key.to_ascii_lowercase().starts_with(start))
+}
+
+fn one_or_many(value: &Value) -> &[Value] {
+    value.as_array().map_or_else(|| std::slice::from_ref(value), Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_is_public_unless_it_restricts_the_callers() {
+        let tls = json!({ "Bool": { "aws:SecureTransport": "true" } });
+        let network = json!({ "StringEquals": { "aws:SourceVpce": "vpce-1" } });
+        for (effect, principal, condition, expected) in [
+            ("Allow", json!("*"), &Value::Null, true),
+            ("Allow", json!({ "AWS": ["*"] }), &tls, true),
+            ("Allow", json!("*"), &network, false),
+            ("Allow", json!({ "AWS": "arn:aws:iam::1:root" }), &Value::Null, false),
+            ("Deny", json!("*"), &tls, false),
+        ] {
+            let statement =
+                json!({ "Effect": effect, "Principal": principal, "Condition": condition });
+            assert_eq!(is_public(&json!({ "Statement": statement })), expected, "{statement}");
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! `strandline tier check`, and the part of it that brokers repeat.
+
+use strandline_bucket::{BucketError, Finding, Transition};
+
+use super::preflight::{preflight, timed_out};
+use super::{BucketLocation, StoreLocation, StoreOptions, open_s3_bucket};
+use crate::error::StoreFaultClass;
+
+/// Checks the configuration of a bucket, without writing to it.
+///
+/// # Errors
+/// If the store is unavailable or rejects the credentials.
+pub async fn check_configuration(
+    location: &BucketLocation,
+    transitions: &[Transition],
+) -> Result<Vec<Finding>, BucketError> {
+    let Some(bucket) = open_s3_bucket(location, &StoreOptions::default()).await else {
+        let message = "lifecycle rules, public access and locks were not checked, because that is \
+                       only supported for s3://";
+        return Ok(vec![Finding::note("not-checked", message)]);
+    };
+    Ok(bucket.configuration().await?.check(transitions))
+}
+
+/// Writes, reads and deletes an object, and returns what has failed.
+pub async fn check_objects(location: &BucketLocation) -> Option<Finding> {
+    let (location, options) = (StoreLocation::Bucket(location.clone()), StoreOptions::default());
+    let limit = options.create_timeout;
+    let error = match tokio::time::timeout(limit, Box::pin(preflight(&location, &options))).await {
+        Ok(report) => report.error().cloned().or(report.undeletable)?,
+        Err(_) => timed_out("try", &location, limit),
+    };
+    let code = match error.store_class() {
+        Some(StoreFaultClass::AccessDenied) => "missing-right",
+        Some(StoreFaultClass::BucketMissing) => "no-bucket",
+        _ => "unusable",
+    };
+    Some(Finding::problem(code, error.explain()))
+}
