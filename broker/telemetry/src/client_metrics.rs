@@ -270,8 +270,15 @@ impl ClientMetrics {
         state.sweep(self.clock.monotonic());
         let clients = state.clients.iter().filter(|(_, client)| !client.series.is_empty());
         let resource = |(key, client): (_, &Instance)| {
-            let labels =
-                client.labels(key).into_iter().chain([("service.name", "kafka-client".to_owned())]);
+            // Prometheus tells resources apart only by these attributes. Clients choose their ids,
+            // so the namespace keeps one tenant from writing into the series of another.
+            let (tenant, id): &(String, Uuid) = key;
+            let service = [
+                ("service.name", "kafka-client".to_owned()),
+                ("service.instance.id", id.to_string()),
+            ];
+            let namespace = (!tenant.is_empty()).then(|| ("service.namespace", tenant.clone()));
+            let labels = client.labels(key).into_iter().chain(service).chain(namespace);
             let time = unix_nanos(client.pushed_unix_millis);
             let metrics = client.series.iter().map(|series| series.to_metric(time)).collect();
             ResourceMetrics::new(

@@ -4,28 +4,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use prost::Message;
-use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName};
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::Clock;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::NODE_ID;
-use strandline_settings::own_settings::{
-    OTLP_ENDPOINT, OTLP_HEADERS, OTLP_INTERVAL, OTLP_SLOW_REQUEST,
-};
+use strandline_settings::own_settings::{OTLP_INTERVAL, OTLP_SLOW_REQUEST};
 
+use crate::collector::{Collector, Variables};
 use crate::otlp::{
     KeyValue, MetricsData, Resource, ResourceMetrics, ResourceSpans, ScopeSpans, TracesData,
     unix_nanos,
 };
 use crate::{ClientMetrics, SlowRequests, broker_metrics};
 
-const TIMEOUT: Duration = Duration::from_secs(10);
-
 #[derive(Debug)]
 pub struct Exporter {
-    endpoint: String,
-    http: reqwest::Client,
+    metrics: Option<Collector>,
+    traces: Option<Collector>,
     interval: Duration,
     node_id: i32,
     clock: Arc<dyn Clock>,
@@ -33,29 +28,20 @@ pub struct Exporter {
 }
 
 impl Exporter {
-    /// `None` without `otlp.endpoint`.
+    /// `None` without a collector.
     ///
     /// # Errors
     /// If a setting cannot be used.
     pub fn new(settings: &Settings, clock: Arc<dyn Clock>) -> Result<Option<Self>, String> {
-        let Some(endpoint) = settings.get(&OTLP_ENDPOINT) else { return Ok(None) };
-        reqwest::Url::parse(&endpoint)
-            .map_err(|error| format!("{}: {error}", OTLP_ENDPOINT.name))?;
-        let given = settings.get(&OTLP_HEADERS);
-        let header = |pair: &str| {
-            let (name, value) = pair.split_once('=')?;
-            Some((name.trim().parse::<HeaderName>().ok()?, value.trim().parse().ok()?))
-        };
-        let pairs = given.iter().flat_map(|given| given.reveal().split_terminator(','));
-        let headers: Option<HeaderMap> = pairs.map(header).collect();
-        let headers =
-            headers.ok_or_else(|| format!("{} is not NAME=VALUE,NAME=VALUE", OTLP_HEADERS.name))?;
-        // The headers are for this collector alone.
-        let http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
-        let http = http.timeout(TIMEOUT).default_headers(headers).build();
+        let environment = &|name: &str| std::env::var(name).ok();
+        let metrics = Collector::new(settings, Variables { signal: "metrics", environment })?;
+        let traces = Collector::new(settings, Variables { signal: "traces", environment })?;
+        if metrics.is_none() && traces.is_none() {
+            return Ok(None);
+        }
         Ok(Some(Self {
-            endpoint: endpoint.trim_end_matches('/').trim_end_matches("/v1/metrics").to_owned(),
-            http: http.map_err(|error| format!("{}: {error}", OTLP_ENDPOINT.name))?,
+            metrics,
+            traces,
             interval: settings.get(&OTLP_INTERVAL),
             node_id: settings.get(&NODE_ID),
             slow_requests: SlowRequests::new(settings.get(&OTLP_SLOW_REQUEST), Arc::clone(&clock)),
@@ -71,47 +57,37 @@ impl Exporter {
             KeyValue::new("service.namespace", cluster_id),
             KeyValue::new("service.instance.id", self.node_id),
         ];
-        let (started, mut is_failing) = (unix_nanos(self.clock.unix_millis()), false);
+        let started = unix_nanos(self.clock.unix_millis());
+        let (mut metrics_fail, mut traces_fail) = (false, false);
         loop {
             tokio::time::sleep(self.interval).await;
-            let period = started..unix_nanos(self.clock.unix_millis());
-            let metrics = broker_metrics::to_otlp(&own.snapshot(), &period);
-            let mut resource_metrics = clients.resources();
-            resource_metrics.push(ResourceMetrics::new(attributes.clone(), metrics));
-            let mut sent = self.send("metrics", MetricsData { resource_metrics }).await;
+            if let Some(collector) = &self.metrics {
+                let period = started..unix_nanos(self.clock.unix_millis());
+                let metrics = broker_metrics::to_otlp(&own.snapshot(), &period);
+                let mut resource_metrics = clients.resources();
+                resource_metrics.push(ResourceMetrics::new(attributes.clone(), metrics));
+                let sent = collector.send(MetricsData { resource_metrics }).await;
+                log_change("metrics", &sent, &mut metrics_fail);
+            }
             let spans = self.slow_requests.take();
-            if !spans.is_empty() {
+            if let Some(collector) = self.traces.as_ref().filter(|_| !spans.is_empty()) {
                 let resource = Some(Resource { attributes: attributes.clone() });
                 let resource_spans =
                     vec![ResourceSpans { resource, scope_spans: vec![ScopeSpans { spans }] }];
-                sent = sent.and(self.send("traces", TracesData { resource_spans }).await);
+                let sent = collector.send(TracesData { resource_spans }).await;
+                log_change("traces", &sent, &mut traces_fail);
             }
-            match (&sent, is_failing) {
-                (Err(cause), false) => tracing::warn!(
-                    "cannot export to {}, which must accept OTLP over HTTP, usually on port 4318: \
-                     {cause}",
-                    OTLP_ENDPOINT.name
-                ),
-                (Ok(()), true) => {
-                    tracing::info!("the export to {} works again", OTLP_ENDPOINT.name)
-                }
-                _ => {}
-            }
-            is_failing = sent.is_err();
         }
     }
+}
 
-    async fn send(&self, signal: &str, data: impl Message) -> Result<(), String> {
-        let request = self.http.post(format!("{}/v1/{signal}", self.endpoint));
-        let request =
-            request.header(CONTENT_TYPE, "application/x-protobuf").body(data.encode_to_vec());
-        let response = request.send().await.and_then(reqwest::Response::error_for_status);
-        response.map(drop).map_err(|error| {
-            // The URL may have a password, and the innermost error says what happened.
-            let error = error.without_url();
-            let first: &dyn std::error::Error = &error;
-            let causes = std::iter::successors(Some(first), |cause| cause.source());
-            causes.last().map(ToString::to_string).unwrap_or_default()
-        })
+fn log_change(signal: &str, sent: &Result<(), String>, is_failing: &mut bool) {
+    match (sent, std::mem::replace(is_failing, sent.is_err())) {
+        (Err(cause), false) => tracing::warn!(
+            "cannot export {signal} to the collector, which must accept OTLP over HTTP, usually on \
+             port 4318: {cause}"
+        ),
+        (Ok(()), true) => tracing::info!("the export of {signal} works again"),
+        _ => {}
     }
 }

@@ -10,6 +10,7 @@
 
 mod broker_metrics;
 mod client_metrics;
+mod collector;
 mod exporter;
 mod open_metrics;
 mod otlp;

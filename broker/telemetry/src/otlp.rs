@@ -30,6 +30,21 @@ pub(crate) struct Resource {
     pub(crate) attributes: Vec<KeyValue>,
 }
 
+/// The response to an export of metrics or of traces.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ExportResponse {
+    #[prost(message, optional, tag = "1")]
+    pub(crate) partial_success: Option<PartialSuccess>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct PartialSuccess {
+    #[prost(int64, tag = "1")]
+    pub(crate) rejected: i64,
+    #[prost(string, tag = "2")]
+    pub(crate) error_message: String,
+}
+
 /// Also `ExportMetricsServiceRequest`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct MetricsData {

@@ -1,8 +1,12 @@
 """Receives OTLP over HTTP with OpenTelemetry's own messages, and prints each metric and span once."""
 
+import gzip
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
+from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import (
+    ExportMetricsServiceRequest,
+    ExportMetricsServiceResponse,
+)
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 seen = set()
@@ -22,6 +26,9 @@ def metrics(body):
     for of in ExportMetricsServiceRequest.FromString(body).resource_metrics:
         service = attribute(of.resource, "service.name")
         say(f"metrics of {attribute(of.resource, 'client_id') or service}")
+        instance = attribute(of.resource, "service.instance.id")
+        if instance and instance == attribute(of.resource, "client_instance_id"):
+            say(f"instance of {attribute(of.resource, 'client_id')}")
         for metric in (metric for scope in of.scope_metrics for metric in scope.metrics):
             kind = metric.WhichOneof("data")
             for point in getattr(metric, kind).data_points:
@@ -47,9 +54,16 @@ class Receiver(BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         say(f"header {self.headers['X-Team']} {self.headers['Content-Type']}")
-        {"/v1/metrics": metrics, "/v1/traces": traces}[self.path](body)
-        self.send_response(200)
+        if self.headers["Content-Encoding"] == "gzip":
+            body = gzip.decompress(body)
+            say(f"gzip {self.path}")
+        behaviour, _, signal = self.path.rpartition("/v1/")
+        {"metrics": metrics, "traces": traces}[signal](body)
+        self.send_response(302 if behaviour == "/redirect" else 200)
         self.end_headers()
+        if behaviour == "/partial":
+            rejected = {"rejected_data_points": 3, "error_message": "too old"}
+            self.wfile.write(ExportMetricsServiceResponse(partial_success=rejected).SerializeToString())
 
     def log_message(self, *_):
         pass

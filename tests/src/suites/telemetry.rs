@@ -34,12 +34,13 @@ const SHOWN: [(&str, &str); 3] = [
     ("kafka_client_producer_connection_creation_total{", "client_id=\"confluent-kafka\""),
 ];
 
-const RECEIVED: [&str; 8] = [
-    "header streaming application/x-protobuf",
+const RECEIVED: [&str; 9] = [
+    "header event streaming application/x-protobuf",
     "metric strandline sum strandline_topic_in_bytes",
     "metric strandline histogram strandline_request_duration_seconds",
     "metric kafka-client sum org.apache.kafka.producer.topic.record.send.total",
     "metrics of confluent-kafka",
+    "instance of confluent-kafka",
     "span Produce: check and append",
     "span Produce: wait for disk and replicas",
     "span Produce: write response",
@@ -51,7 +52,7 @@ fn run(run: &mut Run) -> Result<()> {
         .wait_for("it listened", TIMEOUT, |line| line.strip_prefix("port ").map(str::to_owned))?;
     let mut broker = BrokerOptions::new(run.dir().join("broker"))
         .set("otlp.endpoint", format!("http://127.0.0.1:{port}"))
-        .set("otlp.headers", "x-team=streaming")
+        .set("otlp.headers", "x-team=event%20streaming")
         .set("otlp.interval", "500ms")
         .set("otlp.slow.request", 0)
         .start()?;
@@ -87,5 +88,32 @@ fn run(run: &mut Run) -> Result<()> {
     );
     run.check("diagnostics", broker.check_diagnostics());
     run.check("clean stop", broker.stop());
+    other_collectors(run, &receiver, &format!("http://127.0.0.1:{port}"))
+}
+
+/// Collectors that accept only a part or nothing, and one that the environment names.
+fn other_collectors(run: &mut Run, receiver: &Process, url: &str) -> Result<()> {
+    let options = BrokerOptions::new(run.dir().join("other")).set("otlp.interval", "200ms");
+    let at = |path| options.clone().set("otlp.endpoint", format!("{url}/{path}"));
+    let by_variables = options.clone().env("OTEL_EXPORTER_OTLP_ENDPOINT", url);
+    for (options, warning) in [
+        (at("redirect"), "302 Found"),
+        (at("partial"), "rejected 3 items: too old"),
+        (by_variables.clone().env("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc"), "grpc is not supported"),
+    ] {
+        let broker = options.start()?;
+        let has_warned = || Ok(broker.unexpected().iter().any(|line| line.contains(warning)));
+        run.check(warning, wait_until("it has warned", TIMEOUT, has_warned));
+    }
+    let _broker = by_variables
+        .env("OTEL_EXPORTER_OTLP_METRICS_ENDPOINT", &format!("{url}/own/v1/metrics"))
+        .env("OTEL_EXPORTER_OTLP_HEADERS", "x-team=a%2Cb")
+        .env("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip")
+        .start()?;
+    for expected in ["header a,b application/x-protobuf", "gzip /own/v1/metrics"] {
+        let received =
+            receiver.wait_for(expected, TIMEOUT, |line| (line == expected).then_some(()));
+        run.check(expected, received);
+    }
     Ok(())
 }
