@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use futures::TryStreamExt as _;
 use strandline_protocol::clock::SystemClock;
 use strandline_tiering::store::preflight::preflight;
 use strandline_tiering::{
@@ -71,7 +72,9 @@ async fn history_in_minio_comes_back_and_is_cleaned_up() {
         fixture.log.forget(tp);
         assert!(fixture.collect(tp).await.unwrap() > 0);
     }
-    assert_eq!(fixture.tier.collector().stored_partitions().await.unwrap(), []);
+    // By objects, because SeaweedFS lists folders for a while after they have become empty.
+    let left = fixture.store.list(None).map_ok(|object| object.location.to_string());
+    assert_eq!(left.try_collect::<Vec<_>>().await.unwrap(), ["owner"]);
     println!("{:#?}", fixture.tier.stats());
 }
 

@@ -220,6 +220,8 @@ fn write_settings(file: &Path, store: &dyn Store) -> Result<()> {
         setting("cluster.listener", &format!("127.0.0.1:{}", free_pair()?)),
         setting("cluster.join", &store.location(BUCKET, "cluster")),
         setting("tier.url", &store.location(BUCKET, "tier")),
+        setting("journal.prealloc", &"256MiB"),
+        setting("metadata.reserve", &"64MiB"),
         "tier.default.enable = true\n".to_owned(),
         "default.replication.factor = 3\nmin.insync.replicas = 2\n".to_owned(),
         "log.retention.check.interval.ms = 500\n".to_owned(),
