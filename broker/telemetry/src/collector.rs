@@ -108,7 +108,12 @@ impl Collector {
         let plain = Self::open(&url, given()?, Variables { environment: &|_| None, ..variables });
         let plain = plain.map_err(|reason| format!("{}: {reason}", OTLP_ENDPOINT.name))?;
         // The secrets of another collector must not be sent to this one.
-        if variables.url().is_some_and(|other| other != url) {
+        let names_other =
+            |of: Variables<'_>| of.url().is_some_and(|url| url != of.url_below(&endpoint));
+        if ["metrics", "traces"]
+            .into_iter()
+            .any(|signal| names_other(Variables { signal, ..variables }))
+        {
             return Ok(Some(plain));
         }
         Ok(Some(Self::open(&url, given()?, variables).inspect_err(ignore).unwrap_or(plain)))
