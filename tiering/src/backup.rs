@@ -46,7 +46,7 @@ use crate::store::{get_all, get_exact};
 const DIRECTORY_BYTES_MAX: usize = 64 << 20;
 
 /// Upper bound of a restore point: the metadata of a cluster has to fit.
-const POINT_BYTES_MAX: usize = 1 << 30;
+pub(crate) const POINT_BYTES_MAX: usize = 1 << 30;
 
 /// Upper bound of the owner object.
 pub(crate) const OWNER_BYTES_MAX: u64 = 64 << 10;

@@ -421,8 +421,8 @@ impl TierError {
             Self::StoreReplaced { location, empty } => format!(
                 "{location} {}, and the metadata refers to objects elsewhere. Nothing is uploaded \
                  and no local data is deleted. Mount or restore the right store, and tiering \
-                 resumes automatically. If its objects are permanently lost, run `strandline tier \
-                 adopt`",
+                 resumes automatically. `strandline tier recover` undoes deletions in a versioned \
+                 bucket. If its objects are permanently lost, run `strandline tier adopt`",
                 if *empty {
                     "has no owner object, like an unmounted directory or a new bucket"
                 } else {
@@ -443,7 +443,7 @@ impl TierError {
             ),
             Self::Corrupt { what, key, detail } => format!(
                 "{what} of {key} is damaged ({detail}). It was not served. Restore the object \
-                 from a copy or from an earlier version in the bucket"
+                 from a copy, or from a versioned bucket with `strandline tier recover`"
             ),
             Self::FormatFromTheFuture { .. } => {
                 format!(

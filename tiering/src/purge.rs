@@ -60,6 +60,9 @@ impl From<BucketError> for PurgeError {
     fn from(error: BucketError) -> Self {
         match error {
             BucketError::Failed { .. } => Self::Store(error.into()),
+            BucketError::Denied { action: "s3:DeleteObjectVersion" } => {
+                Self::Blocked(format!("{error}, or wait until the old versions expire"))
+            }
             _ => Self::Blocked(error.to_string()),
         }
     }

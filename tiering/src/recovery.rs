@@ -7,6 +7,7 @@
 //! No version with data is ever deleted. The bucket is the only state, so an interrupted recovery
 //! is simply planned again.
 
+mod contents;
 mod history;
 mod planner;
 
@@ -31,7 +32,7 @@ pub struct Recovery {
     pub bucket: S3Bucket,
     /// Its objects.
     pub store: Arc<dyn ObjectStore>,
-    /// Changes from this time on are undone, in milliseconds by the clock of the store.
+    /// Deletions from this time on are undone, in milliseconds by the clock of the store.
     pub at_ms: i64,
 }
 
@@ -40,8 +41,10 @@ pub struct Recovery {
 pub struct RecoveryPlan {
     /// The cluster that owned the prefix at that time.
     pub cluster_id: Uuid,
-    /// Another cluster that has claimed the prefix since, and that loses it.
-    pub displaced: Option<Uuid>,
+    /// Another cluster that has claimed the prefix since, and when. It loses the prefix.
+    pub displaced: Option<(Uuid, i64)>,
+    /// The keys that have no intact version.
+    pub lost: Vec<String>,
     /// The number of deleted objects that come back.
     pub deleted: u64,
     /// The number of overwritten objects that get their content back.
@@ -52,7 +55,7 @@ pub struct RecoveryPlan {
     pub erased: u64,
     /// The number of restore points that stay deleted because their tails are gone.
     pub incomplete_points: u64,
-    /// The time and key of the first damage that is too early to be undone.
+    /// The time and key of the first deletion that is too early to be undone.
     pub earlier_damage: Option<(i64, String)>,
     steps: BTreeMap<Phase, Vec<Step>>,
     erased_topics: HashSet<Uuid>,

@@ -101,6 +101,7 @@ async fn move_store(admin: &AdminPort, url: Option<String>) -> Result<()> {
     let Some(url) = url else {
         return Ok(line(admin.call(CancelTierMove {}).await?.message)?);
     };
+    url.parse::<strandline_tiering::StoreLocation>()?;
     let started = admin.call(MoveTier { url: url.clone() }).await?;
     note(format!("Copying to {url}. Clients are not interrupted."));
     let ended = follow(admin, started, Interrupt::Leaves).await?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use serde_json::{Value, json};
 use strandline_admin::tier_cost::GIGABYTE;
+use strandline_admin_api::Code;
 use strandline_admin_api::types::{
     Footprint, GetFootprint, GetPrices, ListCosts, StoredKind, TopicCost,
 };
@@ -22,14 +23,20 @@ pub(super) async fn run(
     let retention_ms = retention_ms.map(i64::unsigned_abs);
     let mut costs = admin.all(ListCosts { retention_ms, ..Default::default() }).await?;
     let footprint = match admin.call(GetFootprint {}).await {
-        // A read-only replica, or a user who may not see the whole cluster.
-        Err(problem) if problem.status < 500 => {
-            let uncounted = vec![format!("only the segments of topics are counted: {problem}")];
+        // A read-only replica has no topics of its own, and does not list the store.
+        Err(problem) if problem.code == Code::NoStore => {
+            let uncounted = vec!["this broker does not own the store".to_owned()];
             Footprint { items: Vec::new(), uncounted }
         }
         footprint => footprint?,
     };
     let price = admin.call(GetPrices {}).await?.storage;
+    let segments = footprint.items.iter().filter(|item| item.kind == StoredKind::Segments);
+    let (stored, needed): (u64, u64) =
+        (segments.map(|item| item.bytes).sum(), costs.iter().map(|topic| topic.bytes).sum());
+    if !footprint.items.is_empty() && stored < needed {
+        note("The store has less than its topics need: run `strandline tier verify`.");
+    }
     costs.extend(beside_topics(&costs, &footprint, price));
     let mut columns = vec!["TOPIC", "GB", "GB-PER-MONTH", "STORAGE", "REQUESTS", "TOTAL"];
     columns.extend(retention.map(|_| "TOTAL-WITH-RETENTION"));

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde_json::json;
 use strandline_admin::tier_cost::GIGABYTE;
 use strandline_backup::{Completeness, date, point_date};
@@ -19,10 +19,14 @@ use super::tier_bucket::open_s3;
 /// The number of missing objects that are named.
 const SHOWN_MAX: usize = 20;
 
+/// A smaller number is an age without its unit, and not a time in milliseconds.
+const EARLIEST_MS: i64 = 1_000_000_000_000;
+
 pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()> {
-    let TierRecover { bucket, at, approval } = arguments;
+    let TierRecover { bucket, at, take_over, approval } = arguments;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
     ensure!(at <= clock.unix_millis(), "--at is in the future; dates are in UTC");
+    ensure!(at >= EARLIEST_MS, "--at is {}; an age needs a unit, as in 2h", date(at));
     let (location, _) = bucket.resolve()?;
     let bucket = open_s3(&location).await?;
     check_bucket(&bucket).await?;
@@ -31,12 +35,7 @@ pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()
     note(format!("Searching {location} for changes since {}.", date(at)));
     let mut plan = recovery.plan().await.map_err(explained)?;
     show(&plan, format)?;
-    if let Some((time, key)) = &plan.earlier_damage {
-        bail!(
-            "nothing was changed, because `{key}` was already deleted or overwritten at {}: choose an earlier --at",
-            date(*time)
-        );
-    }
+    check_plan(&plan, take_over)?;
     if approval.dry_run {
         return Ok(());
     }
@@ -44,6 +43,7 @@ pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()
         approval.ask("Recover them?")?;
         // An erasure may have begun while the question was open.
         plan = recovery.plan().await.map_err(explained)?;
+        check_plan(&plan, take_over)?;
     }
     let (mut progress, all) = (ProgressLine::default(), plan.deleted + plan.overwritten);
     let executed =
@@ -52,18 +52,21 @@ pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()
     executed.map_err(explained).context("the recovery is incomplete; run it again to continue")?;
 
     let checked = Box::pin(Completeness::check(recovery.store, clock)).await;
-    let Completeness { created_ms, problems } =
-        checked.context("the cluster cannot be restored")?;
+    let Completeness { created_ms, mut problems } =
+        checked.map_err(|error| anyhow!("the cluster cannot be restored: {error}"))?;
+    problems.extend(
+        plan.lost.iter().map(|key| format!("{key} has no intact version that can be read")),
+    );
     problems.iter().take(SHOWN_MAX).for_each(note);
     ensure!(
         problems.is_empty(),
-        "{all} objects were recovered, but the newest restore point still lacks {}. Try an earlier \
-         --at. If their old versions are gone, `strandline cluster restore` restores the rest",
-        problems.len()
+        "{all} objects were recovered, but others are still missing or damaged. Try an earlier \
+         --at. If their old versions are gone, `strandline cluster restore` restores the rest"
     );
     let message = format!(
         "{all} objects were recovered, and the newest restore point, of {}, has all its objects. \
-         Running brokers continue by themselves; without any, run `strandline cluster restore`.",
+         If the brokers are lost, run `strandline cluster restore`. Then check the contents of the \
+         objects with `strandline tier verify`.",
         point_date(created_ms)
     );
     Ok(changed(format, message)?)
@@ -82,6 +85,23 @@ async fn check_bucket(bucket: &S3Bucket) -> Result<()> {
     Ok(())
 }
 
+fn check_plan(plan: &RecoveryPlan, take_over: bool) -> Result<()> {
+    if let Some((other, since)) = plan.displaced.filter(|_| !take_over) {
+        bail!(
+            "nothing was changed, because cluster {other} has claimed the prefix since. To recover \
+             that cluster, use --at {}. To lock it out, add --take-over",
+            date(since + 1_000)
+        );
+    }
+    if let Some((time, key)) = &plan.earlier_damage {
+        bail!(
+            "nothing was changed, because `{key}` was already deleted at {}: choose an earlier --at",
+            date(*time)
+        );
+    }
+    Ok(())
+}
+
 fn show(plan: &RecoveryPlan, format: DataFormat) -> Result<()> {
     let RecoveryPlan { cluster_id, deleted, overwritten, bytes, erased, incomplete_points, .. } =
         *plan;
@@ -95,9 +115,6 @@ fn show(plan: &RecoveryPlan, format: DataFormat) -> Result<()> {
     }
     if incomplete_points > 0 {
         note(format!("Left out: {incomplete_points} older restore points, whose tails are gone."));
-    }
-    if let Some(other) = plan.displaced {
-        note(format!("Cluster {other} has claimed the prefix since, and will be locked out."));
     }
     if format == DataFormat::Json {
         output::json(&json!({

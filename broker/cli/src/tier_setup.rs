@@ -29,7 +29,8 @@ pub(super) async fn run(arguments: TierSetup, format: DataFormat) -> Result<()> 
     let mut configuration = bucket.configuration().await?;
     if let Some(id) = setup.conflicting_rule(&configuration) {
         bail!(
-            "the lifecycle rule {id:?} removes old versions earlier than --keep-days: change it first"
+            "the lifecycle rule {id:?} keeps some of the same old versions for another time, and \
+             the shorter one would apply: check the prefix and --keep-days, or change that rule"
         );
     }
     let plan =

@@ -13,6 +13,19 @@ const PARTITIONS: [(&str, &str); 5] = [
     ("us-iso-", "aws-iso"),
 ];
 
+/// The keys whose old versions a recovery needs.
+const PROTECTED: [&str; 9] = [
+    "owner",
+    "moved",
+    "*.segment",
+    "*.page",
+    "*.trash",
+    "*.point",
+    "*.life",
+    "*.erasure",
+    "*.usage",
+];
+
 /// What the smallest policy for the brokers of a cluster depends on.
 #[derive(Debug, Clone, Copy)]
 pub struct BrokerPolicy<'a> {
@@ -63,6 +76,15 @@ impl BrokerPolicy<'_> {
             allow("Objects", &[basic, further].concat(), &objects(self.tier, "*")),
             allow("OldVersions", &["s3:DeleteObjectVersion"], &old),
         ];
+        // MinIO takes s3:DeleteObject for the right to delete versions too, unless that is denied.
+        if !self.allows_erasure {
+            statements.push(json!({
+                "Sid": "KeepHistory",
+                "Effect": "Deny",
+                "Action": ["s3:DeleteObjectVersion"],
+                "Resource": PROTECTED.map(|keys| objects(self.tier, keys)),
+            }));
+        }
         if let Some(join) = self.join {
             statements.push(allow("Join", &basic, &objects(join, "*")));
             if join.0 != self.tier.0 {

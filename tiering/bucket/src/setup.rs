@@ -65,8 +65,7 @@ impl Setup {
             }
             (encryption, wanted) => wanted.is_none() && *encryption != Encryption::None,
         };
-        let days =
-            self.old_version_days.or_else(|| bucket.old_version_days()).unwrap_or(OLD_VERSION_DAYS);
+        let days = self.days(bucket);
         let cleans_up = bucket.rules_for_all().any(|rule| {
             rule.old_version_days == Some(days)
                 && rule.removes_markers
@@ -92,13 +91,24 @@ impl Setup {
             .collect())
     }
 
-    /// The id of a rule that is not ours to change, and that removes old versions earlier than the
-    /// operator wants. S3 applies the shorter of two times.
+    fn days(&self, bucket: &Configuration) -> i32 {
+        self.old_version_days.or_else(|| bucket.old_version_days()).unwrap_or(OLD_VERSION_DAYS)
+    }
+
+    /// The id of another rule that removes our old versions earlier than the operator wants, or
+    /// whose own ours would remove earlier. S3 applies the shorter of two times.
     #[must_use]
     pub fn conflicting_rule<'a>(&self, bucket: &'a Configuration) -> Option<&'a str> {
-        let (own, wanted) = (rule_id(CLEANUP_RULE, &bucket.prefix), self.old_version_days?);
-        let mut others = bucket.rules_for_some().filter(|rule| rule.id != own);
-        Some(&others.find(|rule| rule.old_version_days.is_some_and(|days| days < wanted))?.id)
+        let (own, ours) = (rule_id(CLEANUP_RULE, &bucket.prefix), self.days(bucket));
+        let mut others = bucket.rules.iter().flatten().filter(|rule| rule.id != own);
+        let conflict = others.find(|rule| match rule.old_version_days {
+            Some(days) if days < ours => {
+                self.old_version_days.is_some() && bucket.overlaps(&rule.prefix)
+            }
+            Some(days) => days > ours && rule.prefix.starts_with(&bucket.prefix),
+            None => false,
+        });
+        Some(&conflict?.id)
     }
 }
 

@@ -29,7 +29,7 @@ impl BackupStore {
         let mut kept = self.tail_ranges(tail).await?;
         kept.retain(|range| !erased.contains(&range.topic_id));
         let former = self.read(tail, 0..tail.bytes).await?;
-        let is_intact = |range| batches(&former, range).map(crc32c) == Some(range.data_checksum);
+        let is_intact = |range: &TailRange| range.is_intact_in(&former);
         // Damage in the store is kept as it is, but a bad read must not replace good records.
         if !kept.iter().all(is_intact) && self.read(tail, 0..tail.bytes).await? != former {
             return Err(TierError::Invalid(format!("two reads of `{key}` differ")));
@@ -68,8 +68,11 @@ fn place(range: &TailRange) -> Option<std::ops::Range<usize>> {
     Some(start..start.checked_add(usize::try_from(range.data_bytes).ok()?)?)
 }
 
-fn batches<'a>(object: &'a [u8], range: &TailRange) -> Option<&'a [u8]> {
-    object.get(place(range)?)
+impl TailRange {
+    /// Whether its batches in a tail `object` match their checksum.
+    pub(crate) fn is_intact_in(&self, object: &[u8]) -> bool {
+        place(self).and_then(|place| object.get(place)).map(crc32c) == Some(self.data_checksum)
+    }
 }
 
 /// An object that has only `ranges` of `former`. It is longer only if the smaller directory

@@ -22,12 +22,6 @@ impl History {
         &self.objects[self.objects.len() - 1]
     }
 
-    /// The last version from before `at_ms`, or the first one of a key that was created later.
-    pub(super) fn at(&self, at_ms: i64) -> &Version {
-        let before = self.objects.iter().find(|version| version.written_ms < at_ms);
-        before.unwrap_or_else(|| self.original())
-    }
-
     /// When the key was deleted, if it is.
     pub(super) fn deleted_ms(&self) -> Option<i64> {
         self.markers.iter().find(|marker| marker.is_latest).map(|marker| marker.written_ms)

@@ -1,27 +1,23 @@
 //! Decides which version of each key a recovery brings back.
 
 use std::collections::HashSet;
-use std::ops::Range;
 
-use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use strandline_bucket::Version;
 use strandline_protocol::Uuid;
 
+use super::contents::{Contents, unless_corrupt};
 use super::history::{Histories, History};
 use super::{CONCURRENT_REQUESTS, Phase, Recovery, RecoveryPlan, Step};
 use crate::backup::{
     BackupKind, BackupObject, BackupStore, Catalog, ENTRY_BYTES_MAX, OWNER_BYTES_MAX,
     decode_erasure,
 };
-use crate::error::{ErrorKind, StoreFaultClass, TierError};
+use crate::error::{StoreFaultClass, TierError};
 use crate::format;
 use crate::object::Keys;
 use crate::transfer::MOVED;
-
-/// How much of two versions is compared at once.
-const COMPARED_BYTES: u64 = 4 << 20;
 
 struct Planner {
     backup: BackupStore,
@@ -39,7 +35,9 @@ enum Verdict {
     Take(Phase, Step),
     Erased,
     IncompletePoint,
-    /// It was damaged at this time, which is before that of the recovery.
+    /// It has no intact version.
+    Lost,
+    /// It was deleted at this time, which is before that of the recovery.
     TooEarly(i64),
 }
 
@@ -82,6 +80,10 @@ fn no_owner() -> TierError {
 }
 
 impl Planner {
+    fn contents(&self) -> Contents<'_> {
+        Contents(&self.backup)
+    }
+
     /// The owner changes every minute and with each restore, so it does not go back in time: that
     /// would lock out a cluster that was restored since. It gets its newest intact version.
     async fn add_owner(&mut self, history: &History) -> Result<(), TierError> {
@@ -89,12 +91,16 @@ impl Planner {
         let (later, earlier) = history.objects.split_at(later);
         let nearest = earlier.iter().chain(later.iter().rev());
         let (_, cluster_id) = self.find_owner(nearest, |_| true).await?.ok_or_else(no_owner)?;
-        let other = self.find_owner(history.current(), |id| id != cluster_id).await?;
-        (self.plan.cluster_id, self.plan.displaced) = (cluster_id, other.map(|(_, id)| id));
         let newest = self.find_owner(&history.objects, |id| id == cluster_id).await?;
+        let (newest, _) = newest.ok_or_else(no_owner)?;
+        let since: Vec<_> =
+            history.objects.iter().take_while(|version| *version != newest).collect();
+        let other = self.find_owner(since.into_iter().rev(), |_| true).await?;
+        self.plan.displaced = other.map(|(version, id)| (id, version.written_ms));
+        self.plan.cluster_id = cluster_id;
         let verdict = match history.deleted_ms().filter(|time| *time < self.at_ms) {
             Some(time) => Verdict::TooEarly(time),
-            None => self.bring_back(history, newest.ok_or_else(no_owner)?.0, Phase::Owner).await?,
+            None => self.bring_back(history, newest, Phase::Owner).await?,
         };
         self.add(history, verdict);
         Ok(())
@@ -106,7 +112,10 @@ impl Planner {
         is_wanted: impl Fn(Uuid) -> bool,
     ) -> Result<Option<(&'a Version, Uuid)>, TierError> {
         for version in versions {
-            let stored = self.read_suspect(version, 0..version.bytes.min(OWNER_BYTES_MAX)).await?;
+            let stored = self
+                .contents()
+                .read_suspect(version, 0..version.bytes.min(OWNER_BYTES_MAX))
+                .await?;
             let owner = unless_corrupt(format::decode_owner(&Keys::owner(), stored))?;
             if let Some(owner) = owner.filter(|owner| is_wanted(owner.cluster_id)) {
                 return Ok(Some((version, owner.cluster_id)));
@@ -129,7 +138,8 @@ impl Planner {
     /// An entry of the list of erasures comes back whenever it was deleted.
     async fn add_erasure(&mut self, history: &History) -> Result<(), TierError> {
         for version in history.objects.iter().rev() {
-            let stored = self.read(version, 0..version.bytes.min(ENTRY_BYTES_MAX as u64)).await?;
+            let stored =
+                self.contents().read(version, 0..version.bytes.min(ENTRY_BYTES_MAX as u64)).await?;
             if let Some(entry) =
                 unless_corrupt(decode_erasure(&Path::from(&*version.key), &stored))?
             {
@@ -167,6 +177,7 @@ impl Planner {
         let (plan, original) = (&mut self.plan, history.original());
         match verdict {
             Verdict::Leave => {}
+            Verdict::Lost => plan.lost.push(original.key.clone()),
             Verdict::Erased => plan.erased += 1,
             Verdict::IncompletePoint => plan.incomplete_points += 1,
             Verdict::TooEarly(time) => {
@@ -185,29 +196,28 @@ impl Planner {
     }
 
     async fn judge(&self, history: &History) -> Result<Verdict, TierError> {
-        let (wanted, original) = (history.at(self.at_ms), history.original());
-        let phase = match wanted.key.rsplit_once('.') {
+        let original = history.original();
+        let phase = match original.key.rsplit_once('.') {
             _ if original.is_latest => return Ok(Verdict::Leave),
             Some((_, "segment" | "page" | "tail" | "life" | "usage")) => Phase::Records,
             Some((_, "point" | "trash")) => Phase::References,
             _ => return Ok(Verdict::Leave),
         };
-        let topic_id = wanted.key.split('/').nth(1).and_then(|folder| folder.parse().ok());
+        let topic_id = original.key.split('/').nth(1).and_then(|folder| folder.parse().ok());
         if topic_id.is_some_and(|id| self.plan.erased_topics.contains(&id)) {
             return Ok(Verdict::Erased);
         }
-        let object = self.backup.version_of(wanted);
-        let is_newest = object.as_ref().is_some_and(|object| self.is_newest_state(object));
+        let is_newest =
+            self.backup.version_of(original).is_some_and(|of| self.is_newest_state(&of));
         if let Some(time) = history.deleted_ms().filter(|time| *time < self.at_ms) {
             return Ok(if is_newest { Verdict::TooEarly(time) } else { Verdict::Leave });
         }
-        match object {
+        let Some(wanted) = self.contents().genuine(history).await? else {
+            return Ok(Verdict::Lost);
+        };
+        match self.backup.version_of(wanted) {
             Some(tail) if tail.kind == BackupKind::Tail => {
-                return self.judge_tail(history, tail).await;
-            }
-            // Brokers overwrite nothing but tails.
-            _ if !self.is_same(original, wanted).await? => {
-                return Ok(Verdict::TooEarly(wanted.written_ms));
+                return self.judge_tail(history, wanted, tail).await;
             }
             Some(point)
                 if point.kind == BackupKind::RestorePoint
@@ -246,21 +256,21 @@ impl Planner {
     async fn judge_tail(
         &self,
         history: &History,
+        wanted: &Version,
         tail: BackupObject,
     ) -> Result<Verdict, TierError> {
-        let (erased, wanted) = (&self.plan.erased_topics, history.at(self.at_ms));
-        let cleaned = match self.backup.tail_without(&tail, erased).await {
-            Err(error) if error.kind() != ErrorKind::Corrupt => return Err(error),
-            Err(_) if wanted != history.original() => {
-                return Ok(Verdict::TooEarly(wanted.written_ms));
+        let cleaned = match self.backup.tail_without(&tail, &self.plan.erased_topics).await {
+            // The collector has just removed it.
+            Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => {
+                return Ok(Verdict::Leave);
             }
-            // The collector has just removed it, or no restore could use it.
-            Err(_) => return Ok(Verdict::Leave),
+            Err(TierError::Corrupt { .. }) => return Ok(Verdict::Lost),
+            Err(error) => return Err(error),
             Ok(None) => return self.bring_back(history, wanted, Phase::Records).await,
             Ok(Some(cleaned)) => cleaned,
         };
         if let Some(current) = history.current().filter(|of| of.bytes == cleaned.len() as u64)
-            && self.read_suspect(current, 0..current.bytes).await? == cleaned
+            && self.contents().read_suspect(current, 0..current.bytes).await? == cleaned
         {
             return Ok(Verdict::Leave);
         }
@@ -273,51 +283,10 @@ impl Planner {
         wanted: &Version,
         phase: Phase,
     ) -> Result<Verdict, TierError> {
-        Ok(match (self.is_same(wanted, &history.objects[0]).await?, history.current()) {
+        Ok(match (self.contents().is_same(wanted, &history.objects[0]).await?, history.current()) {
             (true, Some(_)) => Verdict::Leave,
             (true, None) => Verdict::Take(phase, Step::Undelete(history.markers.clone())),
             (false, _) => Verdict::Take(phase, Step::Copy(wanted.clone())),
         })
-    }
-
-    /// Compares the bytes, because equal objects have different ETags with SSE-KMS, and if they
-    /// were uploaded in different parts.
-    async fn is_same(&self, one: &Version, other: &Version) -> Result<bool, TierError> {
-        if one.id == other.id || one.bytes != other.bytes {
-            return Ok(one.id == other.id);
-        }
-        for start in (0..one.bytes).step_by(COMPARED_BYTES as usize) {
-            let range = start..one.bytes.min(start + COMPARED_BYTES);
-            if self.read(one, range.clone()).await? != self.read_suspect(other, range).await? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    async fn read(&self, of: &Version, range: Range<u64>) -> Result<Bytes, TierError> {
-        let (key, version) = (Path::from(&*of.key), Some(of.id.clone()));
-        self.backup.read(&BackupObject { key, version, ..Default::default() }, range).await
-    }
-
-    /// Reads a version that may have replaced ours. Ransomware writes copies that only its own key
-    /// decrypts, and these read as empty.
-    async fn read_suspect(&self, of: &Version, range: Range<u64>) -> Result<Bytes, TierError> {
-        match self.read(of, range).await {
-            Err(error) if needs_other_key(&error) => Ok(Bytes::new()),
-            read => read,
-        }
-    }
-}
-
-/// Whether a version needs a key that we do not have. S3 answers 400 for a customer's key.
-fn needs_other_key(error: &TierError) -> bool {
-    matches!(error.store_class(), Some(StoreFaultClass::EncryptionKey | StoreFaultClass::Other))
-}
-
-fn unless_corrupt<T>(read: Result<T, TierError>) -> Result<Option<T>, TierError> {
-    match read {
-        Err(TierError::Corrupt { .. }) => Ok(None),
-        read => read.map(Some),
     }
 }

@@ -76,6 +76,10 @@ pub fn classify(
     key: impl std::fmt::Display,
     error: StoreError,
 ) -> TierError {
+    // We ask only for ranges that an object had when it was written.
+    if chain_text(&error).contains("416 Range Not Satisfiable") {
+        return TierError::corrupt("length", key, "the object is shorter than it was written");
+    }
     TierError::Store(StoreFault {
         class: class_of(&error),
         operation,

@@ -196,6 +196,9 @@ pub(crate) struct TierRecover {
     /// A time before the damage began: an age such as 2h, or a UTC date
     #[arg(long, value_name = "TIME", value_parser = crate::timestamp::timestamp)]
     pub(crate) at: i64,
+    /// Recover the cluster of that time even if another one has claimed the prefix since
+    #[arg(long)]
+    pub(crate) take_over: bool,
     #[command(flatten)]
     pub(crate) approval: Approval,
 }

@@ -63,6 +63,8 @@ pub(super) fn setup(dir: &Path, minio: &Minio) -> Result<()> {
     let has_both = rules.contains("<Days>11<") && rules.contains("<NoncurrentDays>3<");
     ensure!(has_both && rules.matches("<Rule>").count() == 2, "{rules}");
     ensure!(minio.request("GET", "setup?versioning=", &[], "")?.contains("Enabled"));
+    let whole = Site { url: minio.tier("setup", ""), ..site.clone() };
+    fails(whole.tier("setup --yes --keep-days 1")?, "the shorter one would apply")?;
     // This MinIO has no KMS.
     fails(site.tier("setup --yes --kms-key key")?, "cannot encrypt")?;
     expect_problems(&site, "", &[])
@@ -104,6 +106,7 @@ pub(super) fn policy(dir: &Path, minio: &Minio) -> Result<()> {
         minio.client("admin policy create store broker policy.json")?.dir(dir).output()
     };
     let policy = operator.tier("setup --dry-run --allow-erasure")?.output()?;
+    let strict = operator.tier("setup --dry-run")?.output()?;
     grant(&policy)?;
     minio.client("admin user add store broker broker-secret")?.output()?;
     minio.client("admin policy attach store broker --user broker")?.output()?;
@@ -116,7 +119,7 @@ pub(super) fn policy(dir: &Path, minio: &Minio) -> Result<()> {
         grant(&policy.replace(&format!("\"{right}\","), ""))?;
         expect_problems(&site, "", &["missing-right"])?;
     }
-    grant(&policy)?;
+    grant(&strict)?;
     expect_problems(&site, "", &[])?;
     let broker = site.broker("data").start()?;
     create(&broker, "t", &TIERED, "record\n")?;
@@ -125,5 +128,7 @@ pub(super) fn policy(dir: &Path, minio: &Minio) -> Result<()> {
     let rows: Vec<Value> = json(admin(&broker, "tier cost")?)?;
     ensure!(rows.iter().any(|row| row["topic"] == "(old-versions)"), "{rows:?}");
     erase(&broker, "t")?;
+    wait_for_erasure(&broker, "blocked")?;
+    grant(&policy)?;
     wait_for_erasure(&broker, "completed").map(drop)
 }

@@ -96,6 +96,18 @@ pub(super) fn while_running(dir: &Path, minio: &Minio) -> Result<()> {
     expect(&broker, "t", "before\nmeanwhile\n")?;
     admin(&broker, "tier verify")?.output()?;
 
+    // The original expires first, which leaves the overwrite as the oldest version.
+    minio.request(
+        "DELETE",
+        &format!("running/{key}?versionId={}", element(&original, "VersionId")?),
+        &[],
+        "",
+    )?;
+    minio.request("PUT", &format!("running/{key}"), &[], "short")?;
+    fails(admin(&broker, "tier verify")?, "objects are damaged")?;
+    site.tier(&recover)?.output()?;
+    admin(&broker, "tier verify")?.output()?;
+
     for xml in listed(minio, "running", "Version")?.iter().filter(|xml| xml.contains(&key)) {
         let version = format!("running/{key}?versionId={}", element(xml, "VersionId")?);
         minio.request("DELETE", &version, &[], "")?;
@@ -144,4 +156,18 @@ pub(super) fn moved(dir: &Path, minio: &Minio) -> Result<()> {
     admin(&broker, &format!("tier move {}", minio.tier("first", "tier")))?.output()?;
     minio.delete_objects("left")?;
     fails(site.tier("recover --yes --at 1h")?, "has moved to")
+}
+
+pub(super) fn reused(dir: &Path, minio: &Minio) -> Result<()> {
+    let site = Site::set_up(dir, minio, "reused")?;
+    for name in ["first", "second"] {
+        minio.delete_objects("reused")?;
+        let mut broker = site.broker(name).start()?;
+        create(&broker, "t", &[], &format!("{name}\n"))?;
+        admin(&broker, "tier snapshot")?.output()?;
+        broker.kill()?;
+    }
+    fails(site.tier("recover --yes --at 1h")?, "--take-over")?;
+    site.tier("recover --yes --at 1h --take-over")?.output()?;
+    expect(&site.restore("third")?, "t", "first\n")
 }

@@ -37,7 +37,11 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
 
     let at = random.random_range(began..=now());
     for key in minio.objects(BUCKET)?.iter().filter(|_| random.random_bool(0.2)) {
-        minio.request("PUT", &format!("{BUCKET}/{key}"), &[], "overwritten")?;
+        // The collector may have left only a delete marker.
+        let path = format!("{BUCKET}/{key}");
+        if minio.request("GET", &path, &[], "").is_ok() {
+            minio.request("PUT", &path, &[], "overwritten")?;
+        }
     }
     minio.delete_objects(BUCKET)?;
     world.note(strandline(&format!("tier recover --yes --at {at}"))?.arg(&url).output()?);
