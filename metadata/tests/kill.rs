@@ -56,38 +56,54 @@ async fn child() {
     }
 }
 
+/// Starts the child, kills it `delay` after `acknowledgements` commits, and returns what it printed.
+fn run_child(
+    dir: &Path,
+    incarnation: u64,
+    acknowledgements: usize,
+    delay: Duration,
+) -> Vec<(String, i64)> {
+    let mut child = Command::new(std::env::current_exe().unwrap())
+        .args(["kill::child", "--exact", "--nocapture"])
+        .env(DIR, dir)
+        .env(INCARNATION, incarnation.to_string())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+    let mut lines = lines.filter_map(|line| {
+        let (word, number) = line.split_once(' ')?;
+        Some((word.to_owned(), number.parse::<i64>().ok()?))
+    });
+    let mut printed = Vec::new();
+    let mut missing = acknowledgements;
+    while missing > 0 {
+        let line = lines.next().expect("the child exited before it was killed");
+        missing -= usize::from(line.0 == "acknowledged");
+        printed.push(line);
+    }
+    std::thread::sleep(delay);
+    child.kill().unwrap();
+    child.wait().unwrap();
+    printed.extend(lines);
+    printed
+}
+
 #[test]
 fn sigkill_loses_nothing_that_was_acknowledged() {
-    let seed = std::env::var("SEED").ok().and_then(|seed| seed.parse().ok());
+    let number = |name| std::env::var(name).ok().and_then(|seed| seed.parse().ok());
+    let seed = number("STRANDLINE_SEED").or_else(|| number("STRANDLINE_TEST_SEED"));
     let seed = seed.unwrap_or_else(|| rand::rngs::SmallRng::from_os_rng().random());
-    println!("SEED={seed}");
+    println!("STRANDLINE_SEED={seed}");
     let mut random = rand::rngs::SmallRng::seed_from_u64(seed);
     let dir = tempfile::tempdir().unwrap();
     let (mut acknowledged, mut epoch, mut with_snapshot) = (0, -1, 0);
     for incarnation in 1..=25 {
-        let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["kill::child", "--exact", "--nocapture"])
-            .env(DIR, dir.path())
-            .env(INCARNATION, incarnation.to_string())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let out = BufReader::new(child.stdout.take().unwrap());
-        let reader = std::thread::spawn(move || {
-            let lines = out.lines().map_while(Result::ok);
-            lines
-                .filter_map(|line| {
-                    let (word, number) = line.split_once(' ')?;
-                    Some((word.to_owned(), number.parse::<i64>().ok()?))
-                })
-                .collect::<Vec<_>>()
-        });
-        // A third of the kills hit the start, the others the work.
-        let limit = if random.random_bool(0.3) { 15 } else { 250 };
-        std::thread::sleep(Duration::from_millis(random.random_range(0..limit)));
-        child.kill().unwrap();
-        child.wait().unwrap();
-        for (word, number) in reader.join().unwrap() {
+        // A third of the kills hit the start. The others wait for commits instead of a time, so
+        // that a slow disk does not keep the child from reaching a snapshot.
+        let commits = if incarnation % 3 == 1 { 0 } else { random.random_range(40..120) };
+        let delay = Duration::from_micros(random.random_range(0..15_000));
+        for (word, number) in run_child(dir.path(), incarnation, commits, delay) {
             match word.as_str() {
                 "acknowledged" => acknowledged = acknowledged.max(number),
                 "epoch" => {
