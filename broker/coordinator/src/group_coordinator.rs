@@ -24,6 +24,7 @@ use super::group::{
     SyncRequest, Token,
 };
 use super::group_memory::{Claimant, GroupMemory};
+use super::history::{Before, History};
 use super::modern::{GroupKind, HeartbeatAnswer, HeartbeatError, HeartbeatRequest, TenantTopics};
 use super::options::{GROUP_ID_BYTES_MAX, GroupCoordinatorOptions};
 use super::slot::Slot;
@@ -65,6 +66,7 @@ pub(super) struct Shard {
     /// The epoch in which this broker owns the shard, `None` if it does not.
     pub(super) epoch: Option<i32>,
     pub(super) groups: HashMap<StrBytes, Slot>,
+    pub(super) history: History,
 }
 
 /// The identity that a member claims.
@@ -305,7 +307,8 @@ impl GroupCoordinator {
 
     /// Passes an event to a group in memory.
     pub(super) fn handle(&self, owned: &mut OwnedShard<'_>, key: &StrBytes, input: Input) {
-        let Some(slot) = owned.shard.groups.get_mut(key) else {
+        let Shard { groups, history, .. } = &mut *owned.shard;
+        let Some(slot) = groups.get_mut(key) else {
             return;
         };
         let (now, timestamp) = (self.inner.clock.monotonic(), self.inner.clock.unix_millis());
@@ -317,7 +320,9 @@ impl GroupCoordinator {
         // What a streams group needs follows from its topics, not from the size of a request.
         let is_streams = |slot: &Slot| matches!(slot.group, AnyGroup::Streams(_));
         let before = is_streams(slot).then(|| slot.group.size_bytes());
+        let former = Before::new(&slot.group, &input, slot.ongoing.is_some());
         slot.handle(context, timestamp, input);
+        history.observe(now, former, &slot.group, &mut slot.ongoing);
         let covered = slot.memory.bytes().max(before.unwrap_or_default());
         if is_streams(slot)
             && !slot.persisting
@@ -478,6 +483,7 @@ impl GroupCoordinator {
         for erasure in erasures {
             for shard in &self.inner.shards {
                 let mut shard = shard.lock();
+                shard.history.forget(|key| tenant_of_key(key) == erasure.tenant);
                 let keys = shard.groups.keys().filter(|key| tenant_of_key(key) == erasure.tenant);
                 for key in keys.cloned().collect::<Vec<_>>() {
                     self.close(&mut shard, &key, ErrorCode::NotCoordinator);
@@ -499,7 +505,7 @@ impl GroupCoordinator {
             inner.timers.arm(&key, slot.armed, None);
             slot.close(inner.clock.monotonic(), ErrorCode::NotCoordinator);
         }
-        shard.epoch = epoch;
+        (shard.epoch, shard.history) = (epoch, History::default());
         if epoch.is_none() {
             return;
         }

@@ -39,6 +39,7 @@
 //! | `timers` | waking groups |
 //! | `offsets` | committing, reading, deleting and expiring offsets |
 //! | `listing` | describing, listing and deleting groups |
+//! | `history`, `participants`, `progress` | the latest rebalances, and how far groups have read |
 //! | `transaction/` | transactions |
 
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
@@ -57,11 +58,14 @@ mod any_group;
 pub mod group;
 mod group_coordinator;
 mod group_memory;
+mod history;
 mod listing;
 pub mod modern;
 mod offsets;
 mod options;
+mod participants;
 mod persist_group;
+mod progress;
 pub mod share;
 mod slot;
 pub mod streams;
@@ -73,9 +77,12 @@ pub mod transaction;
 
 pub use admission::OffsetMemory;
 pub use group_coordinator::{GroupCoordinator, MemberIdentity};
+pub use history::{Rebalance, RebalanceCause};
 pub use listing::{
     ConsumerGroupDescription, DescribedMember, GroupDescription, GroupType, ListedGroup,
     ShareOffset,
 };
 pub use offsets::{CommitError, DeletedOffset};
 pub use options::GroupCoordinatorOptions;
+pub use participants::Participant;
+pub use progress::{GroupProgress, PartitionProgress};

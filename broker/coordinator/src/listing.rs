@@ -283,6 +283,7 @@ impl GroupCoordinator {
                     None => {
                         // Issued and unused member ids belong to the deleted group.
                         self.close(&mut owned.shard, group_id, ErrorCode::GroupIdNotFound);
+                        owned.shard.history.forget(|key| key == group_id);
                         break (owned.number, owned.epoch);
                     }
                 }

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use super::any_group::{AnyGroup, Change, GroupContext, Input};
 use super::group::{Answer, Effect, Event, Token};
 use super::group_memory::GroupReservation;
+use super::history::Ongoing;
 
 /// The receiver of an answer.
 pub(super) type AnswerSender = oneshot::Sender<Answer>;
@@ -34,6 +35,7 @@ pub(super) struct Slot {
     /// The armed deadline.
     pub(super) armed: Option<Duration>,
     pub(super) memory: GroupReservation,
+    pub(super) ongoing: Option<Box<Ongoing>>,
 }
 
 /// A change that is not proposed yet.
@@ -80,6 +82,7 @@ impl Slot {
             persisting: false,
             armed: None,
             memory,
+            ongoing: None,
         }
     }
 

@@ -11,6 +11,7 @@ use super::event::{Answer, Effect, Event, JoinAnswer, Protocol, SyncAnswer, Toke
 use super::member::Member;
 use super::options::GroupOptions;
 use super::state::GroupState;
+use crate::participants::Participant;
 
 /// Memory of a group without members.
 const GROUP_OVERHEAD_BYTES: usize = 1024;
@@ -223,6 +224,23 @@ impl ClassicGroup {
 
     pub fn has_member(&self, member_id: &str) -> bool {
         self.members.contains_key(member_id)
+    }
+
+    pub(crate) fn participant(&self, member_id: &str) -> Option<Participant> {
+        let member = self.members.get(member_id)?;
+        Some(Participant::new(&member.member_id, &member.client_id, &member.client_host))
+    }
+
+    /// A member that has not joined the rebalance yet, or the leader that computes the assignment.
+    pub(crate) fn awaited(&self) -> Option<&StrBytes> {
+        match self.state {
+            GroupState::PreparingRebalance => {
+                let absent = self.members.values().find(|member| member.awaiting_join.is_none());
+                absent.map(|member| &member.member_id)
+            }
+            GroupState::CompletingRebalance => self.leader.as_ref(),
+            _ => None,
+        }
     }
 
     /// Whether the record in the metadata holds everything: there are no members and no pending members.

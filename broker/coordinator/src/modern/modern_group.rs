@@ -11,6 +11,7 @@ use strandline_protocol::codec::{StrBytes, Uuid};
 use super::assignor::Assignor;
 use super::member::{Member, MemberState};
 use crate::group::Effect;
+use crate::participants::Participant;
 
 /// Memory of a group without members.
 const GROUP_OVERHEAD_BYTES: usize = 1024;
@@ -184,6 +185,19 @@ impl ModernGroup {
             true => ModernState::Stable,
             false => ModernState::Reconciling,
         }
+    }
+
+    pub(crate) fn participant(&self, member_id: &str) -> Option<Participant> {
+        let member = self.members.get(member_id)?;
+        Some(Participant::new(&member.member_id, &member.client_id, &member.client_host))
+    }
+
+    /// A member that has not given partitions back, or has not learned of the group epoch yet.
+    pub(crate) fn awaited(&self) -> Option<&StrBytes> {
+        let revokes = |member: &&Member| member.state == MemberState::UnrevokedPartitions;
+        let is_behind = |member: &&Member| member.epoch != self.epoch;
+        let member = self.members().find(revokes).or_else(|| self.members().find(is_behind));
+        member.map(|member| &member.member_id)
     }
 
     /// The assignor that most members ask for.

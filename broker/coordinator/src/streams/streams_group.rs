@@ -17,6 +17,7 @@ use super::topology::{ConfiguredTopology, existing, sources};
 use super::warmup::Warmup;
 use crate::group::Effect;
 use crate::modern::{HeartbeatError, Topics};
+use crate::participants::Participant;
 
 /// Memory of a group without members and topology.
 const GROUP_OVERHEAD_BYTES: usize = 2048;
@@ -112,6 +113,24 @@ impl StreamsGroup {
         self.members.contains_key(member_id)
     }
 
+    pub(crate) fn participant(&self, member_id: &str) -> Option<Participant> {
+        let member = self.members.get(member_id)?;
+        Some(Participant::new(&member.member_id, &member.client_id, &member.client_host))
+    }
+
+    pub(crate) fn member_ids(&self) -> impl Iterator<Item = &StrBytes> {
+        self.members.keys()
+    }
+
+    /// A member that has not given tasks back, or has not learned of its target yet.
+    pub(crate) fn awaited(&self) -> Option<&StrBytes> {
+        let members = || self.members.values();
+        let is_assigned = self.assignment_epoch == self.epoch;
+        let is_behind = |member: &&Member| is_assigned && member.epoch != self.epoch;
+        let revoking = members().find(|member| !member.revoking.is_empty());
+        revoking.or_else(|| members().find(is_behind)).map(|member| &member.member_id)
+    }
+
     /// Takes the settings of now. The next heartbeat acts on them.
     pub fn set_options(&mut self, options: StreamsOptions) {
         if self.options != options {
@@ -151,7 +170,7 @@ impl StreamsGroup {
     }
 
     /// The topics that its members read, sorted.
-    pub(super) fn source_topics(&self) -> BTreeSet<&StrBytes> {
+    pub(crate) fn source_topics(&self) -> BTreeSet<&StrBytes> {
         let subtopologies = self.topology.iter().flat_map(|(topology, _)| &topology.subtopologies);
         subtopologies.flat_map(sources).collect()
     }

@@ -1,6 +1,7 @@
 //! Tests of the driver over a real metadata group in a temporary directory.
 
 mod groups;
+mod history;
 mod late_heartbeat;
 mod offsets;
 mod protocols;
