@@ -43,6 +43,8 @@ pub struct RecoveryPlan {
     pub cluster_id: Uuid,
     /// Another cluster that has claimed the prefix since, and when. It loses the prefix.
     pub displaced: Option<(Uuid, i64)>,
+    /// Whether the cluster has moved to another store, where later erasures have taken place.
+    pub has_moved: bool,
     /// The keys that have no intact version.
     pub lost: Vec<String>,
     /// The number of deleted objects that come back.

@@ -13,17 +13,38 @@ const PART_BYTES: f64 = (16 << 20) as f64;
 /// Requests for the manifest of each segment, about.
 const MANIFEST_PUTS: f64 = 0.2;
 
+/// What else limits the size of a topic.
+#[derive(Debug, Clone, Copy)]
+pub enum Bound {
+    Bytes(u64),
+    /// Retention does not apply, because the topic is only compacted.
+    Compaction,
+}
+
 /// Adds the costs to what a topic has and writes. The cost with another `retention` is that when
 /// everything has reached this age.
-pub fn priced(topic: TopicCost, prices: &Prices, retention: Option<Duration>) -> TopicCost {
+pub fn priced(
+    topic: TopicCost,
+    prices: &Prices,
+    retention: Option<Duration>,
+    bound: Option<Bound>,
+) -> TopicCost {
     let (objects, written) = (topic.objects_per_month as f64, topic.bytes_per_month as f64);
     let parts = objects + written / PART_BYTES;
     let puts = parts + objects * MANIFEST_PUTS;
-    let kept = |time: Duration| written / GIGABYTE * (time.as_secs_f64() / MONTH.as_secs_f64());
+    let kept = |time: Duration| {
+        let bytes = written * (time.as_secs_f64() / MONTH.as_secs_f64());
+        match bound {
+            None => bytes,
+            Some(Bound::Bytes(limit)) => bytes.min(limit as f64),
+            Some(Bound::Compaction) => topic.bytes as f64,
+        }
+    };
     TopicCost {
         storage: topic.bytes as f64 / GIGABYTE * prices.storage,
         requests: (puts * prices.put + parts * prices.get) / 1_000.0,
-        storage_with_retention: retention.map(|retention| kept(retention) * prices.storage),
+        storage_with_retention: retention
+            .map(|retention| kept(retention) / GIGABYTE * prices.storage),
         ..topic
     }
 }
@@ -53,7 +74,13 @@ mod tests {
             bytes_per_month: 1_000_000_000_000,
             ..TopicCost::default()
         };
-        let cost = priced(topic, &prices, Some(3 * MONTH));
+        for (bound, expected) in
+            [(Bound::Bytes(2_000_000_000_000), 46.0), (Bound::Compaction, 11.5)]
+        {
+            let cost = priced(topic.clone(), &prices, Some(3 * MONTH), Some(bound));
+            assert!((cost.storage_with_retention.unwrap() - expected).abs() < 1e-9);
+        }
+        let cost = priced(topic, &prices, Some(3 * MONTH), None);
         assert!((cost.storage - 11.5).abs() < 1e-9);
         assert!((cost.requests - 0.37).abs() < 0.01, "{}", cost.requests);
         assert_eq!(cost.storage_with_retention.map(f64::round), Some(69.0));

@@ -21,6 +21,8 @@ pub struct Completeness {
     /// One line for each object that is missing or has another length, and for each newer point
     /// that is damaged.
     pub problems: Vec<String>,
+    /// If the cluster was restored: the times of the last point before that and of the first after it.
+    pub last_restore: Option<(i64, i64)>,
 }
 
 impl Completeness {
@@ -58,6 +60,10 @@ impl Completeness {
             Ok::<Vec<_>, TierError>(missing.into_iter().map(line).collect())
         });
         problems.extend(checks.buffered(CONCURRENT_PARTITIONS).try_concat().await?);
-        Ok(Self { created_ms: point.object.created_ms, problems })
+        let first = catalog.points().iter().position(|of| of.store_id == point.object.store_id);
+        let last_restore = first.and_then(|at| {
+            Some((catalog.points()[..at].last()?.created_ms, catalog.points()[at].created_ms))
+        });
+        Ok(Self { created_ms: point.object.created_ms, problems, last_restore })
     }
 }

@@ -137,8 +137,10 @@ pub(super) async fn finish(
         return Ok(ExitCode::SUCCESS);
     }
     note(
-        "The restore is incomplete, because objects are missing or damaged. The broker can start \
-         with what was restored. To try an earlier point instead, use --at and another data directory.",
+        "The restore is incomplete, because objects are missing or damaged. If the bucket has \
+         versioning, first run `strandline tier recover`, and restore again into an empty data \
+         directory. Otherwise the broker can start with what was restored. To try an earlier point \
+         instead, use --at and another data directory.",
     );
     Ok(ExitCode::FAILURE)
 }

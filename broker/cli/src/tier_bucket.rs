@@ -1,25 +1,40 @@
 //! `strandline tier check`, and what it shares with `tier setup` and `tier recover`. They talk to
 //! the bucket, and need no broker.
 
+use std::sync::Arc;
+
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_backup::transitions;
 use strandline_bucket::{Finding, S3Bucket, Severity};
+use strandline_protocol::clock::SystemClock;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_URL;
-use strandline_tiering::StoreOptions;
 use strandline_tiering::store::{
     BucketLocation, check_configuration, check_objects, open_s3_bucket,
 };
+use strandline_tiering::transfer::check_complete;
+use strandline_tiering::{StoreOptions, TierError};
 
 use super::arguments::{Approval, Bucket, DataFormat};
 use super::output::{self, changed, confirm};
+use super::restore::{explained, open};
 
 pub(super) async fn check(arguments: &Bucket, format: DataFormat) -> Result<()> {
     let (location, settings) = arguments.resolve()?;
     let mut found = Vec::from_iter(check_objects(&location).await);
     if found.iter().all(|finding| finding.code == "missing-right") {
         found.extend(check_configuration(&location, &transitions(&settings)).await?);
+    }
+    if found
+        .iter()
+        .all(|finding| !matches!(finding.code, "missing-right" | "no-bucket" | "unusable"))
+    {
+        let store = open(&location.to_string(), &(Arc::new(SystemClock::default()) as _)).await?;
+        match check_complete(store.as_ref()).await {
+            Err(TierError::Invalid(reason)) => found.push(Finding::problem("not-current", reason)),
+            checked => checked.map_err(explained)?,
+        }
     }
     if format == DataFormat::Json {
         output::json(&json!(found))?;

@@ -52,7 +52,7 @@ pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()
     executed.map_err(explained).context("the recovery is incomplete; run it again to continue")?;
 
     let checked = Box::pin(Completeness::check(recovery.store, clock)).await;
-    let Completeness { created_ms, mut problems } =
+    let Completeness { created_ms, mut problems, last_restore } =
         checked.map_err(|error| anyhow!("the cluster cannot be restored: {error}"))?;
     problems.extend(
         plan.lost.iter().map(|key| format!("{key} has no intact version that can be read")),
@@ -61,8 +61,19 @@ pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()
     ensure!(
         problems.is_empty(),
         "{all} objects were recovered, but others are still missing or damaged. Try an earlier \
-         --at. If their old versions are gone, `strandline cluster restore` restores the rest"
+         --at. If their old versions are gone, running brokers upload again what they still have: \
+         run `strandline tier snapshot` and then this command. Only without brokers, run `strandline \
+         cluster restore`, which gives up the missing records"
     );
+    if let Some((before, _)) = last_restore.filter(|(_, after)| all > 0 && *after >= at) {
+        note(format!(
+            "warning: the cluster was restored since --at. If that restore was incomplete, its topics \
+             still lack the recovered records. To get them, stop the brokers and run `strandline \
+             cluster restore --at {}` into an empty data directory, before tier.trash.retention has \
+             passed. That discards what was written since.",
+            point_date(before)
+        ));
+    }
     let message = format!(
         "{all} objects were recovered, and the newest restore point, of {}, has all its objects. \
          If the brokers are lost, run `strandline cluster restore`. Then check the contents of the \
@@ -86,6 +97,11 @@ async fn check_bucket(bucket: &S3Bucket) -> Result<()> {
 }
 
 fn check_plan(plan: &RecoveryPlan, take_over: bool) -> Result<()> {
+    ensure!(
+        !plan.has_moved || take_over,
+        "nothing was changed, because the cluster has moved from here: use its new tier.url. The old \
+         objects can have records that were erased since. To recover them anyway, add --take-over"
+    );
     if let Some((other, since)) = plan.displaced.filter(|_| !take_over) {
         bail!(
             "nothing was changed, because cluster {other} has claimed the prefix since. To recover \

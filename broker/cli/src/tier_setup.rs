@@ -40,6 +40,12 @@ pub(super) async fn run(arguments: TierSetup, format: DataFormat) -> Result<()> 
         false => note(format!("The plan for {location}:")),
     }
     plan.iter().for_each(|change| note(format!("  - {change}")));
+    ensure!(
+        !Setup::would_damage_rules(&configuration, &plan),
+        "nothing was changed, because a lifecycle rule uses ExpiredObjectAllVersions or \
+         DelMarkerExpiration, which this command cannot keep. Add the planned rules with `mc ilm rule \
+         add`, and run it again"
+    );
     let mut unsupported = Vec::new();
     if !approval.dry_run && !plan.is_empty() {
         approval.ask("Make these changes?")?;

@@ -21,6 +21,8 @@ pub struct Configuration {
     pub(crate) versioning: Part<Versioning>,
     /// The lifecycle rules that are enabled and select objects without tags.
     pub(crate) rules: Part<Vec<Rule>>,
+    /// Whether a rule has elements that S3 does not know, which a change of the rules would drop.
+    pub(crate) has_extended_rules: bool,
     /// The prefixes that Intelligent-Tiering moves to its archive tiers.
     pub(crate) archived_prefixes: Part<Vec<String>>,
     pub(crate) encryption: Part<Encryption>,
@@ -95,6 +97,7 @@ impl Configuration {
             exists: false,
             versioning: Ok(Versioning::Off),
             rules: Ok(Vec::new()),
+            has_extended_rules: false,
             archived_prefixes: Ok(Vec::new()),
             encryption: Ok(Encryption::None),
             blocks_public_access: Ok(false),

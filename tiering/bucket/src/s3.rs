@@ -1,5 +1,6 @@
 //! A bucket of S3 or of a compatible store, through the SDK.
 
+mod extensions;
 mod read;
 mod versions;
 mod write;

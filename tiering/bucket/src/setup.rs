@@ -54,6 +54,14 @@ pub(crate) fn rule_id(name: &str, prefix: &str) -> String {
 }
 
 impl Setup {
+    /// Whether the lifecycle rules need a change that would damage somebody else's rule.
+    #[must_use]
+    pub fn would_damage_rules(bucket: &Configuration, plan: &[Change]) -> bool {
+        let is_rule =
+            |change: &Change| matches!(change, Change::CleanUp { .. } | Change::MoveToClasses(_));
+        bucket.has_extended_rules && plan.iter().any(is_rule)
+    }
+
     /// The changes that a bucket still needs, in order.
     ///
     /// # Errors

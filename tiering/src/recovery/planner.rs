@@ -127,7 +127,9 @@ impl Planner {
     /// Without its note, a store that the cluster has left would pass for the newest state. The note
     /// stays deleted if the prefix has been used again since.
     fn add_moved(&mut self, history: &History, owner: &History) {
+        self.plan.has_moved = history.deleted_ms().is_none();
         if history.deleted_ms() >= Some(self.at_ms.max(owner.objects[0].written_ms)) {
+            self.plan.has_moved = true;
             self.add(
                 history,
                 Verdict::Take(Phase::Erasures, Step::Undelete(history.markers.clone())),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use strandline_admin::tier_cost;
+use strandline_admin::tier_cost::{self, Bound};
 use strandline_admin_api::types::{
     AdoptStore, CancelOperation, CancelTierMove, Footprint, GetFootprint, GetPrices, ListCosts,
     ListObjects, ListOperations, MoveTier, ObjectUse, Operation, OperationKind, Outcome, Prices,
@@ -67,8 +67,19 @@ pub(super) async fn costs(cx: &Session, request: ListCosts) -> Result<Page<Topic
     let (inventory, prices) = (inventory(cx)?, prices(cx, GetPrices {}).await?);
     let topics =
         inventory.stored_topics(cx.state.clock.unix_millis()).await.map_err(unavailable)?;
+    let topology = cx.metadata()?.topology();
     let costs = topics.into_iter().map(|of| {
         let StoredTopic { tenant, name, objects, bytes, objects_per_month, bytes_per_month } = of;
+        let bound = topology.topic_by_name(&tenant, &name).and_then(|topic| {
+            let config = cx.state.settings.topic(&topic.configs);
+            let all =
+                |bytes: u64| Bound::Bytes(bytes.saturating_mul(topic.partitions.len() as u64));
+            if config.cleanup_delete {
+                config.retention_bytes.map(all)
+            } else {
+                Some(Bound::Compaction)
+            }
+        });
         let topic = if tenant.is_empty() { name } else { format!("{tenant}/{name}") };
         let usage = TopicCost {
             topic,
@@ -78,7 +89,7 @@ pub(super) async fn costs(cx: &Session, request: ListCosts) -> Result<Page<Topic
             bytes_per_month,
             ..Default::default()
         };
-        tier_cost::priced(usage, &prices, request.retention_ms.map(Duration::from_millis))
+        tier_cost::priced(usage, &prices, request.retention_ms.map(Duration::from_millis), bound)
     });
     Ok(request.page(costs, |of| of.topic.clone()))
 }

@@ -67,7 +67,13 @@ pub(super) fn setup(dir: &Path, minio: &Minio) -> Result<()> {
     fails(whole.tier("setup --yes --keep-days 1")?, "the shorter one would apply")?;
     // This MinIO has no KMS.
     fails(site.tier("setup --yes --kms-key key")?, "cannot encrypt")?;
-    expect_problems(&site, "", &[])
+    expect_problems(&site, "", &[])?;
+    minio.client("version enable store/setup --excluded-prefixes tier/*")?.output()?;
+    ensure!(site.tier("check")?.output()?.contains("versioning is off"), "the prefix is excluded");
+    let rule = r#"{"Rules": [{"ID": "y", "Status": "Enabled", "Filter": {"Prefix": "logs/"},
+        "Expiration": {"Days": 3, "ExpiredObjectAllVersions": true}}]}"#;
+    minio.client("ilm import store/setup")?.input(rule).output()?;
+    fails(site.tier("setup --yes")?, "cannot keep")
 }
 
 pub(super) fn check(dir: &Path, minio: &Minio) -> Result<()> {

@@ -5,7 +5,7 @@ mod clouds;
 mod configuration;
 mod cost;
 mod recovery;
-mod site;
+pub(super) mod site;
 
 use anyhow::Result;
 use strandline_harness::clouds::{Azure, Google, Store as _};
@@ -50,6 +50,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("a running broker continues after a recovery", recovery::while_running(dir, minio));
     run.check("erased records stay erased", recovery::erased(dir, minio));
     run.check("a store that was left does not pass for the newest", recovery::moved(dir, minio));
+    run.check("a recovery after an incomplete restore", recovery::too_late(dir, minio));
     run.check("a later cluster loses the prefix only on request", recovery::reused(dir, minio));
     run.check("the cost is that of all versions, and tails leave none", cost::run(dir, minio));
     run.check("a record from the future leaves the local disk", cost::future_record(dir, minio));

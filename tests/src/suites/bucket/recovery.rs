@@ -154,8 +154,41 @@ pub(super) fn moved(dir: &Path, minio: &Minio) -> Result<()> {
     let site = Site::set_up(dir, minio, "left")?;
     let broker = site.broker("data").start()?;
     admin(&broker, &format!("tier move {}", minio.tier("first", "tier")))?.output()?;
+    fails(site.tier("check")?, "has moved to")?;
     minio.delete_objects("left")?;
-    fails(site.tier("recover --yes --at 1h")?, "has moved to")
+    fails(site.tier("recover --yes --at 1h")?, "has moved from here")?;
+    let listed = minio.request("GET", "left?list-type=2", &[], "")?;
+    ensure!(!listed.contains("<Key>"), "a refused recovery has brought objects back: {listed}");
+    fails(site.tier("recover --yes --at 1h --take-over")?, "has moved to")
+}
+
+/// The recovery comes only after an incomplete restore, and its advice must bring the records back.
+pub(super) fn too_late(dir: &Path, minio: &Minio) -> Result<()> {
+    let site = Site::set_up(dir, minio, "late")?;
+    let mut broker = site.broker("first").start()?;
+    create(&broker, "t", &[], "only in a tail\n")?;
+    admin(&broker, "tier snapshot")?.output()?;
+    broker.kill()?;
+    for key in minio.objects("late")?.iter().filter(|key| key.contains("/tails/")) {
+        minio.request("DELETE", &format!("late/{key}"), &[], "")?;
+    }
+    let before = next_second()?;
+    next_second()?;
+    let restore = |name: &str, options: &str| {
+        let (url, data) = (&site.url, site.dir.join(name));
+        site.command(&format!(
+            "cluster restore --yes --from {url} --set data.dir={} {options}",
+            data.display()
+        ))
+    };
+    fails(restore("second", "")?, "tier recover")?;
+    let mut broker = site.broker("second").allow_warnings().start()?;
+    admin(&broker, "tier snapshot")?.output()?;
+    broker.kill()?;
+    let advice = site.tier("recover --yes --at 1h")?.finish()?.succeeded()?.stderr;
+    ensure!(advice.contains("cluster restore --at"), "{advice}");
+    restore("third", &format!("--at {before}"))?.output()?;
+    expect(&site.broker("third").start()?, "t", "only in a tail\n")
 }
 
 pub(super) fn reused(dir: &Path, minio: &Minio) -> Result<()> {

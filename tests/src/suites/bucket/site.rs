@@ -14,7 +14,7 @@ use super::eventually;
 use crate::suites::admin::Api;
 
 /// The configs of a topic whose records are soon in the store only.
-pub(super) const TIERED: [(&str, &str); 3] =
+pub(crate) const TIERED: [(&str, &str); 3] =
     [("tier.seal.max.age", "1000"), ("local.retention.ms", "1"), ("retention.ms", "-1")];
 
 /// ListOffsets: the end of the log, and its first offset on the local disk.
@@ -22,14 +22,14 @@ const LATEST: i64 = -1;
 const EARLIEST_LOCAL: i64 = -4;
 
 #[derive(Clone)]
-pub(super) struct Site {
+pub(crate) struct Site {
     pub(super) dir: PathBuf,
     pub(super) url: String,
     pub(super) variables: Variables,
 }
 
 impl Site {
-    pub(super) fn new(dir: &Path, store: &dyn Store, bucket: &str) -> Self {
+    pub(crate) fn new(dir: &Path, store: &dyn Store, bucket: &str) -> Self {
         Self {
             dir: dir.join(bucket),
             url: store.location(bucket, "tier"),
@@ -55,7 +55,7 @@ impl Site {
     }
 
     /// A broker with the data directory `name`.
-    pub(super) fn broker(&self, name: &str) -> BrokerOptions {
+    pub(crate) fn broker(&self, name: &str) -> BrokerOptions {
         let options = BrokerOptions::new(self.dir.join(name))
             .tier(&self.url)
             .set("tier.tail.interval", 300)
@@ -81,7 +81,7 @@ pub(super) fn json<T: serde::de::DeserializeOwned>(command: Cmd) -> Result<T> {
     Ok(serde_json::from_str(&command.args(["--output", "json"]).output()?)?)
 }
 
-pub(super) fn create(
+pub(crate) fn create(
     broker: &Broker,
     topic: &str,
     configs: &[(&str, &str)],
@@ -109,7 +109,7 @@ pub(super) fn expect(broker: &Broker, topic: &str, lines: &str) -> Result<()> {
 }
 
 /// Waits until no record of partition 0 is on the local disk.
-pub(super) fn wait_until_tiered(broker: &Broker, topic: &str) -> Result<()> {
+pub(crate) fn wait_until_tiered(broker: &Broker, topic: &str) -> Result<()> {
     let mut wire = Wire::connect(broker.bootstrap())?;
     eventually(|| {
         let local = wire.list_offset(topic, 0, EARLIEST_LOCAL)?;

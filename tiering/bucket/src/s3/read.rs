@@ -8,6 +8,7 @@ use aws_sdk_s3::types::{
 };
 use futures::FutureExt as _;
 
+use super::extensions::Body;
 use super::{Answer, S3Bucket, failure, status};
 use crate::configuration::{Encryption, Part, Rule, Versioning};
 use crate::policy::is_public;
@@ -29,7 +30,8 @@ impl S3Bucket {
                 Err(error @ BucketError::Failed { .. }) => return Err(error),
                 versioning => versioning,
             };
-            let rules = self.lifecycle().await;
+            let body = Body::default();
+            let rules = self.lifecycle(body.clone()).await;
             let rules =
                 rules.map(|all| all.iter().flat_map(|of| of.rules()).filter_map(rule).collect());
             Ok(Configuration {
@@ -38,6 +40,7 @@ impl S3Bucket {
                 exists: true,
                 versioning,
                 rules,
+                has_extended_rules: body.has_extended_rules(),
                 archived_prefixes: self.archived_prefixes().await,
                 encryption: self.encryption().await,
                 blocks_public_access: self.blocks_public_access().await,
@@ -59,17 +62,23 @@ impl S3Bucket {
     }
 
     async fn versioning(&self) -> Part<Versioning> {
-        let answer = self.client.get_bucket_versioning().bucket(&self.bucket).send().await;
+        let (request, body) =
+            (self.client.get_bucket_versioning().bucket(&self.bucket), Body::default());
+        let answer = request.customize().interceptor(body.clone()).send().await;
         Ok(match optional("s3:GetBucketVersioning", answer)?.and_then(|of| of.status) {
+            Some(_) if body.excludes(&self.prefix) => Versioning::Suspended,
             Some(BucketVersioningStatus::Enabled) => Versioning::Enabled,
             Some(BucketVersioningStatus::Suspended) => Versioning::Suspended,
             _ => Versioning::Off,
         })
     }
 
-    pub(super) async fn lifecycle(&self) -> Part<Option<GetBucketLifecycleConfigurationOutput>> {
+    pub(super) async fn lifecycle(
+        &self,
+        body: Body,
+    ) -> Part<Option<GetBucketLifecycleConfigurationOutput>> {
         let request = self.client.get_bucket_lifecycle_configuration().bucket(&self.bucket);
-        optional("s3:GetLifecycleConfiguration", request.send().await)
+        optional("s3:GetLifecycleConfiguration", request.customize().interceptor(body).send().await)
     }
 
     async fn archived_prefixes(&self) -> Part<Vec<String>> {

@@ -110,7 +110,7 @@ impl S3Bucket {
         let rule =
             rule.id(rule_id(name, &self.prefix)).filter(filter).status(ExpirationStatus::Enabled);
         let rule = rule.build().map_err(invalid)?;
-        let former = self.lifecycle().await?;
+        let former = self.lifecycle(Default::default()).await?;
         let former = former
             .map(|of| (of.rules.unwrap_or_default(), of.transition_default_minimum_object_size));
         let (mut rules, minimum_size) = former.unwrap_or_default();
