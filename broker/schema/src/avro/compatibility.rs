@@ -118,9 +118,9 @@ impl<'a> Check<'a> {
                 (Some(_), Some(_)) => {
                     vec![Issue::new("AMBIGUOUS_ALIAS", "", "the field matches two written ones")]
                 }
-                (None, _) if field.default.is_some() => continue,
+                (None, _) if self.reader.has_valid_default(field) => continue,
                 (None, _) => {
-                    let detail = "the data lacks this field, and it has no default";
+                    let detail = "the data lacks this field, and it has no default of its type";
                     vec![Issue::new("READER_FIELD_MISSING_DEFAULT_VALUE", "", detail)]
                 }
             };

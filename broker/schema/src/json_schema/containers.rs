@@ -47,7 +47,14 @@ impl Check<'_> {
             if self.budget.spend(cost) && (is_in_both || self.policy == Policy::Strict) {
                 let (wanted, given) =
                     (property(self.reader, reader, name), property(self.writer, writer, name));
-                let found = self.members(wanted, given, &PROPERTIES);
+                let mut found = self.members(wanted, given, &PROPERTIES);
+                // A new pattern applies to the declared properties too.
+                for (pattern, node) in reader.by_name("patternProperties") {
+                    let is_new = !writer.by_name("patternProperties").contains_key(pattern);
+                    if is_new && wanted.is_declared && is_match(self.reader, pattern, name) {
+                        found.extend(self.nodes(*node, given.node));
+                    }
+                }
                 issues.extend(within(&format!("/properties/{name}"), found));
             }
         }
@@ -152,12 +159,14 @@ fn property(graph: &Graph, object: &Node, name: &str) -> Member {
     if let Some(node) = object.by_name("properties").get(name) {
         return declared_as(*node);
     }
-    let matches = |pattern: &String| {
-        let matcher = graph.patterns.get(pattern).and_then(Option::as_ref);
-        matcher.is_some_and(|matcher| matcher.is_valid(&name.into()))
-    };
-    let by_pattern = object.by_name("patternProperties").iter().find(|(of, _)| matches(of));
+    let mut patterns = object.by_name("patternProperties").iter();
+    let by_pattern = patterns.find(|(pattern, _)| is_match(graph, pattern, name));
     undeclared(by_pattern.map_or_else(|| object.child("additionalProperties"), |(_, at)| *at))
+}
+
+fn is_match(graph: &Graph, pattern: &str, name: &str) -> bool {
+    let matcher = graph.patterns.get(pattern).and_then(Option::as_ref);
+    matcher.is_some_and(|matcher| matcher.is_valid(&name.into()))
 }
 
 /// The schemas of the first items by position, and that of all others.

@@ -104,6 +104,9 @@ pub(super) fn levels(Site { registry, .. }: &Site) -> Result<()> {
         let field = kind.map(|kind| json!({ "name": "x", "type": kind, "default": 0 }));
         json!({ "type": "record", "name": "R", "fields": Vec::from_iter(field) })
     };
+    registry.register("default", &schema(None))?;
+    let invalid = json!({ "schema": schema(Some("string")).to_string() });
+    registry.refuses("POST /subjects/default/versions", &invalid, 40901, "default of its type")?;
     // Whether long after int passes, int after long, and the two with a version in between.
     for (level, expected) in [
         ("NONE", [true, true, true, true]),
