@@ -53,7 +53,7 @@ pub use error::{MetadataError, ProposeError};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
 pub use image::schemas::{
-    DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, split_subject,
+    DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, split_subject, topic_of_subject,
 };
 pub use image::table_usage::{commit_bytes_max, tenant_of_key};
 pub use image::{

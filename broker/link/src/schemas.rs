@@ -1,11 +1,12 @@
 //! Copies the schema registry of the source, if the link names one.
 //!
-//! Records have the ids of their schemas, so ids are kept. All subjects are copied, because any
-//! record can have any id.
+//! Records have the ids of their schemas, so ids are kept. Any record can have any id, so all subjects
+//! are copied, except those of the topics that are written to here.
 
 use std::time::Duration;
 
 use anyhow::Result;
+use strandline_metadata::{split_subject, topic_of_subject};
 use strandline_registry::Caller;
 use strandline_registry::client::Client;
 use strandline_registry::copy::{
@@ -63,8 +64,14 @@ impl Inner {
         if !link.has_registry() {
             return Ok(());
         }
-        let compared = self.send_schemas(link, &mut Dump::default(), Action::Compare).await;
-        let compared = compared.map_err(|error| OpenError::Source(format!("{error:#}")))?;
+        let comparing = async {
+            let all = self.read_all_schemas(link, &mut Dump::default()).await?;
+            anyhow::Ok(all.send(&self.registry(), Action::Compare).await?)
+        };
+        let mut compared =
+            comparing.await.map_err(|error| OpenError::Source(format!("{error:#}")))?;
+        // A linked record with an id that is in use here would decode wrongly, whatever its subject.
+        compared.conflicts.retain(|of| of.is_id_in_use || !self.is_local(link, &of.subject));
         without_conflicts(&compared).map_err(|error| {
             OpenError::Unknown(format!(
                 "{error}. To copy the source's schemas into a context of their own, add \
@@ -91,25 +98,42 @@ impl Inner {
         Ok(dump.send(&self.registry(), action).await?)
     }
 
-    /// The source's schemas under their names here. `known` has what was read before.
+    /// Whether a subject is that of a topic which no link writes, so that it changes only here.
+    fn is_local(&self, link: &Definition, subject: &str) -> bool {
+        let Some((name, _)) = topic_of_subject(subject) else { return false };
+        let topology = self.options.metadata.topology();
+        let Some(topic) = topology.topic_by_name(self.tenant.name(), name) else { return false };
+        let context = topic.configs.get(CONFLUENT_SCHEMA_CONTEXT.name);
+        let prefix = context.map(|name| SchemaValidation::subject_prefix(name)).unwrap_or_default();
+        let is_in_its_context = subject.strip_suffix(split_subject(subject).1) == Some(&prefix);
+        match self.states.of(&topology, topic) {
+            Some(linked) => linked.is_open() && (is_in_its_context || link.selects_local(name)),
+            None => is_in_its_context,
+        }
+    }
+
+    /// The schemas to copy. `known` has what was read before.
     async fn read_schemas(&self, link: &Definition, known: &mut Dump) -> Result<Dump> {
+        let mut dump = self.read_all_schemas(link, known).await?;
+        dump.retain(|subject| !self.is_local(link, subject));
+        Ok(dump)
+    }
+
+    /// The source's schemas under their names here.
+    async fn read_all_schemas(&self, link: &Definition, known: &mut Dump) -> Result<Dump> {
         if let Some(reason) = self.suspension() {
             anyhow::bail!(reason);
         }
         let source = Source::open(&link.client, self.confinement.as_ref()).await?;
         *known = Box::pin(source.read(known)).await?;
         let context = link.client.get(CONTEXT_PROPERTY).unwrap_or_default();
-        let mut dump = known.renamed(context, |topic| link.local_name(topic));
-        // After its cutover, a topic's subjects get new versions here.
-        dump.retain(|subject| {
-            let name = strandline_metadata::split_subject(subject).1;
-            let topic = ["-key", "-value"].iter().find_map(|end| name.strip_suffix(end));
-            topic
-                .filter(|topic| link.selects_local(topic))
-                .and_then(|topic| self.states.named(topic))
-                .is_none_or(|linked| !linked.is_open())
-        });
-        Ok(dump)
+        // The link's patterns can also match the beginning of a subject that belongs to no topic.
+        Ok(known.renamed(context, |topic, part| {
+            let is_topic = |name: &String| {
+                matches!(part, "key" | "value") || self.states.named(name).is_some()
+            };
+            link.local_name(topic).filter(is_topic)
+        }))
     }
 
     fn registry(&self) -> Client {

@@ -15,7 +15,7 @@ use crate::associations::subject_of_topic;
 use crate::catalog::Catalog;
 use crate::config::dealiased;
 use crate::document::guid_text;
-use crate::rest::{Caller, find_readable};
+use crate::rest::{Caller, Scope, find_readable};
 use crate::subject::{context_name, context_of, join};
 use crate::{Registry, Result};
 
@@ -215,8 +215,11 @@ impl Decoder {
 
     fn find(&self, id: SchemaId, part: Part) -> Result<(i32, Arc<Schema>)> {
         let subject = subject_of_topic(self.catalog.schemas(), &self.context, &self.topic, part);
-        let context = Some(context_of(&subject)).filter(|context| *context != DEFAULT_CONTEXT);
-        let record = find_readable(&self.catalog, &self.caller, id, (context, &subject))?;
+        let scope = match context_of(&subject) {
+            DEFAULT_CONTEXT => Scope::DefaultFirst,
+            context => Scope::Context(context),
+        };
+        let record = find_readable(&self.catalog, &self.caller, id, (scope, &subject))?;
         Ok((record.id, self.catalog.parsed(record)?))
     }
 }

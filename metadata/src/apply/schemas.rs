@@ -55,7 +55,7 @@ mod tests {
     use crate::Command;
     use crate::controller::{SchemaChanges, follow_schemas, restore_schemas, skip_schema_ids};
     use crate::image::schemas::{DEFAULT_CONTEXT, Schemas, SettingKind, Version};
-    use crate::records::{RaftMembership, SchemaRecord};
+    use crate::records::{RaftMembership, SchemaRecord, SchemaReference};
     use crate::snapshot::{Capture, encode, read_snapshot};
 
     /// The kind of a change, its subject, and its version.
@@ -103,6 +103,39 @@ mod tests {
         let live = all.filter(|(_, (_, version))| !version.is_deleted);
         live.map(|(name, (n, of))| (name.to_owned(), *n, schemas.schema_of(name, of).text()))
             .collect()
+    }
+
+    #[test]
+    fn a_kept_topic_keeps_what_its_schemas_reference() {
+        let mut image = Image::default();
+        let mut changes = SchemaChanges::new("", &Schemas::default());
+        for (id, subject, referenced) in [
+            (1, "base", None),
+            (2, "common", Some("base")),
+            (3, "k-value", Some("common")),
+            (4, "other", None),
+        ] {
+            let reference =
+                |of: &str| SchemaReference { name: of.into(), subject: of.into(), version: 1 };
+            let references = referenced.map(reference).into_iter().collect();
+            let schema = SchemaRecord {
+                context: DEFAULT_CONTEXT.into(),
+                id,
+                references,
+                ..Default::default()
+            };
+            changes.put(
+                (subject, 1),
+                Version { id, is_deleted: false, timestamp: 0 },
+                &schema.with_text(""),
+            );
+        }
+        apply(&mut image, changes.finish().into_iter().map(Command::from).collect());
+        let own = image.tables.registries();
+        apply(&mut image, restore_schemas("", own.of(""), &Schemas::default(), &["k".to_owned()]));
+        let left =
+            listed(image.tables.registries().of("")).into_iter().map(|(subject, ..)| subject);
+        assert_eq!(left.collect::<Vec<_>>(), ["base", "common", "k-value"]);
     }
 
     fn steps() -> impl Strategy<Value = Vec<Step>> {

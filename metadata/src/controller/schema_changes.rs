@@ -8,6 +8,7 @@ use bytes::Bytes;
 use crate::command::Command;
 use crate::image::schemas::{
     ALL, Registries, Schemas, SettingKind, Version, row_bytes, schema_bytes, split_subject,
+    topic_of_subject,
 };
 use crate::records::{ChangeSchemas, SchemaRecord, SchemaSetting, SubjectVersion, UsedSchemaId};
 
@@ -176,7 +177,8 @@ pub fn follow_schemas(own: &Registries, original: &Registries) -> Vec<Command> {
 }
 
 /// The commands after which a tenant has its `former` subjects again. Later versions are only
-/// soft-deleted, because other records can have their ids. Those of the `kept` topics stay.
+/// soft-deleted, because other records can have their ids. Those of the `kept` topics stay,
+/// with what they reference.
 pub fn restore_schemas(
     tenant: &str,
     own: &Schemas,
@@ -184,15 +186,13 @@ pub fn restore_schemas(
     kept: &[String],
 ) -> Vec<Command> {
     let mut changes = SchemaChanges::new(tenant, own);
+    let kept = versions_of_topics(own, kept);
     for (subject, versions) in own.subjects() {
         let formers = former.versions(subject);
-        let topic =
-            ["-key", "-value"].iter().find_map(|end| split_subject(subject).1.strip_suffix(end));
-        let is_kept = kept.iter().any(|name| Some(&**name) == topic);
         let mut last = last_number(own, subject).max(last_number(former, subject));
         for (number, version) in versions {
             match formers.get(number) {
-                None if !version.is_deleted && !is_kept => {
+                None if !version.is_deleted && !kept.contains(&(subject.to_owned(), *number)) => {
                     changes.set_deleted((subject, *number), *version, true)
                 }
                 Some(other) if other.id != version.id => {
@@ -211,6 +211,28 @@ pub fn restore_schemas(
     changes.into_commands()
 }
 
+/// The live versions of the subjects of `topics`, and all versions that they reference.
+fn versions_of_topics(schemas: &Schemas, topics: &[String]) -> HashSet<(String, i32)> {
+    let (mut found, mut pending) = (HashSet::new(), Vec::new());
+    for (subject, versions) in schemas.subjects() {
+        if topic_of_subject(subject).is_some_and(|(topic, _)| topics.iter().any(|of| of == topic)) {
+            let live = versions.iter().filter(|(_, version)| !version.is_deleted);
+            pending.extend(live.map(|(number, _)| (subject.to_owned(), *number)));
+        }
+    }
+    while let Some((subject, number)) = pending.pop() {
+        let Some(version) = schemas.versions(&subject).get(&number) else { continue };
+        let context = subject.strip_suffix(split_subject(&subject).1).unwrap_or_default();
+        if found.insert((subject.clone(), number)) {
+            pending.extend(schemas.schema_of(&subject, version).references.iter().map(|of| {
+                let prefix = if of.subject.starts_with(":.") { "" } else { context };
+                (format!("{prefix}{}", of.subject.trim_start_matches(":.:")), of.version)
+            }));
+        }
+    }
+    found
+}
+
 /// The commands that give the clone of a topic the subjects that its source had in `former`. A
 /// subject that exists keeps its latest version.
 pub fn clone_schemas(
@@ -219,7 +241,8 @@ pub fn clone_schemas(
     (source, clone): (&str, &str),
 ) -> Vec<Command> {
     let mut changes = SchemaChanges::new(tenant, own);
-    for part in ["key", "value"] {
+    let parts = former.subjects().filter_map(|(of, _)| of.strip_prefix(source)?.strip_prefix('-'));
+    for part in parts.filter(|part| !part.contains('-')) {
         let (from, to) = (format!("{source}-{part}"), format!("{clone}-{part}"));
         let mut last = last_number(own, &to);
         let is_new = own.versions(&to).values().all(|version| version.is_deleted);

@@ -77,6 +77,11 @@ pub fn split_subject(subject: &str) -> (&str, &str) {
     qualified.and_then(|rest| rest.split_once(':')).unwrap_or((DEFAULT_CONTEXT, subject))
 }
 
+/// The topic that a subject is named after, and the rest: `key`, `value` or the name of a record.
+pub fn topic_of_subject(subject: &str) -> Option<(&str, &str)> {
+    split_subject(subject).1.rsplit_once('-')
+}
+
 impl Registries {
     /// The registry of a tenant, or of the operator for the empty name.
     pub fn of(&self, tenant: &str) -> &Arc<Schemas> {

@@ -27,7 +27,7 @@ pub(super) async fn run(
         Some(topic) => read_topic(topic, &import, own).await?,
         None => read_registry(&import).await?,
     };
-    let dump = dump.renamed(import.context.as_deref().unwrap_or_default(), |_| None);
+    let dump = dump.renamed(import.context.as_deref().unwrap_or_default(), |_, _| None);
     let (subjects, versions) = dump.size();
     ensure!(versions > 0, "the source has no schemas, or its user may read none");
     let planned = dump.send(client, Action::Compare).await?;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use strandline_metadata::split_subject;
+use strandline_metadata::{split_subject, topic_of_subject};
 
 pub use self::source::{CONTEXT_PROPERTY, Source, URL_PROPERTY};
 pub use self::topic::TopicDump;
@@ -65,6 +65,15 @@ pub struct Report {
 pub struct Finding {
     pub subject: String,
     pub detail: String,
+    /// Whether it is a conflict of a version whose id belongs to another schema here.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub is_id_in_use: bool,
+}
+
+impl Finding {
+    pub(crate) fn new(subject: &str, detail: String) -> Self {
+        Self { subject: subject.to_owned(), detail, is_id_in_use: false }
+    }
 }
 
 impl Dump {
@@ -75,16 +84,15 @@ impl Dump {
     }
 
     /// The same with the default context moved to `context`, and topics renamed. `topic` returns the
-    /// new name of a topic, if it has one.
+    /// new name of a topic, if it has one. It also gets the rest of the subject's name.
     #[must_use]
-    pub fn renamed(&self, context: &str, topic: impl Fn(&str) -> Option<String>) -> Self {
+    pub fn renamed(&self, context: &str, topic: impl Fn(&str, &str) -> Option<String>) -> Self {
         let (default, mut renamed) = (context_name(context), Self::default());
         let new_context = |old: &str| if old == "." { default.clone() } else { old.to_owned() };
         let new_subject = |old: &str| {
             let (context, name) = split_subject(old);
-            let of_topic =
-                name.rsplit_once('-').filter(|(_, part)| matches!(*part, "key" | "value"));
-            let new = of_topic.and_then(|(name, part)| Some(format!("{}-{part}", topic(name)?)));
+            let new = topic_of_subject(old)
+                .and_then(|(name, part)| Some(format!("{}-{part}", topic(name, part)?)));
             join(&new_context(context), new.as_deref().unwrap_or(name))
         };
         for ((old, number), document) in &self.versions {
@@ -104,7 +112,8 @@ impl Dump {
             }
         }
         renamed.associations.extend(self.associations.iter().map(|old| {
-            let name = topic(&old.resource_name).filter(|_| old.resource_type == TOPIC);
+            let name = topic(&old.resource_name, &old.association_type)
+                .filter(|_| old.resource_type == TOPIC);
             let resource_name = name.unwrap_or_else(|| old.resource_name.clone());
             Association { subject: new_subject(&old.subject), resource_name, ..old.clone() }
         }));

@@ -19,7 +19,7 @@ use crate::copy::{Batch, Finding, Report};
 use crate::document::{parse_guid, write_json};
 use crate::error::refuse;
 use crate::subject::{self, context_name, context_of, is_context};
-use crate::{Document, Result};
+use crate::{Code, Document, Result};
 
 struct Import<'a, 'b> {
     cx: &'a mut Cx<'b>,
@@ -41,14 +41,25 @@ pub(super) fn merge(cx: &mut Cx<'_>) -> Result<Value> {
     let mut import = Import { cx, is_dry_run, added: HashMap::new(), report: Report::default() };
     for document in &batch.versions {
         let subject = document.subject.as_deref().unwrap_or_default();
-        let name = format!("version {} of {subject}", document.version.unwrap_or_default());
+        let number = document.version.unwrap_or_default();
+        let own = import.cx.schemas().versions(subject).get(&number);
+        let is_only_deletion =
+            |own: &&Version| Some(own.id) == document.id && own.is_deleted != document.deleted;
+        let change = match own.filter(is_only_deletion) {
+            Some(_) if document.deleted => "the deletion of ",
+            Some(_) => "the undeletion of ",
+            None => "",
+        };
+        let name = format!("{change}version {number} of {subject}");
         let outcome = import.version(subject, document);
         import.note(subject, &name, outcome);
     }
     for (subject, config) in &batch.configs {
+        let has_own = Config::own(import.cx.schemas(), subject).is_some();
         let outcome = import.config(subject, config);
         let name = if subject.is_empty() { "the default context" } else { subject };
-        import.note(subject, &format!("the config of {name}"), outcome);
+        let which = if has_own { "another" } else { "the" };
+        import.note(subject, &format!("{which} config of {name}"), outcome);
     }
     for association in &batch.associations {
         let outcome = import.association(association);
@@ -77,11 +88,14 @@ pub(super) fn merge(cx: &mut Cx<'_>) -> Result<Value> {
 impl Import<'_, '_> {
     /// `outcome` says whether something was missing or different here.
     fn note(&mut self, subject: &str, name: &str, outcome: Result<bool>) {
-        let finding = |detail| Finding { subject: subject.to_owned(), detail };
+        let finding = |detail| Finding::new(subject, detail);
         match outcome {
             Ok(false) => {}
             Ok(true) => self.report.changes.push(finding(name.to_owned())),
-            Err(error) => self.report.conflicts.push(finding(format!("{name}: {error}"))),
+            Err(error) => self.report.conflicts.push(Finding {
+                is_id_in_use: error.is(Code::IdMismatch),
+                ..finding(format!("{name}: {error}"))
+            }),
         }
     }
 
@@ -105,7 +119,7 @@ impl Import<'_, '_> {
         match schemas.versions(subject).get(&number) {
             Some(own) if own.id != id => {
                 refuse!(
-                    IdMismatch,
+                    NotPermitted,
                     "it has the id {id}, but {} here; to take it, delete that version here permanently",
                     own.id
                 )
@@ -138,7 +152,7 @@ impl Import<'_, '_> {
             let detail = format!(
                 "clients get the schema {id} of {subject}, but brokers cannot decode its records: {error}"
             );
-            self.report.warnings.push(Finding { subject: subject.to_owned(), detail });
+            self.report.warnings.push(Finding::new(subject, detail));
         }
         let parsed = parsed.and_then(Result::ok);
         let record =
@@ -169,7 +183,7 @@ impl Import<'_, '_> {
                 let (here, there) = (own.level().name(), wanted.level().name());
                 let detail =
                     format!("the default compatibility stays {here}; in the source it is {there}");
-                self.report.warnings.push(Finding { subject: subject.to_owned(), detail });
+                self.report.warnings.push(Finding::new(subject, detail));
             }
             return Ok(false);
         }

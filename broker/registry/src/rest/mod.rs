@@ -23,7 +23,7 @@ use strandline_security::{Operation, Resource};
 pub use self::caller::{Access, Caller};
 use self::context::Cx;
 pub(crate) use self::request::Request;
-pub(crate) use self::schemas::find_readable;
+pub(crate) use self::schemas::{Scope, find_readable};
 use crate::Result;
 use crate::catalog::Catalog;
 use crate::error::refuse;

@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use strandline_metadata::records::SchemaRecord;
-use strandline_metadata::{DEFAULT_CONTEXT, split_subject};
+use strandline_metadata::{DEFAULT_CONTEXT, split_subject, topic_of_subject};
 use strandline_schema::SchemaId;
 use strandline_security::{Operation, Resource};
+use strandline_settings::SchemaValidation;
+use strandline_settings::topic_settings::CONFLUENT_SCHEMA_CONTEXT;
 
 use super::context::Cx;
 use super::{Caller, subjects};
@@ -21,27 +23,35 @@ use crate::{Code, Document, Result};
 /// The texts in one response of `/schemas`.
 const LIST_BYTES_MAX: usize = 16 << 20;
 
-/// The schema that a record with `id` has, if the caller may see a subject of it. Without a
-/// `context`, that is the one whose `subject` has the id, or else the default context.
+/// Where to look for an id.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Scope<'a> {
+    Context(&'a str),
+    /// For a topic of the default context: there first, so that an import into another context does
+    /// not change how its records decode.
+    DefaultFirst,
+    /// In the context whose subject has the id, or else in the default context.
+    Any,
+}
+
+/// The schema that a record with `id` has, if the caller may see a subject of it.
 pub(crate) fn find_readable<'a>(
     catalog: &'a Catalog,
     caller: &Caller,
     id: SchemaId,
-    (context, subject): (Option<&str>, &str),
+    (scope, subject): (Scope<'_>, &str),
 ) -> Result<&'a Arc<SchemaRecord>> {
     let name = split_subject(subject).1;
-    let mut candidates = catalog.identified(context.unwrap_or(DEFAULT_CONTEXT), id);
-    if context.is_none() || matches!(id, SchemaId::Guid(_)) {
-        let is_meant = |of: &&Arc<SchemaRecord>| catalog.is_in(of, &join(&of.context, name), true);
-        let others =
-            catalog.schemas().contexts().flat_map(|context| catalog.identified(context, id));
-        match id {
-            SchemaId::Guid(_) => candidates.extend(others),
-            SchemaId::Number(_) if candidates.iter().any(is_meant) => {}
-            SchemaId::Number(_) => {
-                candidates = others.filter(is_meant).chain(candidates).take(1).collect();
-            }
-        }
+    let context = if let Scope::Context(context) = scope { context } else { DEFAULT_CONTEXT };
+    let mut candidates = catalog.identified(context, id);
+    let is_meant = |of: &&Arc<SchemaRecord>| catalog.is_in(of, &join(&of.context, name), true);
+    let others = catalog.schemas().contexts().flat_map(|context| catalog.identified(context, id));
+    match (id, scope) {
+        (SchemaId::Guid(_), _) => candidates.extend(others),
+        (_, Scope::Context(_)) => {}
+        (_, Scope::DefaultFirst) if !candidates.is_empty() => {}
+        _ if candidates.iter().any(is_meant) => {}
+        _ => candidates = others.filter(is_meant).chain(candidates).take(1).collect(),
     }
     if candidates.is_empty() {
         refuse!(SchemaNotFound, "Schema {} not found", name_of(id));
@@ -68,8 +78,18 @@ fn find(cx: &mut Cx<'_>, id: Option<SchemaId>) -> Result<Arc<SchemaRecord>> {
     let has_context = given.starts_with(":.") || cx.request.context != DEFAULT_CONTEXT;
     let resource = Resource::subject(if given.is_empty() { "*" } else { &subject });
     cx.access = Some(cx.caller.access(&cx.catalog.tenant, Operation::Describe, resource));
-    let context = has_context.then(|| context_of(&subject));
-    find_readable(&cx.catalog, cx.caller, id, (context, &subject)).cloned()
+    let topic = topic_of_subject(&subject)
+        .and_then(|(name, _)| cx.topology.topic_by_name(&cx.catalog.tenant, name));
+    let scope = match topic.map(|topic| topic.configs.get(CONFLUENT_SCHEMA_CONTEXT.name)) {
+        _ if has_context => Scope::Context(context_of(&subject)),
+        Some(context)
+            if context.is_none_or(|name| SchemaValidation::subject_prefix(name).is_empty()) =>
+        {
+            Scope::DefaultFirst
+        }
+        _ => Scope::Any,
+    };
+    find_readable(&cx.catalog, cx.caller, id, (scope, &subject)).cloned()
 }
 
 fn find_id(cx: &mut Cx<'_>, id: &str) -> Result<Arc<SchemaRecord>> {
