@@ -2,6 +2,7 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const fs = require("node:fs");
 const path = require("node:path");
 const axe = require("axe-core");
 
@@ -84,6 +85,18 @@ class Person {
   async submit(name, fields = {}, status = 200) {
     await this.fill(fields);
     await this.navigate(this.page.getByRole("button", { name, exact: true }), status);
+  }
+
+  /** Submits a form that deletes something. */
+  confirm(button, name, status = 200) {
+    return this.submit(button, { "Type its name to confirm": name }, status);
+  }
+
+  /** The name and the content of the file behind a link. */
+  async download(name) {
+    const link = this.page.getByRole("link", { name, exact: true });
+    const [download] = await Promise.all([this.page.waitForEvent("download"), link.click()]);
+    return [download.suggestedFilename(), fs.readFileSync(await download.path(), "utf8")];
   }
 
   /** Waits until the page has a text. */

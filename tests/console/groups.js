@@ -63,7 +63,7 @@ module.exports = {
     assert.equal(await person.page.getByRole("heading", { level: 1 }).textContent(), HOSTILE);
     assert.ok(paste(await person.command()).startsWith(`${HOSTILE}  Empty`));
     await person.follow("Delete");
-    await person.submit("Delete group");
+    await person.confirm("Delete group", HOSTILE);
     assert.ok(!strandline("group list").includes("img"));
   },
 };

@@ -34,5 +34,10 @@ module.exports = {
     await person.follow("Next");
     assert.equal((await person.column("Topics", 0))[0], "many-00050");
     await person.inspect("many-topics");
+    await person.open("/console/topics");
+    await person.follow("Records");
+    assert.equal((await person.column("Topics", 0))[0], "haystack");
+    await person.open("/console/find?q=many");
+    await person.sees(/^Show all [\d,]+ topics$/);
   },
 };

@@ -18,7 +18,7 @@ module.exports = {
     assert.ok((await person.column("Users", 0)).includes(USER));
     await person.inspect("users");
     await person.follow("Delete", USER);
-    await person.submit("Delete user");
+    await person.confirm("Delete user", USER);
     assert.ok(!strandline("user list").includes("img"));
   },
 
@@ -85,7 +85,7 @@ module.exports = {
     await person.submit("Make topic writable");
     await eventually(() => assert.equal(strandline("consume legacy"), "from the source\n"));
     await person.follow("Delete", "old");
-    await person.submit("Delete link");
+    await person.confirm("Delete link", "old");
     await person.sees("No links");
   },
 };

@@ -10,6 +10,8 @@ const { ISSUER, PASSWORD, SASL_CONSOLE } = process.env;
 
 const sections = (person) => person.page.getByRole("navigation", { name: "Sections" }).getByRole("link").allTextContents();
 
+const typed = (name) => ({ "Type its name to confirm": name });
+
 async function loggedIn(enter, user) {
   const person = await enter();
   await person.open("/");
@@ -53,6 +55,10 @@ module.exports = {
     assert.deepEqual(await sections(alice), ["Overview", "Topics", "Groups", "Schemas"]);
     await alice.follow("Groups");
     await alice.sees("No groups");
+    await alice.open("/console/find?q=o");
+    assert.deepEqual(await alice.page.getByRole("main").getByRole("rowheader").allTextContents(), ["orders"]);
+    await alice.open("/console/topic/consumers?topic=orders");
+    await alice.sees("No consumers");
     await alice.follow("Overview");
     assert.deepEqual(await alice.page.locator(".figures dd").allTextContents(), ["1", "0"]);
     await alice.open("/console/topic/record?topic=orders&partition=0&offset=0");
@@ -60,10 +66,13 @@ module.exports = {
       "topic?topic=payments", "topic?topic=none", "topic/records?topic=payments", "topic/configs?topic=orders",
       "topic/download?topic=payments&partition=0&offset=0", "group?group=shop", "users", "rules", "quotas", "tenants",
       "tenant?tenant=acme", "cluster", "cluster/upgrade", "tier", "tier/objects", "tier/restore-points", "links", "audit",
+      "clients", "cluster/settings", "topic/consumers?topic=payments", "topic/export?topic=payments", "group?group=shop&view=diagnosis",
     ]) await alice.open(`/console/${page}`, 403);
     for (const [page, button, fields] of [
-      ["topic/delete?topic=orders", "Delete topic"], ["topic/produce?topic=orders", "Produce"], ["cluster/drain?broker=1", "Drain broker 1"],
-      ["links/delete?name=old", "Delete link"], ["rules/new", "Add ACL", { User: "alice", Name: "*" }],
+      ["topic/delete?topic=orders", "Delete topic", typed("orders")], ["topic/empty?topic=orders", "Empty topic", typed("orders")],
+      ["topic/clone?topic=payments", "Clone topic", { "Name of the clone": "ordure" }],
+      ["topic/produce?topic=orders", "Produce"], ["cluster/drain?broker=1", "Drain broker 1"],
+      ["links/delete?name=old", "Delete link", typed("old")], ["rules/new", "Add ACL", { User: "alice", Name: "*" }],
     ]) {
       await alice.open(`/console/${page}`);
       await alice.submit(button, fields, 403);
@@ -140,7 +149,7 @@ module.exports = {
     await admin.submit("Suspend tenant");
     await admin.sees("The tenant is suspended.");
     await admin.follow("Delete");
-    await admin.submit("Delete tenant");
+    await admin.confirm("Delete tenant", "beta");
     await admin.sees("The erasure of its records has begun.");
   },
 

@@ -14,4 +14,13 @@ module.exports = {
     await person.sees(`Broker ${process.env.SILENT} does not respond. Start it`);
     await person.inspect("silent");
   },
+
+  async "the page of a broker that hangs says that it is out of date"(person, enter) {
+    const viewer = await enter();
+    await viewer.open("/");
+    // Requests get neither a response nor an error.
+    await viewer.page.route("**/", () => {});
+    await viewer.sees("This page is out of date");
+    await viewer.leave();
+  },
 };

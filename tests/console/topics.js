@@ -78,6 +78,8 @@ module.exports = {
     assert.deepEqual(await search(person, { Start: { label: "Oldest first" } }), sequence(0, 50, 1));
     assert.deepEqual(await search(person, { Start: { label: "From an offset" }, "Offset or time": "38", Partition: "1" }), [115, 118]);
     assert.deepEqual(await search(person, { Start: { label: "From a time" }, "Offset or time": "2026-03-01T12:01:57Z" }), [117, 118, 119]);
+    assert.deepEqual(await search(person, { "Offset or time": "39" }), [117, 118, 119]);
+    assert.deepEqual(await search(person, { "Offset or time": "2026-03-01T13:01:58+01:00" }), [118, 119]);
     assert.deepEqual(await search(person, { Header: "region=north" }), [80, 40, 0]);
     assert.deepEqual(await search(person, { "Key contains": "mer-5", "Value contains": "driftwood", Header: "region=nor" }), [40]);
     assert.match(paste(await person.command()), /^1 13 [^\n]*"order":40,[^\n]*\n$/);
@@ -100,8 +102,7 @@ module.exports = {
     await person.sees("Copied");
     assert.equal(await page.evaluate(() => navigator.clipboard.readText()), value);
     for (const [link, expected] of [["Download value", value], ["Download record", paste(await person.command())]]) {
-      const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("link", { name: link }).click()]);
-      assert.equal(fs.readFileSync(await download.path(), "utf8"), expected);
+      assert.equal((await person.download(link))[1], expected);
     }
   },
 
@@ -130,7 +131,9 @@ module.exports = {
     const id = JSON.parse(strandline("topic describe notes --output json"))[0].id;
     await person.open("/console/topic?topic=notes");
     await person.follow("Delete");
-    await person.submit("Delete topic");
+    await person.confirm("Delete topic", "note", 400);
+    await person.inspect("delete-topic");
+    await person.confirm("Delete topic", "notes");
     assert.ok(!(await person.column("Topics", 0)).includes("notes"));
     strandline("topic create notes");
     await person.open(`/console/topic/records?topic=notes&id=${id}&cursor=0.1`, 409);

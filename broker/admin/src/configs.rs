@@ -1,13 +1,19 @@
 //! Reads and changes configs of topics and brokers.
 
-use anyhow::{Context as _, Result};
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, ensure};
 use strandline_client::Client;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
 use strandline_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use strandline_settings::Setting;
+use strandline_settings::registry::{broker_setting, topic_setting};
+use strandline_settings::rules::unknown_topic_setting;
 
 use super::answer::check;
 
@@ -15,9 +21,125 @@ use super::answer::check;
 pub const TOPIC: i8 = 2;
 pub const BROKER: i8 = 4;
 
+/// Kafka's number for the source of a value that is set for one broker.
+const SET_ON_BROKER: i8 = 2;
+
 /// Kafka's numbers of operations.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
+
+/// Whose configs are meant.
+#[derive(Debug, Clone, Copy)]
+pub enum Owner<'a> {
+    Topic(&'a str),
+    /// One broker, or the default of all.
+    Broker(Option<i32>),
+}
+
+impl Owner<'_> {
+    pub fn setting(self, name: &str) -> Option<&'static Setting> {
+        match self {
+            Self::Topic(_) => topic_setting(name),
+            Self::Broker(_) => broker_setting(name),
+        }
+    }
+
+    fn resource(self) -> (i8, String) {
+        match self {
+            Self::Topic(name) => (TOPIC, name.to_owned()),
+            Self::Broker(id) => (BROKER, id.map(|id| id.to_string()).unwrap_or_default()),
+        }
+    }
+}
+
+/// All configs, each with the values that it overrides. For all brokers, only those that are set.
+pub async fn describe(
+    client: &Client,
+    owner: Owner<'_>,
+) -> Result<Vec<DescribeConfigsResourceResult>> {
+    let (resource_type, name) = owner.resource();
+    let resource = DescribeConfigsResource {
+        resource_type,
+        resource_name: name.into(),
+        configuration_keys: None,
+    };
+    let request = DescribeConfigsRequest {
+        resources: vec![resource],
+        include_synonyms: true,
+        ..Default::default()
+    };
+    let connection = match owner {
+        Owner::Broker(Some(id)) => client.broker(id).await?,
+        _ => client.any().await?,
+    };
+    let result = connection.request(&request).await?.results.pop();
+    let result = result.context("the broker did not describe the configs")?;
+    check(result.error_code, result.error_message.as_deref(), "describe configs")?;
+    Ok(result.configs)
+}
+
+/// Sets configs to values that may have units, and resets those without a value.
+pub async fn alter_humane(
+    client: &Client,
+    owner: Owner<'_>,
+    configs: impl IntoIterator<Item = (String, Option<String>)>,
+    validate_only: bool,
+) -> Result<()> {
+    let mut changes = Vec::new();
+    for (name, value) in configs {
+        // Brokers report success for the reset of any name, so a typo would go unnoticed. They may
+        // know more names than this program.
+        if value.is_none() && owner.setting(&name).is_none() {
+            let is_known =
+                describe(client, owner).await?.iter().any(|config| *config.name == *name);
+            let unknown = match owner {
+                Owner::Topic(_) => unknown_topic_setting(&name).to_string(),
+                Owner::Broker(_) => format!("Unknown broker config name: {name}"),
+            };
+            ensure!(is_known, unknown);
+        }
+        changes.push(change(&name, value.map(|value| plain_value(owner.setting(&name), &value))));
+    }
+    let (resource_type, name) = owner.resource();
+    let what = match owner {
+        Owner::Topic(name) => format!("alter `{name}`"),
+        Owner::Broker(_) => "alter the broker settings".to_owned(),
+    };
+    alter(client, resource_type, &name, changes, validate_only, &what).await
+}
+
+/// A sentence that names the brokers on which a change for all brokers has no effect, if there are any.
+pub async fn overridden(client: &Client, names: &[String]) -> Result<Option<String>> {
+    let mut brokers = BTreeSet::new();
+    for broker in client.metadata(Some(&[])).await?.brokers {
+        let described = describe(client, Owner::Broker(Some(broker.node_id))).await?;
+        let mut own = described.iter().filter(|of| of.config_source == SET_ON_BROKER);
+        brokers.extend(
+            own.any(|of| names.iter().any(|name| **name == *of.name)).then_some(broker.node_id),
+        );
+    }
+    let ids: Vec<_> = brokers.iter().map(i32::to_string).collect();
+    Ok((!ids.is_empty()).then(|| {
+        format!("These brokers keep a value of their own until you unset it: {}.", ids.join(", "))
+    }))
+}
+
+/// The value of a config without its unit. An invalid one is left for the broker to refuse.
+pub fn plain_value(setting: Option<&Setting>, value: &str) -> String {
+    let parsed = setting.and_then(|setting| setting.parse_humane(value).ok());
+    parsed.map_or_else(|| value.to_owned(), |value| value.to_string())
+}
+
+/// Where a value comes from, by Kafka's number.
+pub fn source_name(source: i8) -> &'static str {
+    match source {
+        1 => "this topic",
+        SET_ON_BROKER => "this broker",
+        3 => "all brokers",
+        4 => "the broker's settings",
+        _ => "default",
+    }
+}
 
 /// A new value of a config; `None` resets it to its default.
 pub fn change(name: &str, value: Option<String>) -> AlterableConfig {

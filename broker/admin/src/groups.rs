@@ -1,6 +1,6 @@
 //! Groups of all kinds and their members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result};
@@ -65,6 +65,8 @@ pub struct Description {
     /// The assignor.
     pub protocol: String,
     pub members: Vec<Member>,
+    /// The topics that its members read.
+    pub topics: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -141,12 +143,14 @@ fn is_found(code: i16, group: &str) -> Result<bool> {
 
 impl Description {
     fn new(kind: Kind, state: &str, assignor: &str, members: impl Iterator<Item = Member>) -> Self {
+        let members: Vec<Member> = members.collect();
         Self {
+            topics: members.iter().flat_map(|member| member.assignment.keys().cloned()).collect(),
             kind,
             state: state.to_owned(),
             protocol_type: kind.name().to_owned(),
             protocol: assignor.to_owned(),
-            members: members.collect(),
+            members,
         }
     }
 }
@@ -225,12 +229,13 @@ async fn streams(coordinator: &Connection, group: &str) -> Result<Option<Descrip
             assigned,
         )
     });
-    Ok(Some(Description::new(
-        Kind::Streams,
-        &found.group_state,
-        found.assignor_name.as_deref().unwrap_or_default(),
-        members,
-    )))
+    let assignor = found.assignor_name.as_deref().unwrap_or_default();
+    let described = Description::new(Kind::Streams, &found.group_state, assignor, members);
+    let subtopologies = found.topology.iter().flat_map(|of| of.subtopologies.iter().flatten());
+    let topics = subtopologies.filter(|_| !found.members.is_empty()).flat_map(|of| {
+        of.source_topics.iter().chain(of.repartition_source_topics.iter().map(|topic| &topic.name))
+    });
+    Ok(Some(Description { topics: topics.map(ToString::to_string).collect(), ..described }))
 }
 
 async fn classic(coordinator: &Connection, group: &str) -> Result<Description> {

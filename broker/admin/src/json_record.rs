@@ -1,8 +1,12 @@
 //! Records as lines of JSON, from which the same records can be made again.
 //!
-//! Bytes that are UTF-8 are strings, all others `{"base64": "..."}`.
+//! Bytes that are UTF-8 are strings, all others `{"base64": "..."}`. On input, any other
+//! JSON stands for its own text.
 
-use serde::{Deserialize, Serialize};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::value::RawValue;
 use strandline_protocol::record_batch::RecordView;
 
 /// A record. The offset is informational; the partition is used when the record is produced again.
@@ -24,15 +28,27 @@ pub struct JsonRecord {
     pub value: Option<Data>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub headers: Vec<(Data, Option<Data>)>,
+    /// Producing a record with this mark again would commit it, so it is left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transaction: Option<Uncommitted>,
+}
+
+/// Why consumers with `isolation.level=read_committed` do not get a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Uncommitted {
+    Aborted,
+    /// Its transaction or an earlier one is still open.
+    Pending,
 }
 
 /// Bytes in JSON.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Data {
     Text(String),
     Bytes {
-        #[serde(with = "base64_text")]
+        #[serde(serialize_with = "as_base64")]
         base64: Vec<u8>,
     },
 }
@@ -63,22 +79,36 @@ impl JsonRecord {
             key: record.key.map(Data::new),
             value: record.value.map(Data::new),
             headers: headers.collect(),
+            transaction: None,
         }
     }
 }
 
-mod base64_text {
-    use base64::prelude::{BASE64_STANDARD, Engine as _};
-    use serde::de::Error as _;
-    use serde::{Deserialize as _, Deserializer, Serializer};
-
-    pub(super) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&BASE64_STANDARD.encode(bytes))
+impl<'de> Deserialize<'de> for Data {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Encoded {
+            base64: String,
+        }
+        let raw = Box::<RawValue>::deserialize(from)?;
+        let json = raw.get();
+        match serde_json::from_str::<Encoded>(json) {
+            // Serde also reads a struct from a list.
+            Ok(encoded) if json.starts_with('{') => {
+                let base64 = BASE64_STANDARD.decode(encoded.base64).map_err(D::Error::custom)?;
+                Ok(Self::Bytes { base64 })
+            }
+            _ if json.starts_with('"') => {
+                serde_json::from_str(json).map(Self::Text).map_err(D::Error::custom)
+            }
+            _ => Ok(Self::Text(json.to_owned())),
+        }
     }
+}
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
-        BASE64_STANDARD.decode(String::deserialize(from)?).map_err(D::Error::custom)
-    }
+fn as_base64<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(&BASE64_STANDARD.encode(bytes))
 }
 
 #[cfg(test)]
@@ -92,29 +122,41 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn all_bytes_come_back(
-            key in prop::option::of(bytes()),
-            value in prop::option::of(bytes()),
-            headers in prop::collection::vec((bytes(), prop::option::of(bytes())), 0..4),
-            timestamp in any::<i64>(),
-        ) {
-            let data = |bytes: &Vec<u8>| Data::new(bytes);
-            let record = JsonRecord {
-                partition: Some(1),
-                offset: Some(2),
-                timestamp: Some(timestamp),
-                key: key.as_ref().map(data),
-                value: value.as_ref().map(data),
-                headers: headers.iter().map(|(k, v)| (data(k), v.as_ref().map(data))).collect(),
-            };
-            let line = serde_json::to_string(&record).unwrap();
-            prop_assert!(!line.contains('\n'));
-            let read: JsonRecord = serde_json::from_str(&line).unwrap();
-            prop_assert_eq!(&read, &record);
-            prop_assert_eq!(read.key.map(Data::into_bytes), key);
-            prop_assert_eq!(read.value.map(Data::into_bytes), value);
+           #[test]
+           fn all_bytes_come_back(
+               key in prop::option::of(bytes()),
+               value in prop::option::of(bytes()),
+               headers in prop::collection::vec((bytes(), prop::option::of(bytes())), 0..4),
+               timestamp in any::<i64>(),
+           ) {
+               let data = |bytes: &Vec<u8>| Data::new(bytes);
+               let record = JsonRecord {
+    transaction: None,
+                   partition: Some(1),
+                   offset: Some(2),
+                   timestamp: Some(timestamp),
+                   key: key.as_ref().map(data),
+                   value: value.as_ref().map(data),
+                   headers: headers.iter().map(|(k, v)| (data(k), v.as_ref().map(data))).collect(),
+               };
+               let line = serde_json::to_string(&record).unwrap();
+               prop_assert!(!line.contains('\n'));
+               let read: JsonRecord = serde_json::from_str(&line).unwrap();
+               prop_assert_eq!(&read, &record);
+               prop_assert_eq!(read.key.map(Data::into_bytes), key);
+               prop_assert_eq!(read.value.map(Data::into_bytes), value);
+           }
+       }
+
+    #[test]
+    fn json_other_than_a_string_stands_for_its_text() {
+        for json in [r#"{"n":1.10,"a":[]}"#, "12", "true", r#"["AA=="]"#, r#"{"base64":"","n":1}"#]
+        {
+            let record: JsonRecord =
+                serde_json::from_str(&format!(r#"{{"value": {json}}}"#)).unwrap();
+            assert_eq!(record.value, Some(Data::Text(json.to_owned())));
         }
+        assert!(serde_json::from_str::<JsonRecord>(r#"{"value": {"base64": "?"}}"#).is_err());
     }
 
     #[test]

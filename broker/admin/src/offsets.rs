@@ -1,11 +1,9 @@
-//! Group offsets, lag and offset resets.
+//! Group offsets and offset resets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use futures::future::join_all;
 use strandline_admin_api::Code;
 use strandline_client::{Client, EARLIEST, LATEST};
 use strandline_protocol::ErrorCode;
@@ -13,18 +11,17 @@ use strandline_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
 use strandline_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use strandline_protocol::messages::{
-    AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ListOffsetsRequest,
-    OffsetCommitRequest, OffsetFetchRequest,
+    AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, OffsetCommitRequest,
+    OffsetFetchRequest,
 };
 
 use crate::answer::check;
-use crate::groups::{self, Kind};
+use crate::groups;
 use crate::timestamp::timestamp;
 
 /// Versions of the offset APIs that have topic names and a list of groups.
@@ -33,58 +30,14 @@ const OFFSETS_VERSION: i16 = 8;
 /// The generation of a commit that is not from a member.
 const NO_GENERATION: i32 = -1;
 
-/// How long a leader may take to return the end offsets of its partitions.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<(String, i32), i64>;
 
-/// Where a group is in a partition.
-#[derive(Debug)]
-pub struct Position {
-    pub topic: String,
-    pub partition: i32,
-    /// The committed offset; the start offset of a share group.
-    pub offset: i64,
-    /// `None` if the leader has not answered.
-    pub end: Option<i64>,
-    /// A share group finishes records in any order, so that only its broker knows how many are
-    /// left.
-    unfinished: Option<i64>,
-}
-
-impl Position {
-    pub fn lag(&self) -> Option<i64> {
-        self.unfinished.or_else(|| self.end.map(|end| (end - self.offset).max(0)))
-    }
-}
-
-/// The positions of a group, by topic and partition.
-pub async fn positions(client: &Client, group: &str, kind: Kind) -> Result<Vec<Position>> {
-    let mut positions = stored(client, group, kind == Kind::Share).await?;
-    let ends = ends(client, &positions).await?;
-    for position in &mut positions {
-        position.end = ends.get(&(position.topic.clone(), position.partition)).copied();
-    }
-    Ok(positions)
-}
-
-/// Positions without the ends of their partitions.
-async fn stored(client: &Client, group: &str, is_share: bool) -> Result<Vec<Position>> {
-    let position = |((topic, partition), offset), unfinished| Position {
-        topic,
-        partition,
-        offset,
-        end: None,
-        unfinished,
-    };
-    if !is_share {
-        return Ok(committed(client, group)
-            .await?
-            .into_iter()
-            .map(|at| position(at, None))
-            .collect());
-    }
+/// The start offsets of a share group, each with the number of records that are left.
+pub(crate) async fn share_offsets(
+    client: &Client,
+    group: &str,
+) -> Result<BTreeMap<(String, i32), (i64, Option<i64>)>> {
     let asked = DescribeShareGroupOffsetsRequestGroup { group_id: group.into(), topics: None };
     let request = DescribeShareGroupOffsetsRequest { groups: vec![asked] };
     let answer = client.coordinator(group).await?.request(&request).await?;
@@ -95,16 +48,14 @@ async fn stored(client: &Client, group: &str, is_share: bool) -> Result<Vec<Posi
         found.error_message.as_deref(),
         &format!("offsets of group `{group}`"),
     )?;
-    let mut positions = Vec::new();
+    let mut offsets = BTreeMap::new();
     for topic in &found.topics {
         for of in topic.partitions.iter().filter(|of| of.error_code == 0 && of.start_offset >= 0) {
-            let at = ((topic.topic_name.to_string(), of.partition_index), of.start_offset);
-            positions.push(position(at, (of.lag >= 0).then_some(of.lag)));
+            let key = (topic.topic_name.to_string(), of.partition_index);
+            offsets.insert(key, (of.start_offset, (of.lag >= 0).then_some(of.lag)));
         }
     }
-    positions
-        .sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
-    Ok(positions)
+    Ok(offsets)
 }
 
 /// Committed offsets of a group by topic and partition.
@@ -132,41 +83,6 @@ pub async fn committed(client: &Client, group: &str) -> Result<Offsets> {
         }
     }
     Ok(offsets)
-}
-
-/// The ends of all partitions of the topics of `positions`, as far as their leaders answer.
-async fn ends(client: &Client, positions: &[Position]) -> Result<Offsets> {
-    let topics: BTreeSet<&str> = positions.iter().map(|position| &*position.topic).collect();
-    let topics: Vec<&str> = topics.into_iter().collect();
-    let mut by_leader = BTreeMap::<i32, Vec<ListOffsetsTopic>>::new();
-    for topic in client.metadata(Some(&topics)).await?.topics {
-        let name = topic.name.unwrap_or_default();
-        for partition in topic.partitions.iter().filter(|partition| partition.leader_id >= 0) {
-            let asked = by_leader.entry(partition.leader_id).or_default();
-            let partition_index = partition.partition_index;
-            let latest =
-                ListOffsetsPartition { partition_index, timestamp: LATEST, ..Default::default() };
-            match asked.last_mut().filter(|last| last.name == name) {
-                Some(last) => last.partitions.push(latest),
-                None => {
-                    asked.push(ListOffsetsTopic { name: name.clone(), partitions: vec![latest] })
-                }
-            }
-        }
-    }
-    let ask = |(leader, topics)| async move {
-        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-        let asking = async { client.broker(leader).await?.request(&request).await };
-        tokio::time::timeout(LEADER_TIMEOUT, asking).await.ok()?.ok()
-    };
-    let answers = join_all(by_leader.into_iter().map(ask)).await;
-    let mut ends = Offsets::new();
-    for topic in answers.into_iter().flatten().flat_map(|answer| answer.topics) {
-        for of in topic.partitions.iter().filter(|of| of.error_code == 0 && of.offset >= 0) {
-            ends.insert((topic.name.to_string(), of.partition_index), of.offset);
-        }
-    }
-    Ok(ends)
 }
 
 /// The first offset of a partition, and the one after its last.
@@ -245,14 +161,18 @@ pub async fn plan_reset(
     topic: &str,
     to: Target,
 ) -> Result<Vec<Change>> {
-    let stored = stored(client, group, is_share(client, group).await?).await?;
-    let before: BTreeMap<i32, i64> =
-        stored.iter().filter(|at| at.topic == topic).map(|at| (at.partition, at.offset)).collect();
+    let before = match is_share(client, group).await? {
+        true => {
+            share_offsets(client, group).await?.into_iter().map(|(at, of)| (at, of.0)).collect()
+        }
+        false => committed(client, group).await?,
+    };
     let mut plan = Vec::new();
     for partition in client.partitions(topic).await? {
         let range = range(client, topic, partition).await?;
         let after = to.offset(client, topic, partition, range.clone()).await?;
-        plan.push(Change { partition, before: before.get(&partition).copied(), after, range });
+        let before = before.get(&(topic.to_owned(), partition)).copied();
+        plan.push(Change { partition, before, after, range });
     }
     Ok(plan)
 }

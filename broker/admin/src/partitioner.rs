@@ -1,5 +1,14 @@
 //! Where records with a key go.
 
+/// The partitions of a key with the default partitioners of the Java client, librdkafka (CRC-32) and
+/// Sarama (FNV-1a).
+pub fn candidates(key: &[u8], partitions: usize) -> [usize; 3] {
+    let crc = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32IsoHdlc, key) as usize;
+    let step = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    let fnv = key.iter().fold(0x811c_9dc5, step).cast_signed().unsigned_abs() as usize;
+    [by_key(key, partitions), crc % partitions, fnv % partitions]
+}
+
 /// The partition of a key in Kafka's default partitioner (murmur2).
 pub fn by_key(key: &[u8], partitions: usize) -> usize {
     const M: u32 = 0x5bd1_e995;
@@ -29,6 +38,13 @@ pub fn by_key(key: &[u8], partitions: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_other_hashes_have_their_published_check_values() {
+        assert_eq!(candidates(b"123456789", usize::MAX)[1], 0xcbf4_3926);
+        // FNV-1a gives 0xbf9cf968, which Sarama takes as a signed number.
+        assert_eq!(candidates(b"foobar", usize::MAX)[2], 0x4063_0698);
+    }
 
     #[test]
     fn keys_go_where_kafka_puts_them() {

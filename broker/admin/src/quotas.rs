@@ -54,12 +54,7 @@ pub async fn list(client: &Client) -> Result<Vec<Quota>> {
 /// `NAME=VALUE`, where bytes may have a unit.
 pub fn limit(text: &str) -> Result<OpData> {
     let (name, value) = assignment(text)?;
-    ensure!(
-        BYTES.contains(&name) || NUMBERS.contains(&name),
-        "there is no quota `{name}`; the quotas are {}, {}",
-        BYTES.join(", "),
-        NUMBERS.join(", ")
-    );
+    check_name(name)?;
     let bytes = BYTES.contains(&name).then(|| parse_bytes(value).ok()).flatten();
     #[expect(clippy::cast_precision_loss, reason = "as in the protocol")]
     let Some(value) = bytes.map(|bytes| bytes as f64).or_else(|| value.parse().ok()) else {
@@ -71,6 +66,17 @@ pub fn limit(text: &str) -> Result<OpData> {
 /// The change that deletes a quota.
 pub fn removal(name: &str) -> OpData {
     OpData { key: name.into(), remove: true, value: 0.0 }
+}
+
+/// Brokers accept the removal of any name, so a typo would pass for a success.
+pub fn check_name(name: &str) -> Result<()> {
+    ensure!(
+        BYTES.contains(&name) || NUMBERS.contains(&name),
+        "there is no quota `{name}`; the quotas are {}, {}",
+        BYTES.join(", "),
+        NUMBERS.join(", ")
+    );
+    Ok(())
 }
 
 pub async fn alter(client: &Client, entity: &Entity, ops: Vec<OpData>) -> Result<()> {

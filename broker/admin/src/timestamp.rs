@@ -8,7 +8,8 @@ use strandline_protocol::clock::{Clock as _, SystemClock};
 /// 1970 to 1973.
 const SECONDS: std::ops::Range<i64> = 100_000_000..100_000_000_000;
 
-/// Milliseconds since 1970: from a number of ms or s, an age such as `1h`, or a date in UTC.
+/// Milliseconds since 1970: from a number of ms or s, an age such as `1h`, or a date, which is in
+/// UTC unless it has an offset.
 ///
 /// # Errors
 /// What is accepted.
@@ -25,16 +26,37 @@ fn timestamp_at(text: &str, now_ms: i64) -> Result<i64, String> {
         let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
         return Ok(now_ms.saturating_sub(age).max(0));
     }
-    let date = match text.len() {
-        10 => format!("{text} 00:00:00"),
-        _ => text.to_owned(),
-    };
-    let date = humantime::parse_rfc3339_weak(&date).ok();
-    let since = date.and_then(|date| date.duration_since(UNIX_EPOCH).ok());
-    since.and_then(|since| i64::try_from(since.as_millis()).ok()).ok_or_else(|| {
-        "expected an age (1h, 2days), a date in UTC (2026-12-24, 2026-12-24T08:30:00Z), or ms since 1970"
+    date(text).ok_or_else(|| {
+        "expected an age (1h, 2days), a date (2026-12-24, 2026-12-24T08:30:00Z, 2026-12-24 \
+         09:30+01:00; in UTC without an offset), or ms since 1970"
             .to_owned()
     })
+}
+
+fn date(text: &str) -> Option<i64> {
+    let text = text.to_ascii_uppercase();
+    let (day, time) = text.split_at_checked(10)?;
+    let time = time.strip_prefix(['T', ' ']).or_else(|| time.is_empty().then_some("00:00"))?;
+    let (time, offset_ms) = match time.find(['+', '-']) {
+        Some(at) => (&time[..at], offset_ms(&time[at..])?),
+        None => (time.strip_suffix("UTC").or_else(|| time.strip_suffix('Z')).unwrap_or(time), 0),
+    };
+    let time = time.trim_end();
+    let seconds = if time.len() == "08:30".len() { ":00" } else { "" };
+    let date = humantime::parse_rfc3339_weak(&format!("{day} {time}{seconds}")).ok()?;
+    let ms = i64::try_from(date.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()?;
+    Some((ms - offset_ms).max(0))
+}
+
+/// From `+01:00`, `+0100` or `+01`.
+fn offset_ms(text: &str) -> Option<i64> {
+    let (sign, digits) = text.split_at(1);
+    let digits = digits.replacen(':', "", 1);
+    let is_valid = matches!(digits.len(), 2 | 4) && digits.bytes().all(|c| c.is_ascii_digit());
+    let number: i64 = is_valid.then(|| format!("{digits:0<4}"))?.parse().ok()?;
+    let (hours, minutes) = (number / 100, number % 100);
+    let ms = (hours < 24 && minutes < 60).then_some((hours * 60 + minutes) * 60_000)?;
+    Some(if sign == "-" { -ms } else { ms })
 }
 
 #[cfg(test)]
@@ -50,6 +72,10 @@ mod tests {
             ("2026-12-24", 1_798_070_400_000),
             ("2026-12-24T08:30:00Z", 1_798_101_000_000),
             ("2026-12-24 08:30:00", 1_798_101_000_000),
+            ("2026-12-24T09:30:00+01:00", 1_798_101_000_000),
+            ("2026-12-24 03:00 -0530", 1_798_101_000_000),
+            ("2026-12-24t08:30:00.250z", 1_798_101_000_250),
+            ("2026-12-24 08:30:00.000 UTC", 1_798_101_000_000),
             ("1798070400", 1_798_070_400_000),
             ("1798070400000", 1_798_070_400_000),
             ("0", 0),
@@ -58,6 +84,8 @@ mod tests {
         for (text, expected) in cases {
             assert_eq!(timestamp_at(text, now), Ok(expected), "{text}");
         }
-        assert!(timestamp_at("yesterday", now).is_err());
+        for text in ["yesterday", "2026-12-24T08:30+25:00", "2026-12-24T08:30+1", "2026-12-2ä"] {
+            assert!(timestamp_at(text, now).is_err(), "{text}");
+        }
     }
 }

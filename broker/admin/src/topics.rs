@@ -1,42 +1,42 @@
 //! Creates, describes, changes and deletes topics.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use strandline_admin_api::types::PartitionOffsets;
 use strandline_client::{Client, EARLIEST, LATEST};
+use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use strandline_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
+};
 use strandline_protocol::messages::delete_topics_request::DeleteTopicState;
-use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
 use strandline_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
 };
 use strandline_settings::registry::topic_setting;
 
 use crate::answer::{TIMEOUT_MS, assignment, check};
-use crate::configs::TOPIC;
+use crate::configs::{self, Owner, plain_value};
 
 /// Config source of a value that is set on the topic.
 pub const SET_ON_TOPIC: i8 = 1;
 
 /// `ListOffsets`: first offset on local disk (KIP-405).
-const EARLIEST_LOCAL: i64 = -4;
+pub(crate) const EARLIEST_LOCAL: i64 = -4;
 
 /// `ListOffsets`: last offset in the object store (KIP-1005).
 const LATEST_TIERED: i64 = -5;
 
+/// Partitions that are emptied at once.
+const CONCURRENCY: usize = 16;
+
 /// `NAME=VALUE` for Kafka's protocol: plain numbers without units.
 pub fn config(text: &str) -> Result<(&str, String)> {
     let (name, value) = assignment(text)?;
-    Ok((name, plain_value(name, value)))
-}
-
-/// The value of a config without its unit.
-pub fn plain_value(name: &str, value: &str) -> String {
-    let parsed = topic_setting(name).and_then(|setting| setting.parse_humane(value).ok());
-    // The broker refuses invalid names, and may know more of them.
-    parsed.map_or_else(|| value.to_owned(), |value| value.to_string())
+    Ok((name, plain_value(topic_setting(name), value)))
 }
 
 /// Creates a topic with configs as `NAME=VALUE`. Returns its partitions; negative if the user may
@@ -97,19 +97,7 @@ pub async fn offsets(client: &Client, topic: &str, partition: i32) -> Result<Par
 
 /// All configs of a topic, each with the values that it overrides.
 pub async fn configs(client: &Client, topic: &str) -> Result<Vec<DescribeConfigsResourceResult>> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: TOPIC,
-            resource_name: topic.into(),
-            configuration_keys: None,
-        }],
-        include_synonyms: true,
-        ..Default::default()
-    };
-    let mut answer = client.request(&request).await?;
-    let result = answer.results.pop().context("the broker did not describe the configs")?;
-    check(result.error_code, result.error_message.as_deref(), "describe configs")?;
-    Ok(result.configs)
+    configs::describe(client, Owner::Topic(topic)).await
 }
 
 /// Raises the number of partitions to `count`, or only checks that.
@@ -129,6 +117,41 @@ pub async fn add_partitions(
         answer.results.first().context("the broker's response has no result for the topic")?;
     let what = format!("partitions of `{name}`");
     check(result.error_code, result.error_message.as_deref(), &what)
+}
+
+/// Deletes all records that a topic has now, or only counts them. Returns the number of offsets.
+pub async fn empty(client: &Client, name: &str, validate_only: bool) -> Result<i64> {
+    let policy = configs::topic_value(client, name, "cleanup.policy").await?;
+    ensure!(
+        policy.is_none_or(|policy| policy.contains("delete")),
+        "{name} is compacted, so it cannot be emptied: set cleanup.policy=compact,delete first"
+    );
+    // All leaders must respond before the first record is deleted.
+    let find = |partition| async move {
+        anyhow::Ok((partition, crate::offsets::range(client, name, partition).await?))
+    };
+    let ranges = stream::iter(client.partitions(name).await?).map(find).buffered(CONCURRENCY);
+    let ranges: Vec<_> =
+        ranges.try_collect().await.with_context(|| format!("nothing of {name} was deleted"))?;
+    let offsets = ranges.iter().map(|(_, range)| range.end - range.start).sum();
+    if !validate_only {
+        let deleted = stream::iter(ranges)
+            .map(|(partition, range)| delete_before(client, name, partition, range.end));
+        let deleted: Result<Vec<_>> = deleted.buffered(CONCURRENCY).try_collect().await;
+        deleted.with_context(|| format!("{name} may be partly emptied; try again"))?;
+    }
+    Ok(offsets)
+}
+
+async fn delete_before(client: &Client, name: &str, partition: i32, offset: i64) -> Result<()> {
+    let partitions =
+        vec![DeleteRecordsPartition { partition_index: partition, offset, ..Default::default() }];
+    let topics = vec![DeleteRecordsTopic { name: name.into(), partitions }];
+    let request = DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS };
+    let answer = client.leader(name, partition).await?.request(&request).await?;
+    let result = answer.topics.iter().flat_map(|topic| &topic.partitions).next();
+    let code = result.map_or(ErrorCode::UnknownServerError.code(), |result| result.error_code);
+    check(code, None, &format!("empty {name}-{partition}"))
 }
 
 pub async fn delete(client: &Client, name: &str) -> Result<()> {

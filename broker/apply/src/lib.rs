@@ -99,7 +99,7 @@ pub async fn execute(target: Target<'_>, file: &Declaration, changes: &[Change])
 }
 
 /// A file that describes the cluster as it is. It has no secrets.
-pub async fn export(target: Target<'_>) -> Result<String> {
+pub async fn export(target: Target<'_>) -> Result<Exported> {
     let is_operator = target.tenant().is_none();
     let sections = [
         ("plans", if is_operator { plans::export(target).await? } else { Value::Null }),
@@ -111,8 +111,24 @@ pub async fn export(target: Target<'_>) -> Result<String> {
         ("quotas", quotas::export(target).await?),
         ("links", links::export(target).await?),
     ];
-    let present = sections.into_iter().filter(|(_, content)| !content.is_null());
-    present.map(|(name, content)| yaml::write(json!({ name: content }))).collect()
+    Ok(Exported(sections.into_iter().filter(|(_, content)| !content.is_null()).collect()))
+}
+
+/// The sections of a file for `apply`, in their order.
+#[derive(Debug)]
+pub struct Exported(Vec<(&'static str, Value)>);
+
+impl Exported {
+    /// # Errors
+    /// If a value has no form in YAML.
+    pub fn yaml(self) -> Result<String> {
+        self.0.into_iter().map(|(name, content)| yaml::write(json!({ name: content }))).collect()
+    }
+
+    #[must_use]
+    pub fn json(self) -> Value {
+        self.0.into_iter().collect()
+    }
 }
 
 impl Target<'_> {

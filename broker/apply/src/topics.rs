@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use strandline_admin::topics::plain_value;
+use strandline_admin::configs::plain_value;
 use strandline_admin_api::types::{
     self, AddPartitions, AlterTopicConfigs, CreateTopic, DeleteTopic, GetPlan, GetTenant,
     LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics,
@@ -171,7 +171,7 @@ async fn set_configs(target: Target<'_>, topic: &str) -> Result<Configs> {
     let configs = target.admin.all(request).await;
     let configs = configs.with_context(|| format!("cannot read the configs of topic {topic}"))?;
     let set = configs.into_iter().filter(|config| config.is_set).map(|config| {
-        let value = plain_value(&config.name, &config.value.unwrap_or_default());
+        let value = plain_value(topic_setting(&config.name), &config.value.unwrap_or_default());
         (config.name, value)
     });
     Ok(set.collect())

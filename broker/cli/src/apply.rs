@@ -68,7 +68,11 @@ pub(super) async fn apply(
 pub(super) async fn export(arguments: Export) -> Result<()> {
     let admin = AdminPort::new(arguments.admin, &arguments.config)?;
     let target = Target { admin: &admin, login: admin.login(), exempt: None, prune: false };
-    Ok(output::text(&strandline_apply::export(target).await?)?)
+    let exported = strandline_apply::export(target).await?;
+    match arguments.output.output {
+        DataFormat::Text => Ok(output::text(&exported.yaml()?)?),
+        DataFormat::Json => Ok(output::json(&exported.json())?),
+    }
 }
 
 fn show(changes: &[Change], format: DataFormat) -> std::io::Result<()> {

@@ -9,9 +9,11 @@ use strandline_client::{ACKS_ALL, ACKS_LEADER};
 use strandline_protocol::compression::Codec;
 
 mod access;
+mod activity;
 mod apply;
 mod bench;
 mod cluster;
+mod consume;
 mod erasure;
 mod filter;
 mod kubernetes;
@@ -26,9 +28,13 @@ mod tier;
 mod usage;
 
 pub(super) use self::access::*;
+pub(super) use self::activity::{ClientCommand, Clients, Top};
 pub(super) use self::apply::{Apply, Export};
 pub(super) use self::bench::Bench;
-pub(super) use self::cluster::{CanStop, Cluster, ClusterCommand, Configured, DepartureTarget};
+pub(super) use self::cluster::{
+    BrokerConfig, CanStop, Cluster, ClusterCommand, Configured, DepartureTarget,
+};
+pub(super) use self::consume::{Consume, Short};
 pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
 pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
@@ -40,7 +46,6 @@ pub(super) use self::tenant::{Plan, PlanCommand, Tenant, TenantCommand};
 pub(super) use self::tenant_restore::TenantRestore;
 pub(super) use self::tier::{Approval, Bucket, Tier, TierCommand, TierRecover, TierSetup};
 pub(super) use self::usage::{TenantUsage, UsageFormat, UsageRows};
-use super::record_format::RecordFormat;
 use super::timestamp::timestamp;
 
 /// An event-streaming broker that speaks the Kafka protocol.
@@ -59,7 +64,7 @@ pub(super) enum Command {
     Server(Server),
     /// Show the current settings, or translate Kafka's server.properties
     Config(Config),
-    /// Create, list, describe, alter, delete and repair topics
+    /// Create, list, describe, alter, empty, delete and repair topics
     Topic(Topic),
     /// Send lines of standard input as records
     Produce(Produce),
@@ -74,8 +79,12 @@ pub(super) enum Command {
     /// Creates a temporary topic, writes to it, reads every record back, and deletes the topic.
     /// Exits with status 0 only if records were acknowledged and none of them is missing.
     Bench(Bench),
-    /// List, describe, reset and delete consumer groups
+    /// List, describe, explain, reset and delete consumer groups
     Group(Group),
+    /// List the connected clients with their software, user and rates
+    Client(Clients),
+    /// Show the busiest topics and the groups with the largest lag, updated continuously
+    Top(Top),
     /// Create, list and delete users
     User(User),
     /// List, create and delete ACLs
@@ -124,6 +133,8 @@ pub(super) enum Command {
     },
     /// Save connection settings as named profiles, and select the default cluster
     Profile {
+        #[command(flatten)]
+        output: Output,
         #[command(subcommand)]
         command: ProfileCommand,
     },
@@ -153,6 +164,7 @@ pub(super) enum ProfileCommand {
     /// Clear the default profile, so that commands use the broker on this machine
     Clear,
     /// List profiles
+    #[command(visible_alias = "ls")]
     List,
     /// Delete a profile
     Delete {
@@ -168,15 +180,9 @@ pub(super) const ADMIN: &str = "127.0.0.1:9644";
 /// The address of a broker.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Bootstrap {
-    /// Bootstrap servers, HOST:PORT[,HOST:PORT]... [default: 127.0.0.1:9092]
-    #[arg(
-        long,
-        short = 'b',
-        alias = "bootstrap-server",
-        env = "BOOTSTRAP_SERVERS",
-        value_name = "HOST:PORT",
-        global = true
-    )]
+    /// Bootstrap servers, HOST:PORT[,HOST:PORT]... [default: those of --profile or
+    /// --command-config, $BOOTSTRAP_SERVERS, those of the current profile, or 127.0.0.1:9092]
+    #[arg(long, short = 'b', alias = "bootstrap-server", value_name = "HOST:PORT", global = true)]
     pub(super) bootstrap: Option<String>,
     #[command(flatten)]
     pub(super) config: CommandConfig,
@@ -197,7 +203,7 @@ pub(super) struct CommandConfig {
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct Output {
     /// Output format of results; messages go to standard error
-    #[arg(long, value_enum, default_value_t = DataFormat::Text, global = true)]
+    #[arg(long, short, value_enum, default_value_t = DataFormat::Text, global = true)]
     pub(super) output: DataFormat,
 }
 
@@ -279,6 +285,8 @@ pub(super) struct Config {
     /// Translate Kafka's server.properties to TOML, and list the settings that have no equivalent
     #[arg(long, value_name = "FILE", conflicts_with = "config")]
     pub(super) from: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) output: Output,
     /// Print docs/config.md
     #[arg(long, hide = true)]
     pub(super) docs: bool,
@@ -305,21 +313,23 @@ pub(super) struct Topic {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum TopicCommand {
-    /// Create a topic
+    /// Create topics
     Create {
-        /// Topic name
-        name: String,
+        /// Topic names
+        #[arg(required = true)]
+        names: Vec<String>,
         /// Number of partitions [default: num.partitions of the broker]
         #[arg(long, short)]
         partitions: Option<i32>,
         /// Replicas of each partition [default: default.replication.factor of the broker]
-        #[arg(long)]
+        #[arg(long, short, alias = "replicas")]
         replication_factor: Option<i16>,
         /// A topic config, e.g. retention.ms=1h
-        #[arg(long = "set", visible_alias = "config", value_name = "NAME=VALUE")]
+        #[arg(long = "set", short = 'c', visible_alias = "config", value_name = "NAME=VALUE")]
         set: Vec<String>,
     },
     /// List topics
+    #[command(visible_alias = "ls")]
     List {
         /// List only these topics; each is a name or a pattern such as 'logs-*'
         names: Vec<String>,
@@ -339,12 +349,21 @@ pub(super) enum TopicCommand {
         #[arg(long, short)]
         partitions: Option<i32>,
         /// Set a config, e.g. retention.ms=1h
-        #[arg(long = "set", visible_alias = "config", value_name = "NAME=VALUE")]
+        #[arg(long = "set", short = 'c', visible_alias = "config", value_name = "NAME=VALUE")]
         set: Vec<String>,
         /// Reset a config to its default
         #[arg(long = "unset", value_name = "NAME")]
         unset: Vec<String>,
         /// Only show what would be changed
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Delete all records of topics, and keep the topics, their configs and their offsets
+    Empty {
+        /// Topics; each is a name or a pattern such as 'logs-*'
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// Only show what would be deleted
         #[arg(long)]
         dry_run: bool,
     },
@@ -368,7 +387,7 @@ pub(super) enum TopicCommand {
         source: String,
         /// Name of the new topic
         name: String,
-        /// Clone the state at this time: an age such as 2h, or a UTC date [default: now]
+        /// Clone the state at this time: an age such as 2h, or a date [default: now]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         at: Option<i64>,
         /// Admin port of any broker [default: 127.0.0.1:9644]
@@ -409,10 +428,12 @@ pub(super) enum TopicCommand {
 pub(super) struct Produce {
     #[command(flatten)]
     pub(super) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(super) output: Output,
     /// Topic to write to
     pub(super) topic: String,
     /// Partition to write to [default: by key, otherwise round robin]
-    #[arg(long)]
+    #[arg(long, short)]
     pub(super) partition: Option<i32>,
     /// Separator between key and value in each line; \t is a tab [default: lines are values without
     /// a key]
@@ -476,62 +497,6 @@ pub(super) enum DataFormat {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Consume {
-    #[command(flatten)]
-    pub(super) bootstrap: Bootstrap,
-    /// Topic to read
-    pub(super) topic: String,
-    /// Only this partition
-    #[arg(long)]
-    pub(super) partition: Option<i32>,
-    /// Start at this offset; a negative value counts from the end
-    #[arg(long, allow_hyphen_values = true, conflicts_with_all = ["from_timestamp", "group"])]
-    pub(super) from_offset: Option<i64>,
-    /// Start at the first record at or after this time: an age (1h), a UTC date, or Unix time in
-    /// milliseconds
-    #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with = "group")]
-    pub(super) from_timestamp: Option<i64>,
-    /// Stop before this offset in each partition
-    #[arg(long, value_name = "OFFSET", conflicts_with = "group")]
-    pub(super) until_offset: Option<i64>,
-    /// Stop at the first record at or after this time: an age, a UTC date, or Unix time in
-    /// milliseconds
-    #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with = "group")]
-    pub(super) until_timestamp: Option<i64>,
-    /// Read as a member of this group, and commit the offsets of printed records
-    #[arg(long, conflicts_with = "partition")]
-    pub(super) group: Option<String>,
-    #[command(flatten)]
-    pub(super) filter: filter::Filter,
-    /// Accepted for compatibility with Kafka's console consumer; this is the default
-    #[arg(long, hide = true, conflicts_with_all = ["from_offset", "from_timestamp"])]
-    pub(super) from_beginning: bool,
-    /// Wait for more records at the end
-    #[arg(long, short)]
-    pub(super) follow: bool,
-    /// Stop after this many records
-    #[arg(long, short = 'n')]
-    pub(super) max_records: Option<u64>,
-    /// Also print partition, offset, timestamp, key and headers
-    #[arg(long, short)]
-    pub(super) verbose: bool,
-    /// Output format: the record value, or JSON from which `produce --input json` recreates the
-    /// records
-    #[arg(long, value_enum, default_value_t = DataFormat::Text, conflicts_with = "verbose")]
-    pub(super) output: DataFormat,
-    /// Print each record with this kcat format string: %t topic, %p partition, %o offset, %T
-    /// timestamp, %k key, %K key length, %s value, %S value length, %h headers, and \n, \t
-    #[arg(long, value_name = "TEXT", value_parser = RecordFormat::parse, conflicts_with_all = ["verbose", "output"])]
-    pub(super) format: Option<RecordFormat>,
-    /// Print keys and values that have a schema id as JSON; filters then search that text
-    #[arg(long)]
-    pub(super) decode: bool,
-    /// Admin port of any broker, for schemas [default: 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", requires = "decode")]
-    pub(super) admin: Option<String>,
-}
-
-#[derive(Debug, Args)]
 pub(super) struct Group {
     #[command(flatten)]
     pub(super) bootstrap: Bootstrap,
@@ -544,11 +509,20 @@ pub(super) struct Group {
 #[derive(Debug, Subcommand)]
 pub(super) enum GroupCommand {
     /// List groups
+    #[command(visible_alias = "ls")]
     List,
     /// Show members, committed offsets and lag of a group
     Describe {
         /// Group id
         group: String,
+    },
+    /// Find out why a group is slow or stuck, and show its latest rebalances
+    Explain {
+        /// Group id
+        group: String,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
     },
     /// Set the committed offsets of a group without members
     Reset {
@@ -557,7 +531,7 @@ pub(super) enum GroupCommand {
         /// Topic whose offsets to set
         #[arg(long)]
         topic: String,
-        /// earliest, latest, an offset, or @ followed by a time: an age (@1h), a UTC date, or Unix
+        /// earliest, latest, an offset, or @ followed by a time: an age (@1h), a date, or Unix
         /// time in milliseconds
         #[arg(long)]
         to: String,
@@ -578,6 +552,8 @@ pub(super) enum GroupCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct Security {
+    #[command(flatten)]
+    pub(super) output: Output,
     #[command(subcommand)]
     pub(super) command: SecurityCommand,
 }
@@ -627,6 +603,7 @@ pub(super) struct Journal {
 #[derive(Debug, Subcommand)]
 pub(super) enum JournalCommand {
     /// List the files with their state
+    #[command(visible_alias = "list")]
     Ls {
         /// Data directory of a stopped broker, or a copy of it
         data: PathBuf,

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail};
-use strandline_admin_api::types::FinalizeLevel;
+use serde_json::json;
+use strandline_admin_api::types::{FinalizeLevel, GetLevel};
 use strandline_broker::node::cluster::{certificates_dir, init};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::CLUSTER_LISTENER;
@@ -13,15 +14,19 @@ use strandline_transport::Authority;
 use super::admin::AdminPort;
 use super::arguments::{Cluster, ClusterCommand, Configured, DataFormat};
 use super::directory_owner::give_to_owner;
-use super::output::{line, note};
+use super::output::{note, report, result};
 use super::server::settings;
-use super::{add_scram, can_stop, client, cluster_drain, join, recover, restore};
+use super::{add_scram, can_stop, client, cluster_config, cluster_drain, join, recover, restore};
 
 pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
     match arguments.command {
-        ClusterCommand::Init { configured, add_scram } => initialize(&configured, &add_scram),
-        ClusterCommand::Certificate { node, out, configured } => {
-            certificate(node, &out, &settings(&configured)?).map(|()| ExitCode::SUCCESS)
+        ClusterCommand::Init { configured, add_scram, output } => {
+            initialize(&configured, &add_scram, output.output)
+        }
+        ClusterCommand::Certificate { node, out, output, configured } => {
+            certificate(node, &out, &settings(&configured)?)?;
+            result(output.output, &json!({ "broker": node, "directory": out.to_string_lossy() }))?;
+            Ok(ExitCode::SUCCESS)
         }
         ClusterCommand::Status { output, config, admin } => {
             client(AdminPort::new(admin, &config)?.show("/cluster", output.output))
@@ -29,8 +34,11 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         ClusterCommand::Moves { output, config, admin } => {
             client(AdminPort::new(admin, &config)?.show("/cluster/moves", output.output))
         }
+        ClusterCommand::Config(arguments) => client(cluster_config::run(arguments)),
         ClusterCommand::CanStop(arguments) => client(can_stop::run(arguments)),
-        ClusterCommand::Add { node, bootstrap } => client(join::watch(node, bootstrap)),
+        ClusterCommand::Add { node, bootstrap, output } => {
+            client(join::watch(node, bootstrap, output.output))
+        }
         ClusterCommand::Drain { node, undo: true, target } => {
             client(cluster_drain::undo(node, target))
         }
@@ -42,21 +50,24 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
             client(cluster_drain::replace(node, unclean, target))
         }
         ClusterCommand::Restore(arguments) => restore::run(arguments),
-        ClusterCommand::Recover { lost, yes, configured } => recover::run(&configured, &lost, yes),
-        ClusterCommand::Upgrade { finalize, config, admin } => {
-            client(upgrade(AdminPort::new(admin, &config)?, finalize))
+        ClusterCommand::Recover { lost, yes, output, configured } => {
+            recover::run(&configured, &lost, yes, output.output)
+        }
+        ClusterCommand::Upgrade { finalize, output, config, admin } => {
+            client(upgrade(AdminPort::new(admin, &config)?, finalize, output.output))
         }
     }
 }
 
-fn initialize(configured: &Configured, users: &[String]) -> Result<ExitCode> {
+fn initialize(configured: &Configured, users: &[String], format: DataFormat) -> Result<ExitCode> {
     let settings = settings(configured)?;
     let users = users.iter().map(|text| add_scram::parse(text)).collect::<Result<Vec<_>>>()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let names: Vec<String> = users.iter().map(|user| user.user.to_string()).collect();
     let cluster_id = runtime.block_on(init(&settings, users))?;
     give_to_owner(&settings.data_dir())?;
-    line(format!("cluster {cluster_id}"))?;
+    let made = json!({ "cluster_id": cluster_id.to_string(), "users": names });
+    report(format, &made, format!("cluster {cluster_id}"))?;
     if !names.is_empty() {
         note(format!("The password of {} is set.", names.join(", ")));
     }
@@ -89,9 +100,12 @@ fn certificate(node: u64, out: &Path, settings: &Settings) -> Result<()> {
     Ok(())
 }
 
-async fn upgrade(admin: AdminPort, finalize: bool) -> Result<()> {
-    match finalize {
-        true => Ok(line(admin.call(FinalizeLevel {}).await?.to_string())?),
-        false => admin.show("/cluster/level", DataFormat::Text).await,
-    }
+async fn upgrade(admin: AdminPort, finalize: bool, format: DataFormat) -> Result<()> {
+    let level = match finalize {
+        true => admin.call(FinalizeLevel {}).await?,
+        // Brokers of an older version have only this route.
+        false if format == DataFormat::Text => return admin.show("/cluster/level", format).await,
+        false => admin.call(GetLevel {}).await?,
+    };
+    Ok(report(format, &json!(level), level.to_string())?)
 }

@@ -4,6 +4,7 @@
 //! known, and the command runs the same code itself.
 
 use anyhow::Result;
+use serde_json::json;
 use strandline_admin::departure::{self, Departing};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{DrainBroker, Operation, RemoveBroker, ReplaceBroker, UndoDrain};
@@ -11,12 +12,16 @@ use strandline_admin_api::types::{DrainBroker, Operation, RemoveBroker, ReplaceB
 use super::admin::AdminPort;
 use super::arguments::DepartureTarget;
 use super::operation::{Interrupt, follow, follow_here};
-use super::output::note;
+use super::output::{note, result};
 
 impl DepartureTarget {
     fn admin(&self) -> Result<Option<AdminPort>> {
         let open = |address| AdminPort::new(Some(address), &self.bootstrap.config);
         self.admin.clone().map(open).transpose()
+    }
+
+    fn report(&self, broker: i32, state: &str) -> Result<()> {
+        Ok(result(self.output.output, &json!({ "broker": broker, "state": state }))?)
     }
 
     /// Runs `work` in this process, and shows its progress.
@@ -34,11 +39,14 @@ impl DepartureTarget {
 
 /// Moves all replicas off a broker.
 pub(super) async fn drain(broker: i32, target: DepartureTarget) -> Result<()> {
-    let Some(admin) = target.admin()? else {
-        return target.run(broker, async |departing| departing.drain().await).await;
-    };
-    let started = admin.call(DrainBroker { broker }).await?;
-    Ok(follow(&admin, started, Interrupt::Leaves).await?.check()?)
+    match target.admin()? {
+        Some(admin) => {
+            let started = admin.call(DrainBroker { broker }).await?;
+            follow(&admin, started, Interrupt::Leaves).await?.check()?;
+        }
+        None => target.run(broker, async |departing| departing.drain().await).await?,
+    }
+    target.report(broker, "drained")
 }
 
 /// Lets a drained broker have partitions again.
@@ -48,7 +56,7 @@ pub(super) async fn undo(broker: i32, target: DepartureTarget) -> Result<()> {
         None => departure::set_drain(&target.bootstrap.connect().await?, broker, false).await?,
     }
     note(format!("broker {broker} can be assigned partitions again"));
-    Ok(())
+    target.report(broker, "active")
 }
 
 /// Removes a stopped broker that has no replicas.
@@ -61,14 +69,17 @@ pub(super) async fn remove(broker: i32, target: DepartureTarget) -> Result<()> {
         }
     }
     note(format!("broker {broker} is removed; its id must not be used again"));
-    Ok(())
+    target.report(broker, "removed")
 }
 
 /// Removes a lost broker and waits until other brokers have its replicas.
 pub(super) async fn replace(broker: i32, unclean: bool, target: DepartureTarget) -> Result<()> {
-    let Some(admin) = target.admin()? else {
-        return target.run(broker, async |departing| departing.replace(unclean).await).await;
-    };
-    let started = admin.call(ReplaceBroker { broker, unclean }).await?;
-    Ok(follow(&admin, started, Interrupt::Leaves).await?.check()?)
+    match target.admin()? {
+        Some(admin) => {
+            let started = admin.call(ReplaceBroker { broker, unclean }).await?;
+            follow(&admin, started, Interrupt::Leaves).await?.check()?;
+        }
+        None => target.run(broker, async |departing| departing.replace(unclean).await).await?,
+    }
+    target.report(broker, "removed")
 }

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use strandline_client::{Client, ClientOptions, ClientProperties, Security};
 use strandline_settings::translate::parse_properties;
 
+use super::admin::AdminPort;
 use super::arguments::{BOOTSTRAP, Bootstrap, CommandConfig};
 use super::output::bootstrap_option;
 use super::profile::{self, Profile};
+
+const SERVERS: &str = "bootstrap.servers";
 
 impl CommandConfig {
     /// TLS and SASL of a client.
@@ -31,7 +34,13 @@ impl CommandConfig {
         let Some(path) = self.command_config.as_ref().or(profile.command_config.as_ref()) else {
             return Ok(Default::default());
         };
-        let properties: ClientProperties = read_properties(path)?.into_iter().collect();
+        let mut properties: ClientProperties = read_properties(path)?.into_iter().collect();
+        if self.command_config.is_none() {
+            // A profile is used in any directory. Older ones do not say where they were made.
+            let directories = [profile.directory.as_deref(), Some(Path::new(".")), path.parent()];
+            properties =
+                properties.with_files_in(&directories.into_iter().flatten().collect::<Vec<_>>());
+        }
         let security = properties.security().with_context(|| path.display().to_string())?;
         Ok((properties, security))
     }
@@ -53,15 +62,50 @@ impl Bootstrap {
 
     /// The bootstrap servers, and the options for connections to the cluster.
     pub(super) fn resolve(&self) -> Result<(String, ClientOptions)> {
-        let profile = self.config.selected_profile(self.bootstrap.as_deref())?;
+        let named = self.named()?;
+        let profile = self.config.selected_profile(named.as_deref())?;
         let (properties, security) = self.config.read(&profile)?;
         let of_profile = Some(&*profile.bootstrap).filter(|address| !address.is_empty());
-        let of_file = properties.get("bootstrap.servers");
-        // An explicit --command-config takes precedence over the default profile.
-        let is_named = self.config.command_config.is_some() && self.config.profile.is_none();
-        let others = if is_named { of_file.or(of_profile) } else { of_profile.or(of_file) };
-        let address = self.bootstrap.as_deref().or(others).unwrap_or(BOOTSTRAP);
-        Ok((address.to_owned(), ClientOptions { security, ..ClientOptions::default() }))
+        let address = named.as_deref().or(of_profile).or_else(|| properties.get(SERVERS));
+        Ok((
+            address.unwrap_or(BOOTSTRAP).to_owned(),
+            ClientOptions { security, ..Default::default() },
+        ))
+    }
+
+    /// The brokers that are named outside a profile. Options take precedence over the environment.
+    pub(super) fn named(&self) -> Result<Option<String>> {
+        if self.bootstrap.is_some() || self.config.profile.is_some() {
+            return Ok(self.bootstrap.clone());
+        }
+        let file = self.config.command_config.as_deref().map(read_properties).transpose()?;
+        let of_file = file.and_then(|mut properties| properties.remove(SERVERS));
+        let all = of_file.into_iter().chain(std::env::var("BOOTSTRAP_SERVERS").ok());
+        Ok(all.map(|address| address.trim().to_owned()).find(|address| !address.is_empty()))
+    }
+
+    /// The admin port at `address`, or else that of the profile or the default. If the brokers are
+    /// named but the port is not, it must belong to their cluster.
+    pub(super) async fn admin(&self, address: Option<String>) -> Result<AdminPort> {
+        let named = if address.is_none() { self.named()? } else { None };
+        let admin = AdminPort::new(address, &self.config)?;
+        let Some(brokers) = named else { return Ok(admin) };
+        // Brokers of an older version do not tell, and a port that is down fails the command anyway.
+        let Ok(there) = strandline_registry::client::Client::new(&admin, None).cluster_id().await
+        else {
+            return Ok(admin);
+        };
+        let here =
+            async { anyhow::Ok(self.connect().await?.metadata(Some(&[])).await?.cluster_id) };
+        let hint = "name the admin port with --admin HOST:PORT";
+        let here = here
+            .await
+            .with_context(|| format!("cannot identify the cluster of {brokers}; {hint}"))?;
+        ensure!(
+            here.as_deref() == Some(&there),
+            "the admin port belongs to another cluster than {brokers}; {hint}"
+        );
+        Ok(admin)
     }
 
     /// The options, after a space, with which a suggested command reaches the same brokers.

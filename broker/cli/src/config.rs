@@ -4,11 +4,15 @@ use std::path::Path;
 
 use anyhow::Result;
 use clap::CommandFactory as _;
+use serde_json::json;
+use strandline_settings::own_settings::TIER_DEFAULT_ENABLE;
 use strandline_settings::translate::{toml_name, toml_value, translate};
-use strandline_settings::{ConfigError, ConfigSource, Loader, Machine, Profile, docs, registry};
+use strandline_settings::{
+    ConfigError, ConfigSource, Loader, Machine, Profile, Setting, Value, docs, registry,
+};
 
-use super::arguments::{Arguments, Config};
-use super::output::{line, note, text};
+use super::arguments::{Arguments, Config, DataFormat};
+use super::output::{self, line, note, text};
 
 /// Stands for a secret.
 const HIDDEN: &str = "\"[hidden]\"";
@@ -29,7 +33,10 @@ pub(super) fn run(arguments: &Config) -> Result<()> {
     match &arguments.from {
         Some(path) => {
             let translation = translate(&crate::text_file::read(path)?);
-            text(&translation.toml)?;
+            match arguments.output.output {
+                DataFormat::Text => text(&translation.toml)?,
+                DataFormat::Json => output::json(&json!({ "toml": translation.toml }))?,
+            }
             for left_out in &translation.left_out {
                 note(format!(
                     "{}:{}: {}: {}",
@@ -61,24 +68,44 @@ fn starts(toml: &str) -> Result<(), ConfigError> {
 /// Prints all settings, and where they were set.
 fn show(arguments: &Config) -> Result<()> {
     let settings = super::server::loader(arguments.config.as_deref())?.finish()?;
+    // The name, the value in TOML and as text, and its source.
+    let mut rows = Vec::new();
+    let mut add = |name: &str, setting: &Setting, value: &Value, source: String| {
+        let (toml, text) = match setting.sensitive {
+            true => (HIDDEN.to_owned(), None),
+            false => (toml_value(setting, value), Some(value.to_string())),
+        };
+        rows.push((name.to_owned(), toml, text, source));
+    };
     for (name, setting, value, place) in settings.of_listeners() {
-        let value = if setting.sensitive { HIDDEN.to_owned() } else { toml_value(setting, value) };
-        line(format!("{} = {value}  # {place}", toml_name(name)))?;
+        add(name, setting, value, place.to_string());
     }
     for setting in registry::broker_settings() {
         let (value, source) = settings.effective(setting);
-        let Some(_) = value.text() else { continue };
-        if setting.sensitive {
-            line(format!("{} = {HIDDEN}", toml_name(setting.name)))?;
-            continue;
-        }
-        let assignment = format!("{} = {}", toml_name(setting.name), toml_value(setting, &value));
-        match settings.place(setting) {
-            Some(place) if source != ConfigSource::Default => {
-                line(format!("{assignment}  # {place}"))?
-            }
-            _ => line(format!("{assignment}  # default"))?,
+        if setting.name == TIER_DEFAULT_ENABLE.name && settings.tiers_by_default() {
+            let source = "default with tier.url, for new topics only";
+            add(setting.name, setting, &Value::Bool(true), source.to_owned());
+        } else if value.text().is_some() {
+            let place = settings.place(setting).filter(|_| source != ConfigSource::Default);
+            add(
+                setting.name,
+                setting,
+                &value,
+                place.map_or_else(|| "default".to_owned(), |place| place.to_string()),
+            );
         }
     }
+    if arguments.output.output == DataFormat::Json {
+        let object =
+            |(name, _, value, source)| json!({ "name": name, "value": value, "source": source });
+        return Ok(output::json(&rows.into_iter().map(object).collect())?);
+    }
+    for (name, toml, _, source) in rows {
+        line(format!("{} = {toml}  # {source}", toml_name(&name)))?;
+    }
+    note(
+        "These are the settings with which `strandline server` would start. For those of a running \
+         broker, see: strandline cluster config",
+    );
     Ok(())
 }

@@ -1,24 +1,25 @@
 //! `strandline consume`: prints records as lines.
 
+mod printer;
+
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
-use strandline_admin::record_filter::RecordFilter;
-use strandline_client::{Client, ClientError, EARLIEST, GroupConsumer, LATEST};
-use strandline_protocol::codec::Records;
-use strandline_protocol::record_batch::RecordView;
+use strandline_admin::json_record::Uncommitted;
+use strandline_admin::reading::Reading;
+use strandline_client::{Client, ClientError, EARLIEST, Fetched, GroupConsumer, Isolation, LATEST};
 
+use self::printer::Printed;
+pub(super) use self::printer::Printer;
 use super::answer::check_partition;
-use super::arguments::{Consume, DataFormat};
+use super::arguments::{Consume, Short};
 use super::group::within;
-use super::json_record::JsonRecord;
 use super::output::note;
-use super::progress::Progress;
-use super::record_format::RecordFormat;
 use super::schema::Decoding;
+use super::slow_read::{self, SlowRead};
 
 /// Timeout of a round of reads at the end of all partitions.
 const WAIT: Duration = Duration::from_millis(500);
@@ -31,27 +32,10 @@ const FETCH_BYTES_MAX: i32 = 4 << 20;
 /// Pause before the next attempt while the brokers are unavailable.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Maximum size of a decompressed batch.
-const BATCH_BYTES_MAX: usize = 256 << 20;
-
 pub(super) async fn run(arguments: Consume) -> Result<()> {
+    let arguments = arguments.expanded()?;
+    let mut printer = Printer::new(&arguments)?;
     let client = Arc::new(arguments.bootstrap.connect().await?);
-    let is_printing = io::stdout().is_terminal();
-    let mut printer = Printer {
-        out: io::stdout(),
-        topic: arguments.topic.clone(),
-        style: match (arguments.output, arguments.format.clone()) {
-            (_, Some(format)) => Style::Format(format),
-            (DataFormat::Json, None) => Style::Json,
-            (DataFormat::Text, None) if arguments.verbose => Style::Verbose,
-            (DataFormat::Text, None) => Style::Values,
-        },
-        until: Until { offset: arguments.until_offset, timestamp: arguments.until_timestamp },
-        filter: arguments.filter.build(),
-        left: arguments.max_records.unwrap_or(u64::MAX),
-        progress: Progress::new(is_printing),
-        decoding: None,
-    };
     let bootstrap = arguments.bootstrap.suggested();
     let topic = &arguments.topic;
     let partitions = client.partitions(topic).await.with_context(|| {
@@ -64,7 +48,7 @@ pub(super) async fn run(arguments: Consume) -> Result<()> {
         Some(group) => as_member(client, &group, &arguments, &mut printer).await,
         None => by_offset(&client, &arguments, partitions, &mut printer).await,
     };
-    let result = result.and_then(|()| printer.decoding.iter().try_for_each(Decoding::finish));
+    let result = result.and_then(|()| printer.finish());
     result.map_err(|error| match error.downcast_ref() {
         Some(ClientError::Damaged { partition, .. }) => anyhow!(
             "{error}; see what a repair would discard with: strandline topic{bootstrap} repair \
@@ -82,8 +66,9 @@ async fn as_member(
     printer: &mut Printer<impl io::Write>,
 ) -> Result<()> {
     let topics = [arguments.topic.clone()];
-    let mut consumer = GroupConsumer::join(client, group, &topics).await?;
-    let result = print_committing(&mut consumer, arguments, printer).await;
+    let mut consumer = GroupConsumer::join(Arc::clone(&client), group, &topics).await?;
+    consumer.set_isolation(arguments.isolation());
+    let result = print_committing(&client, &mut consumer, arguments, printer).await;
     // Also after an error, such as a closed pipe: otherwise the group waits for this member until
     // its session expires.
     let left = consumer.leave().await;
@@ -92,57 +77,123 @@ async fn as_member(
 }
 
 async fn print_committing(
+    client: &Client,
     consumer: &mut GroupConsumer,
     arguments: &Consume,
     printer: &mut Printer<impl io::Write>,
 ) -> Result<()> {
+    let mut slow = SlowRead::new(arguments.follow);
     while printer.left > 0 {
-        tokio::select! {
-            polled = consumer.poll(WAIT) => match polled? {
-                Some(polled) => {
-                    let printed = printer.print(polled.partition, polled.from, &polled.records).await;
-                    let next = printed?.next;
-                    // Fetched records that were not printed are left for the next reader.
-                    consumer.seek(&polled.topic, polled.partition, next);
-                    consumer.commit().await?;
-                }
-                None if !arguments.follow => break,
-                None => {}
-            },
+        let polled = tokio::select! {
+            polled = consumer.poll(WAIT) => polled?,
             _ = tokio::signal::ctrl_c() => break,
+        };
+        match (polled, consumer.undelivered()) {
+            (Some(polled), _) => {
+                slow.reset();
+                let reading = reading(client, arguments, polled.partition, WAIT);
+                let next = print(printer, reading, polled.from, &polled.fetched).await?.next;
+                // Fetched records that were not printed are left for the next reader.
+                consumer.seek(&polled.topic, polled.partition, next);
+                consumer.commit().await?;
+            }
+            (None, Some(&((_, partition), offset))) => {
+                slow.check(&reading(client, arguments, partition, WAIT), offset).await?;
+            }
+            (None, None) if arguments.follow => slow.reset(),
+            (None, None) => break,
         }
     }
     Ok(())
 }
 
+/// Prints the records of a response, or if their transactions are to be marked, as many of them as a
+/// second fetch tells the outcome of.
+async fn print(
+    printer: &mut Printer<impl io::Write>,
+    reading: Reading<'_>,
+    from: i64,
+    fetched: &Fetched,
+) -> Result<Printed> {
+    let has_transactions = || {
+        fetched
+            .records
+            .batches()
+            .flatten()
+            .any(|batch| batch.header().attributes.is_transactional())
+    };
+    if !printer.marks_transactions || !has_transactions() {
+        return printer.print(reading.partition, from, fetched).await;
+    }
+    let reading = Reading { isolation: Isolation::ReadCommitted, wait: Duration::ZERO, ..reading };
+    match slow_read::fetch(&reading, from).await? {
+        stable if !stable.records.is_empty() => {
+            printer.print(reading.partition, from, &stable).await
+        }
+        _ => {
+            printer.print_marked(reading.partition, from, fetched, Some(Uncommitted::Pending)).await
+        }
+    }
+}
+
+fn reading<'a>(
+    client: &'a Client,
+    arguments: &'a Consume,
+    partition: i32,
+    wait: Duration,
+) -> Reading<'a> {
+    let (topic, isolation) = (&arguments.topic, arguments.isolation());
+    Reading { client, topic, partition, isolation, bytes_max: FETCH_BYTES_MAX, wait }
+}
+
 async fn by_offset(
     client: &Client,
     arguments: &Consume,
-    mut partitions: Vec<i32>,
+    all: Vec<i32>,
     printer: &mut Printer<impl io::Write>,
 ) -> Result<()> {
     let topic = &arguments.topic;
-    if let Some(only) = arguments.partition {
-        check_partition(topic, &partitions, only)?;
-        partitions = vec![only];
-    }
+    // The bytes of a key that has a schema are not known.
+    let is_anywhere = arguments.all_partitions || arguments.decode;
+    let of_key = printer.filter.partitions_of_key(all.len()).filter(|_| !is_anywhere);
+    let partitions = match (arguments.partition, of_key) {
+        (Some(only), _) => check_partition(topic, &all, only).map(|()| vec![only])?,
+        (None, Some(of_key)) if of_key.len() < all.len() => {
+            let names: Vec<_> = of_key.iter().map(i32::to_string).collect();
+            note(format!(
+                "reading only partition {}, where common clients put this key; see --all-partitions",
+                names.join(", ")
+            ));
+            of_key.into_iter().collect()
+        }
+        _ => all,
+    };
     let mut positions = BTreeMap::new();
     for partition in partitions {
         positions.insert(partition, start(client, arguments, partition).await?);
     }
+    print_partitions(client, arguments, positions, printer).await
+}
+
+async fn print_partitions(
+    client: &Client,
+    arguments: &Consume,
+    mut positions: BTreeMap<i32, i64>,
+    printer: &mut Printer<impl io::Write>,
+) -> Result<()> {
     // Partitions are read one after the other and share the timeout, so that an empty one does not
     // delay the others.
     let wait = match u32::try_from(positions.len()) {
         Ok(count) if arguments.follow => (WAIT / count.max(1)).max(WAIT_MIN),
         _ => Duration::ZERO,
     };
-    let mut is_unavailable = false;
+    let (mut is_unavailable, mut slow) = (false, SlowRead::new(arguments.follow));
     while !positions.is_empty() {
-        let mut idle = true;
-        let mut finished = Vec::new();
+        let (mut has_printed, mut undelivered) = (false, None);
+        let (mut finished, mut held) = (Vec::new(), Vec::new());
         for (partition, offset) in &mut positions {
-            let fetched = client.fetch(topic, *partition, *offset, wait, FETCH_BYTES_MAX).await;
-            let fetched = match fetched {
+            let reading = reading(client, arguments, *partition, wait);
+            let fetched = match reading.attempt(*offset).await {
                 // With --follow, keep retrying across broker restarts.
                 Err(error) if arguments.follow && error.is_retriable() => {
                     if !std::mem::replace(&mut is_unavailable, true) {
@@ -154,23 +205,35 @@ async fn by_offset(
                 fetched => fetched?,
             };
             is_unavailable = false;
-            if !fetched.records.is_empty() {
-                idle = false;
-                let printed = printer.print(*partition, *offset, &fetched.records).await?;
-                *offset = printed.next;
-                if printed.is_finished {
-                    finished.push(*partition);
+            match fetched {
+                None => undelivered = Some((reading, *offset)),
+                Some(fetched) if fetched.records.is_empty() => {
+                    held.extend(
+                        (*offset < fetched.high_watermark).then_some((*partition, *offset)),
+                    );
                 }
-            } else if *offset < fetched.high_watermark {
-                idle = false;
+                Some(fetched) => {
+                    let printed = print(printer, reading, *offset, &fetched).await?;
+                    (*offset, has_printed) = (printed.next, true);
+                    finished.extend(printed.is_finished.then_some(*partition));
+                }
             }
             if printer.left == 0 {
                 return Ok(());
             }
         }
         positions.retain(|partition, _| !finished.contains(partition));
-        if idle && !arguments.follow {
-            return Ok(());
+        match undelivered.filter(|_| !has_printed) {
+            Some((reading, offset)) => slow.check(&reading, offset).await?,
+            None if has_printed || arguments.follow => slow.reset(),
+            None => {
+                for (partition, offset) in held {
+                    note(format!(
+                        "partition {partition} was read up to offset {offset}, where a transaction is open"
+                    ));
+                }
+                return Ok(());
+            }
         }
     }
     Ok(())
@@ -184,6 +247,7 @@ async fn start(client: &Client, arguments: &Consume, partition: i32) -> Result<i
         end.with_context(|| format!("the broker returned no end offset for {topic}-{partition}"))
     };
     match (arguments.from_offset, arguments.from_timestamp) {
+        _ if arguments.offset.contains(&Short::End) => end().await,
         (Some(offset), _) if offset < 0 => {
             let earliest = client.offset_at(topic, partition, EARLIEST).await?;
             Ok((end().await? + offset).max(earliest.unwrap_or_default()))
@@ -197,213 +261,18 @@ async fn start(client: &Client, arguments: &Consume, partition: i32) -> Result<i
     }
 }
 
-/// What is printed of a record.
-#[derive(Debug, Clone)]
-enum Style {
-    Values,
-    Verbose,
-    Json,
-    Format(RecordFormat),
-}
-
-/// The offset or time at which printing stops.
-#[derive(Debug, Default)]
-struct Until {
-    offset: Option<i64>,
-    timestamp: Option<i64>,
-}
-
-impl Until {
-    fn is_reached(&self, record: &RecordView<'_>) -> bool {
-        self.offset.is_some_and(|offset| record.offset >= offset)
-            || self.timestamp.is_some_and(|timestamp| record.timestamp >= timestamp)
-    }
-}
-
-/// Prints records as lines.
-pub(super) struct Printer<W> {
-    out: W,
-    topic: String,
-    style: Style,
-    until: Until,
-    filter: RecordFilter,
-    /// Number of records that may still be printed.
-    left: u64,
-    progress: Progress,
-    decoding: Option<Decoding>,
-}
-
-/// The result of printing a fetch response.
-pub(super) struct Printed {
-    /// Offset after the last printed record.
-    pub(super) next: i64,
-    /// Whether the `--until-*` limit of the partition was reached.
-    is_finished: bool,
-}
-
-impl Printer<io::Stdout> {
-    /// Prints all records on standard output.
-    pub(super) fn all(format: DataFormat, verbose: bool) -> Self {
-        let style = match format {
-            DataFormat::Json => Style::Json,
-            DataFormat::Text if verbose => Style::Verbose,
-            DataFormat::Text => Style::Values,
-        };
-        let progress = Progress::new(io::stdout().is_terminal());
-        let (topic, until) = (String::new(), Until::default());
-        Self {
-            out: io::stdout(),
-            topic,
-            style,
-            until,
-            filter: RecordFilter::default(),
-            left: u64::MAX,
-            progress,
-            decoding: None,
-        }
-    }
-}
-
-impl<W: io::Write> Printer<W> {
-    /// Prints records from `from` on.
-    pub(super) async fn print(
-        &mut self,
-        partition: i32,
-        from: i64,
-        records: &Records,
-    ) -> Result<Printed> {
-        let mut out = io::BufWriter::new(&mut self.out);
-        let mut next = from;
-        for batch in records.batches() {
-            let batch = batch?;
-            batch.verify_crc()?;
-            next = next.max(batch.header().end_offset());
-            if batch.header().attributes.is_control() {
-                continue;
-            }
-            for record in &batch.records(BATCH_BYTES_MAX)? {
-                let record = record?;
-                if record.offset < from {
-                    continue;
-                }
-                let is_finished = self.until.is_reached(&record);
-                if is_finished || self.left == 0 {
-                    out.flush()?;
-                    return Ok(Printed { next: record.offset, is_finished });
-                }
-                let [key, value] = match &mut self.decoding {
-                    Some(decoding) => decoding.decode(partition, &record).await?,
-                    None => [None, None],
-                };
-                let record = record.showing(key.as_deref(), value.as_deref());
-                if !self.filter.selects(&record) {
-                    continue;
-                }
-                self.left -= 1;
-                self.progress.add(1);
-                match &self.style {
-                    Style::Values => print_value(&mut out, &record)?,
-                    Style::Verbose => print_verbose(&mut out, partition, &record)?,
-                    Style::Json => {
-                        let json = JsonRecord::new(partition, &record);
-                        serde_json::to_writer(&mut out, &json).map_err(io::Error::from)?;
-                        out.write_all(b"\n")?;
-                    }
-                    Style::Format(format) => {
-                        format.print(&mut out, &self.topic, partition, &record)?
-                    }
-                }
-            }
-        }
-        out.flush()?;
-        let is_finished = self.until.offset.is_some_and(|offset| next >= offset);
-        Ok(Printed { next, is_finished })
-    }
-}
-
-fn print_value(out: &mut impl io::Write, record: &RecordView<'_>) -> io::Result<()> {
-    out.write_all(record.value.unwrap_or_default())?;
-    out.write_all(b"\n")
-}
-
-fn print_verbose(
-    out: &mut impl io::Write,
-    partition: i32,
-    record: &RecordView<'_>,
-) -> io::Result<()> {
-    write!(out, "{partition} {} {} ", record.offset, record.timestamp)?;
-    for (key, value) in record.headers() {
-        out.write_all(key)?;
-        out.write_all(b"=")?;
-        out.write_all(value.unwrap_or(b"null"))?;
-        out.write_all(b" ")?;
-    }
-    out.write_all(record.key.unwrap_or(b"null"))?;
-    out.write_all(b" ")?;
-    out.write_all(record.value.unwrap_or(b"null"))?;
-    out.write_all(b"\n")
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
     use strandline_broker::node::Node;
     use strandline_client::ClientOptions;
-    use strandline_protocol::compression::Codec;
     use strandline_protocol::messages::CreateTopicsRequest;
     use strandline_protocol::messages::create_topics_request::CreatableTopic;
-    use strandline_protocol::record_batch::RecordBatchBuilder;
     use strandline_settings::{Loader, Machine, Profile};
 
     use super::super::arguments::{Arguments, Command};
+    use super::printer::tests::{printer, three_records};
     use super::*;
-
-    fn printer(left: u64) -> Printer<Vec<u8>> {
-        Printer {
-            filter: RecordFilter::default(),
-            out: Vec::new(),
-            topic: "t".to_owned(),
-            style: Style::Values,
-            until: Until::default(),
-            left,
-            progress: Progress::new(true),
-            decoding: None,
-        }
-    }
-
-    fn three_records(base_offset: i64) -> Records {
-        let mut batch = RecordBatchBuilder::new(Codec::None).base_offset(base_offset);
-        for value in [b"a", b"b", b"c"] {
-            batch.append(0, None, Some(value), &[]).unwrap();
-        }
-        Records::from(batch.build().unwrap())
-    }
-
-    #[tokio::test]
-    async fn next_offset_is_that_of_the_first_record_not_printed() {
-        for (left, text, next) in [(1, "b\n", 12), (2, "b\nc\n", 13), (9, "b\nc\n", 13)] {
-            let mut printer = printer(left);
-            let after = printer.print(0, 11, &three_records(10)).await.unwrap().next;
-            assert_eq!(String::from_utf8(printer.out).unwrap(), text);
-            assert_eq!(after, next);
-        }
-    }
-
-    #[tokio::test]
-    async fn a_partition_ends_at_the_first_record_that_is_not_wanted() {
-        for (until, text, is_finished) in [
-            (Until { offset: Some(11), timestamp: None }, "a\n", true),
-            (Until { offset: Some(13), timestamp: None }, "a\nb\nc\n", true),
-            (Until { offset: Some(14), timestamp: None }, "a\nb\nc\n", false),
-            (Until { offset: None, timestamp: Some(0) }, "", true),
-            (Until { offset: None, timestamp: Some(1) }, "a\nb\nc\n", false),
-        ] {
-            let mut printer = Printer { until, ..printer(9) };
-            let printed = printer.print(0, 10, &three_records(10)).await.unwrap();
-            assert_eq!(String::from_utf8(printer.out).unwrap(), text);
-            assert_eq!(printed.is_finished, is_finished, "{:?}", printer.until);
-        }
-    }
 
     #[tokio::test]
     async fn group_continues_behind_printed_records() {
@@ -428,7 +297,7 @@ mod tests {
         let request =
             CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
         client.request(&request).await.unwrap();
-        let batch = three_records(0).slices()[0].clone();
+        let batch = three_records(0).records.slices()[0].clone();
         client.produce("t", 0, batch).await.unwrap();
         let words = ["strandline", "consume", "t"];
         let Command::Consume(arguments) = Arguments::try_parse_from(words).unwrap().command else {

@@ -9,7 +9,7 @@ use strandline_admin_api::types::{EraseTopic, Erasure, ErasureState, GetErasure,
 
 use super::admin::AdminPort;
 use super::arguments::{self, DataFormat, Erase, ErasureCommand};
-use super::output::{self, changed, confirm, line, note, table};
+use super::output::{self, confirm, line, note, table};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -34,7 +34,7 @@ pub(super) async fn erase_topics(
     (options, dry_run): (&Erase, bool),
     format: DataFormat,
 ) -> Result<()> {
-    let mut requests: Vec<EraseTopic> = Vec::new();
+    let (mut requests, mut planned) = (Vec::new(), Vec::new());
     for name in names {
         let request = EraseTopic { name: name.clone(), clones: Vec::new(), dry_run: true };
         let clones = admin.call(request.clone()).await?.clones;
@@ -43,7 +43,7 @@ pub(super) async fn erase_topics(
             false => format!("{name} and its clones {}", clones.join(", ")),
         };
         if dry_run {
-            changed(format, format!("would erase {subject}"))?;
+            planned.push((json!({ "topic": name, "clones": clones, "dry_run": true }), subject));
             continue;
         }
         ensure!(
@@ -52,31 +52,53 @@ pub(super) async fn erase_topics(
         );
         requests.push(EraseTopic { clones, dry_run: false, ..request });
     }
-    let mut started = Vec::new();
+    if dry_run {
+        let say = async |(result, subject)| Ok((result, format!("would erase {subject}")));
+        return output::report_each(format, planned, say).await;
+    }
+    let (mut started, mut outcome) = (Vec::new(), Ok(()));
     for request in requests {
-        let erasure = admin.call(request).await?;
-        if options.wait {
-            started.push(erasure);
-        } else {
-            print(&erasure, format)?;
+        match admin.call(request).await {
+            Ok(erasure) => started.push(erasure),
+            Err(problem) => {
+                outcome = Err(problem.into());
+                break;
+            }
         }
     }
-    for erasure in started {
-        report(admin, erasure, true, format).await?;
+    let waits = options.wait && outcome.is_ok();
+    if waits {
+        for erasure in &mut started {
+            *erasure = ended(admin, erasure.clone()).await?;
+        }
     }
-    Ok(())
+    match format {
+        DataFormat::Json if names.len() > 1 => output::json(&json!(started))?,
+        _ => started.iter().try_for_each(|erasure| print(erasure, format))?,
+    }
+    outcome.and_then(|()| started.iter().filter(|_| waits).try_for_each(check_completed))
 }
 
 /// Prints an erasure. With `wait` it does so at its end, and fails unless it was completed.
 pub(super) async fn report(
     admin: &Client,
-    mut erasure: Erasure,
+    erasure: Erasure,
     wait: bool,
     format: DataFormat,
 ) -> Result<()> {
+    if !wait {
+        return print(&erasure, format);
+    }
+    let erasure = ended(admin, erasure).await?;
+    print(&erasure, format)?;
+    check_completed(&erasure)
+}
+
+/// Waits until an erasure is completed or blocked.
+async fn ended(admin: &Client, mut erasure: Erasure) -> Result<Erasure> {
     let (id, clones) = (erasure.id.clone(), erasure.clones.clone());
     let (mut shown, mut answered) = (String::new(), Instant::now());
-    while wait && erasure.state == ErasureState::Running {
+    while erasure.state == ErasureState::Running {
         if shown != erasure.to_string() {
             shown = erasure.to_string();
             note(&shown);
@@ -92,10 +114,12 @@ pub(super) async fn report(
             }
         }
     }
-    let erasure = Erasure { clones, ..erasure };
-    print(&erasure, format)?;
+    Ok(Erasure { clones, ..erasure })
+}
+
+fn check_completed(erasure: &Erasure) -> Result<()> {
     ensure!(
-        !wait || erasure.state == ErasureState::Completed,
+        erasure.state == ErasureState::Completed,
         "the erasure is blocked, so the records are not all gone. It continues by itself when the \
          obstacle is removed"
     );

@@ -7,38 +7,49 @@ use anyhow::Result;
 use serde_json::{Value, json};
 pub(super) use strandline_admin::groups::delete;
 use strandline_admin::groups::{self, Description};
+use strandline_admin::lag;
 pub(super) use strandline_admin::offsets::committed;
 use strandline_admin::offsets::{self, Target};
-use strandline_client::{Client, LATEST};
+use strandline_client::Client;
+use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::arguments::{DataFormat, Group, GroupCommand};
-use super::output::{changed, json as json_output, line, note, objects, table};
+use super::group_explain;
+use super::output::{
+    changed, json as json_output, line, note, objects, printable, report_each, table,
+};
 use super::patterns::{NameKind, expand};
 
 /// How long a broker may take to list its groups.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(arguments: Group) -> Result<()> {
-    let client = arguments.bootstrap.connect().await?;
-    let format = arguments.output.output;
+    let (bootstrap, format) = (arguments.bootstrap, arguments.output.output);
     match arguments.command {
-        GroupCommand::List => list(&client, format).await,
-        GroupCommand::Describe { group } => describe(&client, format, &group).await,
+        GroupCommand::List => list(&bootstrap.connect().await?, format).await,
+        GroupCommand::Describe { group } => {
+            describe(&bootstrap.connect().await?, format, &group).await
+        }
+        GroupCommand::Explain { group, admin } => {
+            let admin = bootstrap.admin(admin).await?;
+            group_explain::run(&admin, group, format).await
+        }
         GroupCommand::Reset { group, topic, to, execute } => {
-            reset(&client, format, &group, &topic, &to, execute).await
+            reset(&bootstrap.connect().await?, format, &group, &topic, &to, execute).await
         }
         GroupCommand::Delete { groups, dry_run } => {
+            let client = bootstrap.connect().await?;
             let existing =
                 async || Ok(all(&client).await?.into_iter().map(|(id, ..)| id).collect());
-            for group in expand(NameKind::Group, &groups, existing).await? {
+            let delete = async |group: String| {
+                let result = json!({ "group": group, "dry_run": dry_run });
                 if dry_run {
-                    changed(format, format!("would delete {group}"))?;
-                } else {
-                    delete(&client, &group).await?;
-                    changed(format, format!("{group} is deleted"))?;
+                    return Ok((result, format!("would delete {}", printable(&group))));
                 }
-            }
-            Ok(())
+                delete(&client, &group).await?;
+                Ok((result, format!("{} is deleted", printable(&group))))
+            };
+            report_each(format, expand(NameKind::Group, &groups, existing).await?, delete).await
         }
     }
 }
@@ -62,39 +73,52 @@ async fn list(client: &Client, format: DataFormat) -> Result<()> {
 }
 
 const MEMBER_COLUMNS: [&str; 4] = ["MEMBER", "INSTANCE", "CLIENT", "HOST"];
-const OFFSET_COLUMNS: [&str; 5] = ["TOPIC", "PARTITION", "COMMITTED", "END", "LAG"];
+const OFFSET_COLUMNS: [&str; 6] = ["TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG-SECONDS"];
 
 async fn describe(client: &Client, format: DataFormat, group: &str) -> Result<()> {
-    let Description { kind, state, protocol_type, protocol, members } =
-        groups::describe(client, group).await?;
+    let described = groups::describe(client, group).await?;
+    let mut positions = lag::positions(client, group, &described).await?;
+    let Description { state, protocol_type, protocol, members, .. } = described;
     let row = |member: &groups::Member| {
         vec![json!(member.id), json!(member.instance), json!(member.client), json!(member.host)]
     };
     let members: Vec<Vec<Value>> = members.iter().map(row).collect();
-    let mut offsets = Vec::new();
-    for mut at in offsets::positions(client, group, kind).await? {
-        if at.end.is_none() {
-            // Unlike the console, the command waits for a new leader.
-            at.end = client.offset_at(&at.topic, at.partition, LATEST).await?;
+    // Unlike the console, the command waits for a new leader.
+    let mut outcome = Ok(());
+    for at in positions.iter_mut().filter(|at| at.lag().is_none()) {
+        match offsets::range(client, &at.topic, at.partition).await {
+            Ok(range) => (at.start, at.end) = (Some(range.start), Some(range.end)),
+            Err(error) => {
+                outcome = Err(error.context("some lags are unknown; see: strandline status"));
+                break;
+            }
         }
-        let numbers = [json!(at.partition), json!(at.offset), json!(at.end), json!(at.lag())];
-        offsets.push([json!(at.topic)].into_iter().chain(numbers).collect());
     }
+    lag::add_times(client, &mut positions).await?;
+    let now_ms = SystemClock::default().unix_millis();
+    let row = |at: &lag::Position| {
+        let seconds = at.lag_seconds(now_ms).map(|seconds| seconds.round() as u64);
+        let numbers = [json!(at.partition), json!(at.offset), json!(at.end), json!(at.lag())];
+        [json!(at.topic)].into_iter().chain(numbers).chain([json!(seconds)]).collect()
+    };
+    let offsets: Vec<Vec<Value>> = positions.iter().map(row).collect();
     if let DataFormat::Json = format {
-        return Ok(json_output(&json!({
+        json_output(&json!({
             "group": group,
             "state": state,
             "protocol_type": protocol_type,
             "protocol": protocol,
             "members": objects(&MEMBER_COLUMNS, &members),
             "offsets": objects(&OFFSET_COLUMNS, &offsets),
-        }))?);
+        }))?;
+        return outcome;
     }
-    line(format!("{group}  {state}  {protocol_type} {protocol}"))?;
+    line(printable(&format!("{group}  {state}  {protocol_type} {protocol}")))?;
     if !members.is_empty() {
         table(format, &MEMBER_COLUMNS, &members)?;
     }
-    Ok(table(format, &OFFSET_COLUMNS, &offsets)?)
+    table(format, &OFFSET_COLUMNS, &offsets)?;
+    outcome
 }
 
 async fn reset(

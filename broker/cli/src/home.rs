@@ -6,11 +6,13 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 use strandline_broker::api::list_offsets::EARLIEST_ON_ALL_DISKS;
 use strandline_client::{Client, EARLIEST};
 use strandline_settings::topic_settings::TIER_LOCAL_COPY;
 
-use super::output::note;
+use super::arguments::DataFormat;
+use super::output::{self, note};
 use super::topic::set_config;
 
 /// Time between two progress checks.
@@ -19,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A hint is printed after this long without progress.
 const STALL_HINT_DELAY: Duration = Duration::from_secs(60);
 
-pub(super) async fn run(client: &Client, topic: &str) -> Result<()> {
+pub(super) async fn run(client: &Client, topic: &str, format: DataFormat) -> Result<()> {
     let partitions = client.partitions(topic).await?;
     ensure!(!partitions.is_empty(), "there is no topic {topic}");
     set_config(client, topic, TIER_LOCAL_COPY.name, "true").await?;
@@ -56,6 +58,9 @@ pub(super) async fn run(client: &Client, topic: &str) -> Result<()> {
          topic alter {topic} --set remote.storage.enable=false --set \
          remote.log.delete.on.disable=true"
     ));
+    if format == DataFormat::Json {
+        output::json(&json!({ "topic": topic, "partitions": partitions.len() }))?;
+    }
     Ok(())
 }
 

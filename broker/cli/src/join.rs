@@ -4,12 +4,13 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use serde_json::json;
 use strandline_admin::departure::replicas;
 use strandline_client::Client;
 use strandline_protocol::messages::ListPartitionReassignmentsRequest;
 
-use super::arguments::Bootstrap;
-use super::output::note;
+use super::arguments::{Bootstrap, DataFormat};
+use super::output::{note, result};
 
 /// Time between two progress checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -26,7 +27,7 @@ enum Progress {
 }
 
 /// Shows the progress of a broker until nothing more moves to it.
-pub(super) async fn watch(node: i32, bootstrap: Bootstrap) -> Result<()> {
+pub(super) async fn watch(node: i32, bootstrap: Bootstrap, format: DataFormat) -> Result<()> {
     let client = bootstrap.connect().await?;
     let (mut shown, mut since) = (None, Instant::now());
     loop {
@@ -47,8 +48,10 @@ pub(super) async fn watch(node: i32, bootstrap: Bootstrap) -> Result<()> {
             });
             (shown, since) = (Some(progress), Instant::now());
         }
-        if since.elapsed() >= QUIET_PERIOD && matches!(progress, Progress::Joined(_, 0)) {
-            return Ok(());
+        if since.elapsed() >= QUIET_PERIOD
+            && let Progress::Joined(replicas, 0) = progress
+        {
+            return Ok(result(format, &json!({ "broker": node, "replicas": replicas }))?);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

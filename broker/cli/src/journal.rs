@@ -10,18 +10,19 @@ use strandline_log::inspect::{Inspector, describe};
 use strandline_log::{Disk, OsDisk};
 
 use super::arguments::{DataFormat, Journal, JournalCommand};
-use super::output::{changed, line, note, table};
+use super::output::{self, changed, line, note, table};
 
 /// The directory of the journal in a data directory.
 const JOURNAL: &str = "journal";
 
 pub(super) fn run(arguments: &Journal) -> Result<ExitCode> {
+    let format = arguments.output.output;
     match &arguments.command {
-        JournalCommand::Ls { data } => {
-            ls(arguments.output.output, data).map(|()| ExitCode::SUCCESS)
+        JournalCommand::Ls { data } => ls(format, data).map(|()| ExitCode::SUCCESS),
+        JournalCommand::Dump { data, file } => {
+            dump(format, data, *file).map(|()| ExitCode::SUCCESS)
         }
-        JournalCommand::Dump { data, file } => dump(data, *file).map(|()| ExitCode::SUCCESS),
-        JournalCommand::Verify { data } => verify(data),
+        JournalCommand::Verify { data } => verify(format, data),
     }
 }
 
@@ -63,11 +64,26 @@ fn ls(format: DataFormat, data: &Path) -> Result<()> {
     Ok(changed(format, describe(inspector.recovery()).trim_end())?)
 }
 
-fn dump(data: &Path, file: u64) -> Result<()> {
+fn dump(format: DataFormat, data: &Path, file: u64) -> Result<()> {
     let inspector = open(data)?;
-    let mut result = line("POSITION  SEQUENCE  KIND  LOG  EPOCH  OFFSETS  BYTES  BATCHES");
+    let (mut entries, mut result) = (Vec::new(), Ok(()));
+    if format == DataFormat::Text {
+        line("POSITION  SEQUENCE  KIND  LOG  EPOCH  OFFSETS  BYTES  BATCHES")?;
+    }
     let found = inspector.entries(file, |entry| {
-        if result.is_ok() {
+        if format == DataFormat::Json {
+            entries.push(json!({
+                "position": entry.position,
+                "sequence": entry.sequence,
+                "kind": format!("{:?}", entry.kind),
+                "log": entry.topic_partition.to_string(),
+                "epoch": entry.leader_epoch,
+                "start": entry.base_offset,
+                "end": entry.end_offset,
+                "bytes": entry.payload_bytes,
+                "batches": entry.batches,
+            }));
+        } else if result.is_ok() {
             result = line(format!(
                 "{}  {}  {:?}  {}  {}  [{}, {})  {}  {}",
                 entry.position,
@@ -84,11 +100,11 @@ fn dump(data: &Path, file: u64) -> Result<()> {
     });
     result?;
     ensure!(found, "there is no file {file}; see strandline journal ls {}", data.display());
-    Ok(())
+    Ok(if format == DataFormat::Json { output::json(&entries.into()) } else { Ok(()) }?)
 }
 
 /// Checks everything, and prints offsets and size of each log.
-fn verify(data: &Path) -> Result<ExitCode> {
+fn verify(format: DataFormat, data: &Path) -> Result<ExitCode> {
     let inspector = open(data)?;
     let mut shown = 0;
     let report = inspector.verify(|done, all| {
@@ -99,29 +115,43 @@ fn verify(data: &Path) -> Result<ExitCode> {
         }
     });
     for log in inspector.logs() {
-        line(format!(
-            "{}  log [{}, {})  local from {}  {} bytes",
-            log.topic_partition,
-            log.log_start_offset,
-            log.log_end_offset,
-            log.local_log_start_offset,
-            log.bytes,
-        ))?;
+        changed(
+            format,
+            format!(
+                "{}  log [{}, {})  local from {}  {} bytes",
+                log.topic_partition,
+                log.log_start_offset,
+                log.log_end_offset,
+                log.local_log_start_offset,
+                log.bytes,
+            ),
+        )?;
     }
     for corruption in report.corruption.iter().chain(&report.recovery.corruption) {
-        line(format!("corrupt: {corruption:?}"))?;
+        changed(format, format!("corrupt: {corruption:?}"))?;
     }
     for damaged in &report.recovery.damaged {
-        line(format!("lost: {damaged:?}"))?;
+        changed(format, format!("lost: {damaged:?}"))?;
     }
-    line(format!(
-        "{} files, {} groups, {} batches, {} bytes: {}",
-        report.files,
-        report.groups,
-        report.batches,
-        report.bytes,
-        if report.is_sound() { "sound" } else { "DAMAGED" },
-    ))?;
+    let result = json!({
+        "files": report.files,
+        "groups": report.groups,
+        "batches": report.batches,
+        "bytes": report.bytes,
+        "is_sound": report.is_sound(),
+    });
+    output::report(
+        format,
+        &result,
+        format!(
+            "{} files, {} groups, {} batches, {} bytes: {}",
+            report.files,
+            report.groups,
+            report.batches,
+            report.bytes,
+            if report.is_sound() { "sound" } else { "DAMAGED" },
+        ),
+    )?;
     Ok(if report.is_sound() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -132,7 +162,7 @@ mod tests {
     #[test]
     fn directory_without_a_journal_is_not_sound() {
         let dir = tempfile::tempdir().unwrap();
-        let error = verify(dir.path()).unwrap_err().to_string();
+        let error = verify(DataFormat::Text, dir.path()).unwrap_err().to_string();
         assert!(error.contains("has no journal"), "{error}");
     }
 }

@@ -67,6 +67,13 @@ pub(super) struct Lines<R> {
     text: Vec<u8>,
     /// The number of the last line, from 1.
     number: u64,
+    /// Whether CR alone ends a line, which the beginning of the input decides. Otherwise a CR within
+    /// a line belongs to its record.
+    has_cr_ends: bool,
+    /// Whether the last line ended with CR, so that an LF may follow.
+    is_after_cr: bool,
+    /// The records that were left out because they are marked as not committed.
+    pub(super) uncommitted: u64,
 }
 
 impl<R: Read> Lines<R> {
@@ -77,12 +84,73 @@ impl<R: Read> Lines<R> {
         };
         let separator = separator.filter(|separator| !separator.is_empty());
         let input = BufReader::with_capacity(INPUT_BYTES, input);
-        Self { input, is_json, separator, text: Vec::new(), number: 0 }
+        Self {
+            input,
+            is_json,
+            separator,
+            text: Vec::new(),
+            number: 0,
+            has_cr_ends: false,
+            is_after_cr: false,
+            uncommitted: 0,
+        }
     }
 
     /// Whether reading the next line may block.
     pub(super) fn may_wait(&self) -> bool {
-        !self.input.buffer().contains(&b'\n')
+        let is_end = |byte: &u8| *byte == b'\n' || (*byte == b'\r' && self.has_cr_ends);
+        let buffered = self.input.buffer();
+        // The next record comes after what is skipped.
+        let skipped = match self.is_json {
+            true => buffered.len() - buffered.trim_ascii_start().len(),
+            false => usize::from(self.is_after_cr && buffered.starts_with(b"\n")),
+        };
+        !buffered[skipped..].iter().any(is_end)
+    }
+
+    /// Reads a line into `text`, without its end. Returns whether there was one.
+    fn read_line(&mut self) -> Result<bool> {
+        self.text.clear();
+        if self.number == 0 {
+            let start = self.input.fill_buf()?;
+            self.has_cr_ends = start.contains(&b'\r') && !start.contains(&b'\n');
+        }
+        let bytes_max = if self.is_json { JSON_BYTES_MAX } else { LINE_BYTES_MAX };
+        let (has_cr_ends, number) = (self.has_cr_ends, self.number + 1);
+        loop {
+            let buffered = self.input.fill_buf()?;
+            if std::mem::take(&mut self.is_after_cr) && buffered.starts_with(b"\n") {
+                self.input.consume(1);
+                continue;
+            }
+            if buffered.is_empty() && self.text.is_empty() {
+                return Ok(false);
+            }
+            let end = match has_cr_ends {
+                true => memchr::memchr2(b'\n', b'\r', buffered),
+                false => memchr::memchr(b'\n', buffered),
+            };
+            let (is_complete, taken) =
+                (end.is_some() || buffered.is_empty(), end.unwrap_or(buffered.len()));
+            self.is_after_cr = buffered.get(taken) == Some(&b'\r');
+            self.text.extend_from_slice(&buffered[..taken]);
+            self.input.consume(taken + usize::from(end.is_some()));
+            ensure!(self.text.len() <= bytes_max, "line {number} is longer than {bytes_max} bytes");
+            if is_complete {
+                break;
+            }
+        }
+        if number == 1 {
+            if matches!(self.text[..], [0xff, 0xfe, _, 0, ..] | [0xfe, 0xff, 0, ..]) {
+                bail!("the input is UTF-16; convert it to UTF-8 with: iconv -f UTF-16 -t UTF-8");
+            }
+            if self.text.starts_with(BYTE_ORDER_MARK) {
+                self.text.drain(..BYTE_ORDER_MARK.len());
+            }
+        }
+        self.text.pop_if(|last| *last == b'\r');
+        self.number = number;
+        Ok(true)
     }
 
     /// The next line; `None` at the end.
@@ -90,30 +158,24 @@ impl<R: Read> Lines<R> {
     /// # Errors
     /// If the line is invalid. The message has the line number.
     pub(super) fn next(&mut self) -> Result<Option<LineRecord<'_>>> {
-        self.text.clear();
-        let bytes_max = if self.is_json { JSON_BYTES_MAX } else { LINE_BYTES_MAX };
-        let limit = bytes_max as u64 + 1;
-        let read = self.input.by_ref().take(limit).read_until(b'\n', &mut self.text)?;
-        if read == 0 {
-            return Ok(None);
-        }
-        self.number += 1;
-        let number = self.number;
-        ensure!(read <= bytes_max, "line {number} is longer than {bytes_max} bytes");
-        let mut line = &self.text[..];
-        if number == 1 {
-            if matches!(line, [0xff, 0xfe, _, 0, ..] | [0xfe, 0xff, 0, ..]) {
-                bail!("the input is UTF-16; convert it to UTF-8 with: iconv -f UTF-16 -t UTF-8");
+        loop {
+            if !self.read_line()? {
+                return Ok(None);
             }
-            line = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line);
+            if !self.is_json {
+                break;
+            }
+            // A blank line is an empty value in text, but no record in JSON.
+            if !self.text.trim_ascii().is_empty() {
+                let record: JsonRecord = serde_json::from_slice(&self.text)
+                    .with_context(|| format!("line {}", self.number))?;
+                if record.transaction.is_none() {
+                    return Ok(Some(record.into()));
+                }
+                self.uncommitted += 1;
+            }
         }
-        line = line.strip_suffix(b"\n").unwrap_or(line);
-        line = line.strip_suffix(b"\r").unwrap_or(line);
-        if self.is_json {
-            let record: JsonRecord =
-                serde_json::from_slice(line).with_context(|| format!("line {number}"))?;
-            return Ok(Some(record.into()));
-        }
+        let (line, number) = (&self.text[..], self.number);
         let Some(separator) = &self.separator else {
             return Ok(Some(LineRecord::text(None, line)));
         };
@@ -183,6 +245,8 @@ mod tests {
     fn files_of_editors_read_like_clean_ones() {
         let marked = [BYTE_ORDER_MARK, b"k;v\r\nl;w"].concat();
         assert_eq!(all(&marked, Some(";")).unwrap(), [pair("k", "v"), pair("l", "w")]);
+        assert_eq!(all(b"k;v\rl;w\r", Some(";")).unwrap(), [pair("k", "v"), pair("l", "w")]);
+        assert_eq!(all(b"k;v\rw\n", Some(";")).unwrap(), [pair("k", "v\rw")]);
         let error = all(b"\xff\xfek\0;\0v\0\n\0", Some(";")).unwrap_err();
         assert!(error.to_string().contains("UTF-16"));
     }
@@ -195,6 +259,13 @@ mod tests {
         assert_eq!((record.partition, record.timestamp), (Some(3), Some(5)));
         assert_eq!((record.key.as_deref(), record.value), (Some(&[0xff][..]), None));
         assert_eq!(record.headers, [(Cow::Borrowed(&b"h"[..]), Some(Cow::Borrowed(&b"v"[..])))]);
+    }
+
+    #[test]
+    fn blank_lines_are_no_json_records() {
+        let mut lines = Lines::new(&b"\n{\"value\":{\"n\":1}}\r\n \r\n\n"[..], &Format::Json);
+        assert_eq!(lines.next().unwrap().unwrap().value.as_deref(), Some(&br#"{"n":1}"#[..]));
+        assert_eq!(lines.next().unwrap(), None);
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod status;
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
+use serde_json::json;
 use strandline_admin_api::types::{
     CancelCutover, CutOver, DeleteLink, ImportTopics, ListLinkDefinitions, ListLinks, OpenTopic,
     SetLink, VerifyLinks,
@@ -21,7 +22,7 @@ use strandline_registry::copy::{CONTEXT_PROPERTY, URL_PROPERTY};
 use super::admin::AdminPort;
 use super::arguments::{CommandConfig, DataFormat, Import, Link, LinkCommand, LinkSource};
 use super::command_config::read_properties;
-use super::output::changed;
+use super::output::{report, report_each};
 use super::patterns::{NameKind, select};
 
 /// Name of the link of an import.
@@ -36,10 +37,8 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
         LinkCommand::Create { name, source, topics, groups, acls } => {
             let link = SetLink { acls, tenant, ..definition(&name, source, topics, groups)? };
             define(link, |link| admin.call(link)).await?;
-            Ok(changed(
-                format,
-                format!("created link {name}; follow it with: strandline link status"),
-            )?)
+            let text = format!("created link {name}; follow it with: strandline link status");
+            Ok(report(format, &json!({ "link": name }), text)?)
         }
         LinkCommand::Status { groups } => status::show(&admin, tenant, groups, format).await,
         LinkCommand::Verify { topics, full } => {
@@ -60,7 +59,7 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
         LinkCommand::Failback(arguments) => failback::run(&admin, config, arguments, format).await,
         LinkCommand::Delete { name } => {
             admin.call(DeleteLink { name: name.clone(), tenant }).await?;
-            Ok(changed(format, format!("deleted link {name}"))?)
+            Ok(report(format, &json!({ "link": name }), format!("deleted link {name}"))?)
         }
     }
 }
@@ -160,7 +159,8 @@ async fn promote(
     format: DataFormat,
 ) -> Result<()> {
     let lags = lags(admin, tenant.as_deref()).await?;
-    for topic in select(NameKind::LinkedTopic, wanted, &lags.keys().cloned().collect::<Vec<_>>())? {
+    let topics = select(NameKind::LinkedTopic, wanted, &lags.keys().cloned().collect::<Vec<_>>())?;
+    let open = async |topic: String| {
         admin.call(OpenTopic { topic: topic.clone(), force: true, tenant: tenant.clone() }).await?;
         let missing = match lags.get(&topic) {
             Some(Some(lag)) => format!("; {lag} offsets of the source were missing"),
@@ -171,11 +171,10 @@ async fn promote(
             }
             None => String::new(),
         };
-        changed(
-            format,
-            format!("{topic} is now writable, without waiting for the source{missing}"),
-        )?;
-    }
+        let text = format!("{topic} is now writable, without waiting for the source{missing}");
+        Ok((json!({ "topic": topic, "missing": lags.get(&topic) }), text))
+    };
+    report_each(format, topics, open).await?;
     // The topics are writable whether or not this is answered.
     let links = admin.all(ListLinkDefinitions { tenant, ..Default::default() }).await;
     if links.is_ok_and(|links| links.iter().any(|link| link.properties.contains_key(URL_PROPERTY)))

@@ -12,7 +12,9 @@ mod apply;
 mod arguments;
 mod bench;
 mod can_stop;
+mod clients;
 mod cluster;
+mod cluster_config;
 mod cluster_drain;
 mod command_config;
 mod config;
@@ -24,6 +26,7 @@ mod directory_owner;
 mod drained;
 mod erasure;
 mod group;
+mod group_explain;
 mod heap;
 mod home;
 mod join;
@@ -50,6 +53,7 @@ mod security;
 mod serve;
 mod server;
 mod service;
+mod slow_read;
 mod status;
 mod tenant;
 mod tenant_restore;
@@ -62,6 +66,7 @@ mod tier_cost;
 mod tier_drill;
 mod tier_recover;
 mod tier_setup;
+mod top;
 mod topic;
 mod user;
 
@@ -126,6 +131,8 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Replay(replay) => client(replay::run(replay)),
         Command::Bench(bench) => bench::run(&bench),
         Command::Group(group) => client(group::run(group)),
+        Command::Client(clients) => client(clients::run(clients)),
+        Command::Top(top) => client(top::run(top)),
         Command::User(user) => client(user::run(user)),
         Command::Acl(acl) => client(acl::run(acl)),
         Command::Quota(quota) => client(quota::run(quota)),
@@ -142,7 +149,9 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Operation(operation) => client(operation::run(operation)),
         Command::Status(status) => client(status::run(status)),
         Command::Cluster(cluster) => cluster::run(cluster),
-        Command::Profile { command } => profile::run(command).map(|()| ExitCode::SUCCESS),
+        Command::Profile { output, command } => {
+            profile::run(command, output.output).map(|()| ExitCode::SUCCESS)
+        }
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Arguments::command(), "strandline", &mut script);

@@ -34,7 +34,7 @@ pub(super) async fn run(arguments: arguments::Operation) -> Result<()> {
                 ended.check()?;
                 anyhow::bail!("operation {} had already succeeded", ended.id);
             }
-            Ok(changed(format, format!("cancelled operation {}", ended.id))?)
+            Ok(output::report(format, &json!(ended), format!("cancelled operation {}", ended.id))?)
         }
     }
 }

@@ -95,7 +95,47 @@ pub(super) fn json(value: &Value) -> io::Result<()> {
     out.write_all(b"\n")
 }
 
-/// Reports a change. With JSON output, the message goes to standard error.
+/// Prints the result of a command: `result` as JSON, with the message on standard error, or else only
+/// the message.
+pub(super) fn report(format: DataFormat, result: &Value, text: impl AsRef<str>) -> io::Result<()> {
+    self::result(format, result)?;
+    changed(format, text)
+}
+
+/// As [`report`], for a command that has only messages as text.
+pub(super) fn result(format: DataFormat, result: &Value) -> io::Result<()> {
+    match format {
+        DataFormat::Json => json(result),
+        DataFormat::Text => Ok(()),
+    }
+}
+
+/// Changes one item after the other, up to the first error. Each change gives its result and its
+/// message. JSON output is one list of the results, also after an error.
+pub(super) async fn report_each<T>(
+    format: DataFormat,
+    items: impl IntoIterator<Item = T>,
+    mut change: impl AsyncFnMut(T) -> anyhow::Result<(Value, String)>,
+) -> anyhow::Result<()> {
+    let (mut results, mut outcome) = (Vec::new(), Ok(()));
+    for item in items {
+        match change(item).await {
+            Ok((result, text)) => {
+                // A closed pipe must not end the command as a success before all changes are made.
+                let _ = changed(format, text);
+                results.push(result);
+            }
+            Err(error) => {
+                outcome = Err(error);
+                break;
+            }
+        }
+    }
+    let printed = result(format, &results.into());
+    outcome.and_then(|()| Ok(printed?))
+}
+
+/// Prints a message beside the result. With JSON output, it goes to standard error.
 pub(super) fn changed(format: DataFormat, text: impl AsRef<str>) -> io::Result<()> {
     match format {
         DataFormat::Text => line(text),
@@ -106,11 +146,18 @@ pub(super) fn changed(format: DataFormat, text: impl AsRef<str>) -> io::Result<(
     }
 }
 
+/// Text from clients, without characters that a terminal would act on.
+pub(super) fn printable(text: &str) -> String {
+    let escaped =
+        |c: char| if c.is_control() { c.escape_default().collect() } else { c.to_string() };
+    text.chars().map(escaped).collect()
+}
+
 /// A value as a table cell.
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => "-".to_owned(),
-        Value::String(text) => text.clone(),
+        Value::String(text) => printable(text),
         Value::Array(items) => {
             format!("[{}]", items.iter().map(cell).collect::<Vec<_>>().join(", "))
         }

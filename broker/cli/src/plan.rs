@@ -8,7 +8,7 @@ use strandline_admin_api::types::{self, DeletePlan, GetPlan, ListPlans, SetPlan}
 
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, Plan, PlanCommand};
-use super::output::{self, changed, line, table};
+use super::output::{self, line, report, table};
 use super::tenant::show_policy;
 
 /// The limits that `plan list` shows.
@@ -27,10 +27,8 @@ pub(super) async fn run(arguments: Plan) -> Result<()> {
         PlanCommand::Delete { name } => {
             admin.call(DeletePlan { name: name.clone() }).await?;
             let is_built_in = strandline_metadata::Plan::is_built_in(&name);
-            Ok(changed(
-                format,
-                format!("{} {name}", if is_built_in { "reset" } else { "deleted" }),
-            )?)
+            let text = format!("{} {name}", if is_built_in { "reset" } else { "deleted" });
+            Ok(report(format, &json!({ "plan": name, "is_built_in": is_built_in }), text)?)
         }
     }
 }

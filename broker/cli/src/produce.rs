@@ -5,6 +5,7 @@ use std::io::Read;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use serde_json::json;
 use strandline_admin::partitioner::by_key;
 use strandline_client::{Client, ClientError};
 use strandline_protocol::ErrorCode;
@@ -16,7 +17,7 @@ use strandline_resources::random_bytes;
 use super::answer::check_partition;
 use super::arguments::{Bootstrap, DataFormat, Produce};
 use super::lines::{Format, LineRecord, Lines};
-use super::output::{assignment, note};
+use super::output::{self, assignment, note};
 use super::progress::Progress;
 use super::schema::Encoders;
 
@@ -33,7 +34,8 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     if let Some(partition) = arguments.partition {
         check_partition(topic, &partitions, partition)?;
     }
-    let encoders = Encoders::open(&client, &arguments.bootstrap, &arguments.encoding).await?;
+    let encoders =
+        Encoders::open(&client, (&arguments.bootstrap, topic), &arguments.encoding).await?;
     let mut batches = Batches::new(&client, &arguments, partitions);
     // Start at a random partition, so that consecutive short inputs are spread too.
     let mut turn = usize::from_ne_bytes(random_bytes());
@@ -87,7 +89,14 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     batches.send_all().await?;
     drop(progress);
     note(format!("{sent} records written to {topic}"));
-    Ok(())
+    let uncommitted = lines.uncommitted;
+    if uncommitted > 0 {
+        note(format!("{uncommitted} records of aborted or open transactions were left out"));
+    }
+    Ok(output::result(
+        arguments.output.output,
+        &json!({ "topic": topic, "records": sent, "left_out": uncommitted }),
+    )?)
 }
 
 fn open_input(arguments: &Produce) -> Result<(Format, Box<dyn Read>)> {

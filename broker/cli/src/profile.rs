@@ -23,6 +23,9 @@ pub(super) struct Profile {
     pub(super) command_config: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) admin: Option<String>,
+    /// Where it was made. Relative paths in its properties begin there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) directory: Option<PathBuf>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -90,7 +93,8 @@ pub(super) fn save_as_only(
 ) -> Result<()> {
     let path = Profiles::path().context("cannot save a profile: XDG_CONFIG_HOME is not set")?;
     let file = path.with_file_name(format!("{name}.properties"));
-    let profile = Profile { bootstrap, command_config: Some(file.clone()), admin: Some(admin) };
+    let (command_config, admin) = (Some(file.clone()), Some(admin));
+    let profile = Profile { bootstrap, command_config, admin, directory: None };
     Profiles { current: Some(name.to_owned()), profiles: [(name.to_owned(), profile)].into() }
         .write(&path)?;
     let lines =
@@ -99,7 +103,7 @@ pub(super) fn save_as_only(
         .with_context(|| format!("cannot write {}", file.display()))
 }
 
-pub(super) fn run(command: ProfileCommand) -> Result<()> {
+pub(super) fn run(command: ProfileCommand, format: DataFormat) -> Result<()> {
     let path = Profiles::path()
         .context("cannot locate the profiles in ~/.config/strandline: HOME is not set")?;
     let _lock = match command {
@@ -120,13 +124,20 @@ pub(super) fn run(command: ProfileCommand) -> Result<()> {
             let command_config = command_config.map(|file| {
                 file.canonicalize().with_context(|| format!("cannot read {}", file.display()))
             });
-            let profile = Profile { bootstrap, command_config: command_config.transpose()?, admin };
+            let command_config = command_config.transpose()?;
+            let directory = command_config.as_ref().and_then(|_| std::env::current_dir().ok());
+            let profile = Profile { bootstrap, command_config, admin, directory };
             note(format!("to use it: strandline profile use {name}"));
-            profiles.profiles.insert(name, profile);
+            if profiles.profiles.insert(name, profile).is_some() {
+                note("it replaces the profile of this name, with its --admin and --command-config");
+            }
         }
         ProfileCommand::Use { name } => {
             known(&profiles, &name)?;
             note(format!("commands now use profile {name}"));
+            if std::env::var_os("BOOTSTRAP_SERVERS").is_some_and(|value| !value.is_empty()) {
+                note("BOOTSTRAP_SERVERS is set and takes precedence: unset it, or pass --profile");
+            }
             profiles.current = Some(name);
         }
         ProfileCommand::Clear => {
@@ -138,9 +149,10 @@ pub(super) fn run(command: ProfileCommand) -> Result<()> {
             profiles.profiles.remove(&name);
             profiles.current = profiles.current.filter(|current| *current != name);
         }
-        ProfileCommand::List => return list(&profiles),
+        ProfileCommand::List => return list(&profiles, format),
     }
-    profiles.write(&path)
+    profiles.write(&path)?;
+    if format == DataFormat::Json { list(&profiles, format) } else { Ok(()) }
 }
 
 /// Keeps two commands from overwriting each other's changes. The file itself is replaced, so the
@@ -152,13 +164,15 @@ fn lock(path: &Path) -> std::io::Result<fs::File> {
     file.lock().map(|()| file)
 }
 
-fn list(profiles: &Profiles) -> Result<()> {
+fn list(profiles: &Profiles, format: DataFormat) -> Result<()> {
     let row = |(name, profile): (&String, &Profile)| -> Vec<Value> {
         let is_current = profiles.current.as_ref() == Some(name);
         let config = profile.command_config.as_ref().map(|path| path.display().to_string());
-        let current = if is_current { "*" } else { "" };
         vec![
-            json!(current),
+            match format {
+                DataFormat::Text => json!(if is_current { "*" } else { "" }),
+                DataFormat::Json => json!(is_current),
+            },
             json!(name),
             json!(profile.bootstrap),
             json!(config),
@@ -167,7 +181,7 @@ fn list(profiles: &Profiles) -> Result<()> {
     };
     let rows: Vec<_> = profiles.profiles.iter().map(row).collect();
     let columns = ["CURRENT", "NAME", "BOOTSTRAP", "COMMAND-CONFIG", "ADMIN"];
-    Ok(table(DataFormat::Text, &columns, &rows)?)
+    Ok(table(format, &columns, &rows)?)
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! `strandline quota`: limits of users, clients and addresses.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use strandline_admin::quotas::{self, Entity, limit, list, removal};
@@ -7,7 +9,7 @@ use strandline_client::Client;
 use strandline_protocol::messages::alter_client_quotas_request::OpData;
 
 use super::arguments::{DataFormat, Quota, QuotaCommand, QuotaEntity};
-use super::output::{changed, table};
+use super::output::{report, table};
 
 const COLUMNS: [&str; 5] = ["USER", "CLIENT-ID", "IP", "QUOTA", "VALUE"];
 
@@ -24,6 +26,7 @@ pub(super) async fn run(arguments: Quota) -> Result<()> {
             alter(&client, format, &entity, ops).await
         }
         QuotaCommand::Delete { entity, mut names } => {
+            names.iter().try_for_each(|name| quotas::check_name(name))?;
             if names.is_empty() {
                 let wanted = names_of(&entity);
                 let found = list(&client).await?.into_iter().filter(|of| of.entity == wanted);
@@ -60,6 +63,10 @@ async fn alter(
     entity: &QuotaEntity,
     ops: Vec<OpData>,
 ) -> Result<()> {
+    let values: BTreeMap<String, Option<f64>> =
+        ops.iter().map(|op| (op.key.to_string(), (!op.remove).then_some(op.value))).collect();
     quotas::alter(client, &names_of(entity), ops).await?;
-    Ok(changed(format, "the quotas now apply on all brokers")?)
+    let QuotaEntity { user, client_id, ip } = entity;
+    let result = json!({ "user": user, "client_id": client_id, "ip": ip, "quotas": values });
+    Ok(report(format, &result, "the quotas now apply on all brokers")?)
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 use strandline_backup::{Restore, SUPERSEDED};
 use strandline_broker::node::cluster::node_at;
 use strandline_metadata::QuorumRecovery;
@@ -16,19 +17,29 @@ use strandline_settings::broker_settings::NODE_ID;
 use strandline_settings::own_settings::TIER_URL;
 
 use super::arguments::{Configured, DataFormat};
-use super::output::{confirm, note};
+use super::output::{confirm, note, result};
 use super::restore;
 use super::server::settings;
 
 /// How long to wait for a response from a broker that is reported as lost.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) fn run(configured: &Configured, lost: &[u64], yes: bool) -> Result<ExitCode> {
+pub(super) fn run(
+    configured: &Configured,
+    lost: &[u64],
+    yes: bool,
+    format: DataFormat,
+) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(recover(configured, lost, yes))
+    runtime.block_on(recover(configured, lost, yes, format))
 }
 
-async fn recover(configured: &Configured, lost: &[u64], yes: bool) -> Result<ExitCode> {
+async fn recover(
+    configured: &Configured,
+    lost: &[u64],
+    yes: bool,
+    format: DataFormat,
+) -> Result<ExitCode> {
     let settings = settings(configured)?;
     let dir = settings.data_dir().join("metadata");
     let opened = QuorumRecovery::open(&dir, Arc::new(SystemClock::default())).await;
@@ -57,7 +68,7 @@ async fn recover(configured: &Configured, lost: &[u64], yes: bool) -> Result<Exi
         }
         restore.supersede()?;
         drop(recovery);
-        return Box::pin(restore::finish(restore, settings, DataFormat::Text)).await;
+        return Box::pin(restore::finish(restore, settings, format)).await;
     }
     note(format!(
         "Broker {own} has the metadata up to entry {last}. If other brokers remain, run this \
@@ -75,9 +86,10 @@ async fn recover(configured: &Configured, lost: &[u64], yes: bool) -> Result<Exi
     recovery.exclude(own, &lost).await?;
     note("Done. Start this broker, then start new brokers to replace the lost ones.");
     note("Unless they have the cluster.slot of the lost ones, also run:");
-    for id in lost {
+    for id in &lost {
         note(format!("  strandline cluster replace {id}"));
     }
+    result(format, &json!({ "broker": own, "lost": lost, "last_entry": last }))?;
     Ok(ExitCode::SUCCESS)
 }
 

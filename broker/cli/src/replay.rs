@@ -1,7 +1,6 @@
 //! `strandline replay`: writes a part of a topic's history to another topic or to a file, in the
 //! order and, if wanted, at the speed in which it was written.
 
-mod committed;
 mod history;
 mod into_file;
 mod into_topic;
@@ -11,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::json;
 use strandline_client::{Client, LATEST, Offsets};
 
 use self::history::{History, Part};
@@ -19,8 +19,9 @@ use self::into_topic::IntoTopic;
 use self::pace::Pace;
 use super::arguments::{Position, Replay};
 use super::group::within;
-use super::output::note;
+use super::output::{note, result};
 use super::progress::Progress;
+use super::schema::check_same_context;
 
 /// Maximum time between two commits, and so the most work that is repeated after an interruption.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -58,7 +59,7 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
         Some(records) => {
             to.finish().await?;
             note(format!("{records} records replayed"));
-            Ok(())
+            Ok(result(arguments.output.output, &json!({ "topic": topic, "records": records }))?)
         }
         None => {
             to.interrupt()?;
@@ -128,7 +129,9 @@ impl Destination {
                 let from = arguments.topic.as_str();
                 let opened =
                     IntoTopic::open(client, from, partitions, into, restart, &arguments.bootstrap);
-                Ok(Self::Topic(Box::new(opened.await?)))
+                let opened = opened.await?;
+                check_same_context(client, from, into).await?;
+                Ok(Self::Topic(Box::new(opened)))
             }
             (None, Some(file)) => Ok(Self::File(IntoFile::open(&arguments.topic, file, restart)?)),
             (None, None) => bail!("no destination given; use --into TOPIC or --out FILE"),

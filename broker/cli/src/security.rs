@@ -10,10 +10,11 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose,
 };
+use serde_json::json;
 use time::{Duration, OffsetDateTime};
 
-use super::arguments::{Security, SecurityCommand};
-use super::output::{line, note};
+use super::arguments::{DataFormat, Security, SecurityCommand};
+use super::output::{note, report};
 
 /// The CA certificate, which is public.
 const AUTHORITY: &str = "ca.pem";
@@ -33,12 +34,18 @@ const LOCAL: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 pub(super) fn run(arguments: Security) -> Result<()> {
     match arguments.command {
         SecurityCommand::CreateCerts { out, host, client, days } => {
-            create(&out, &host, &client, days)
+            create(&out, &host, &client, days, arguments.output.output)
         }
     }
 }
 
-fn create(dir: &Path, hosts: &[String], clients: &[String], days: i64) -> Result<()> {
+fn create(
+    dir: &Path,
+    hosts: &[String],
+    clients: &[String],
+    days: i64,
+    format: DataFormat,
+) -> Result<()> {
     fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let authority = authority(dir)?;
     let names: Vec<String> =
@@ -53,10 +60,15 @@ fn create(dir: &Path, hosts: &[String], clients: &[String], days: i64) -> Result
         issue(&authority, &dir.join(format!("{client}.pem")), client, Vec::new(), days)?;
     }
     let shown = fs::canonicalize(dir)?;
-    line(format!(
-        "ssl.keystore.location = \"{0}/{BROKER}\"\nssl.truststore.location = \"{0}/{AUTHORITY}\"",
-        shown.display()
-    ))?;
+    let [keystore, truststore] =
+        [BROKER, AUTHORITY].map(|file| shown.join(file).display().to_string());
+    report(
+        format,
+        &json!({ "ssl.keystore.location": keystore, "ssl.truststore.location": truststore }),
+        format!(
+            "ssl.keystore.location = \"{keystore}\"\nssl.truststore.location = \"{truststore}\""
+        ),
+    )?;
     note(format!(
         "\nAdd these settings to the broker's configuration. Clients need {AUTHORITY} as their \
          truststore. Keep {AUTHORITY_KEY} secret: this command signs further certificates with it."
@@ -175,17 +187,17 @@ mod tests {
     fn certificates_belong_together_and_can_be_renewed() {
         let dir = tempfile::tempdir().unwrap();
         let read = |file: &str| KeyStore::read(&PemSource::File(dir.path().join(file))).unwrap();
-        create(dir.path(), &[], &["alice".to_owned()], 30).unwrap();
+        create(dir.path(), &[], &["alice".to_owned()], 30, DataFormat::Text).unwrap();
         let authority = fs::read(dir.path().join(AUTHORITY)).unwrap();
         let first = read(BROKER);
         assert_eq!(subject_name(&read("alice.pem").chain[0]).as_deref(), Some("CN=alice"));
-        create(dir.path(), &["kafka.example".to_owned()], &[], -1).unwrap();
+        create(dir.path(), &["kafka.example".to_owned()], &[], -1, DataFormat::Text).unwrap();
         assert_eq!(fs::read(dir.path().join(AUTHORITY)).unwrap(), authority);
         let second = read(BROKER);
         assert_ne!(first.chain, second.chain);
         let expired = validity(&second.chain[0]).unwrap().not_after;
         assert!(expired < OffsetDateTime::now_utc().unix_timestamp());
         TrustStore::read(&PemSource::File(dir.path().join(AUTHORITY))).unwrap();
-        assert!(create(dir.path(), &[], &["../x".to_owned()], 1).is_err());
+        assert!(create(dir.path(), &[], &["../x".to_owned()], 1, DataFormat::Text).is_err());
     }
 }

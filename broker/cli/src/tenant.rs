@@ -13,7 +13,7 @@ use strandline_admin_api::types::{
 
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, Tenant, TenantCommand};
-use super::output::{self, changed, confirm, line, note, table};
+use super::output::{self, confirm, line, note, report, table};
 
 pub(super) async fn run(arguments: Tenant) -> Result<()> {
     let admin = AdminPort::new(arguments.admin, &arguments.config)?;
@@ -32,16 +32,17 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
             let named = administrators.clone().unwrap_or_default();
             admin.call(AlterTenant { tenant, plan, limits, administrators }).await?;
             note_unknown_users(&admin, &name, named).await;
-            Ok(changed(output.output, format!("changed {name}"))?)
+            Ok(report(output.output, &json!({ "tenant": name }), format!("changed {name}"))?)
         }
         TenantCommand::Suspend { name, output } => {
             admin.call(SuspendTenant { tenant: name.clone() }).await?;
             let text = format!("suspended {name}; the brokers close its connections");
-            Ok(changed(output.output, text)?)
+            Ok(report(output.output, &json!({ "tenant": name, "state": "suspended" }), text)?)
         }
         TenantCommand::Resume { name, output } => {
             admin.call(ResumeTenant { tenant: name.clone() }).await?;
-            Ok(changed(output.output, format!("{name} can log in"))?)
+            let result = json!({ "tenant": name, "state": "active" });
+            Ok(report(output.output, &result, format!("{name} can log in"))?)
         }
         TenantCommand::Usage(usage) => super::tenant_usage::run(&admin, usage).await,
         TenantCommand::Restore(restore) => super::tenant_restore::run(&admin, restore).await,

@@ -12,52 +12,52 @@ use strandline_client::Client;
 
 use super::admin::AdminPort;
 use super::answer::check_partition;
-use super::arguments::{Bootstrap, DataFormat, Tier, TierCommand};
+use super::arguments::{DataFormat, Tier, TierCommand};
 use super::operation::{Interrupt, follow};
-use super::output::{changed, line, note, table};
+use super::output::{changed, line, note, report, table};
 use super::{home, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover, tier_setup};
 
 const OBJECT_COLUMNS: [&str; 7] = ["TOPIC", "PARTITION", "USE", "START", "END", "BYTES", "KEY"];
 
 pub(super) async fn run(arguments: Tier) -> Result<()> {
-    let Bootstrap { config, .. } = &arguments.bootstrap;
-    let format = arguments.output.output;
-    let connect = async || arguments.bootstrap.connect().await;
+    let (bootstrap, format) = (&arguments.bootstrap, arguments.output.output);
     match arguments.command {
-        TierCommand::Ls { topic } => ls(&connect().await?, format, topic).await,
+        TierCommand::Ls { topic } => ls(&bootstrap.connect().await?, format, topic).await,
         TierCommand::Objects { topic, admin } => {
             let request = ListObjects { topic, ..Default::default() };
-            let count = objects(&AdminPort::new(admin, config)?, request, format).await?;
+            let count = objects(&bootstrap.admin(admin).await?, request, format).await?;
             note(format!("{count} objects"));
             Ok(())
         }
         TierCommand::Verify { topic, admin } => {
-            let admin = AdminPort::new(admin, config)?;
+            let admin = bootstrap.admin(admin).await?;
             let started = admin.call(VerifyTier { topic }).await?;
             verified(&follow(&admin, started, Interrupt::Cancels).await?, format)
         }
         TierCommand::Cat { object, verbose } => tier_cat::run(&object, format, verbose).await,
         TierCommand::Cost { retention, admin } => {
-            tier_cost::run(&AdminPort::new(admin, config)?, format, retention).await
+            tier_cost::run(&bootstrap.admin(admin).await?, format, retention).await
         }
         TierCommand::Setup(setup) => Box::pin(tier_setup::run(setup, format)).await,
         TierCommand::Check(bucket) => Box::pin(tier_bucket::check(&bucket, format)).await,
         TierCommand::Recover(recover) => Box::pin(tier_recover::run(recover, format)).await,
         TierCommand::Adopt { execute, admin } => {
-            adopt(&AdminPort::new(admin, config)?, execute).await
+            adopt(&bootstrap.admin(admin).await?, execute, format).await
         }
         TierCommand::Move { url, cancel: _, admin } => {
-            move_store(&AdminPort::new(admin, config)?, url).await
+            move_store(&bootstrap.admin(admin).await?, url, format).await
         }
-        TierCommand::Snapshot { admin } => snapshot(&AdminPort::new(admin, config)?, format).await,
+        TierCommand::Snapshot { admin } => snapshot(&bootstrap.admin(admin).await?, format).await,
         TierCommand::Drill { at, light, admin } => {
-            tier_drill::run(&AdminPort::new(admin, config)?, at, light, format).await
+            tier_drill::run(&bootstrap.admin(admin).await?, at, light, format).await
         }
         TierCommand::Snapshots { admin } => {
-            AdminPort::new(admin, config)?.show("/tier/restore-points", format).await
+            bootstrap.admin(admin).await?.show("/tier/restore-points", format).await
         }
-        TierCommand::Home { topic } => home::run(&connect().await?, &topic).await,
-        TierCommand::Show { topic, partition } => show(&connect().await?, &topic, partition).await,
+        TierCommand::Home { topic } => home::run(&bootstrap.connect().await?, &topic, format).await,
+        TierCommand::Show { topic, partition } => {
+            show(&bootstrap.connect().await?, &topic, partition, format).await
+        }
     }
 }
 
@@ -82,7 +82,8 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
     ended.check().context("the verification is incomplete")?;
     let (objects, found) = (ended.done(), ended.verification.clone().unwrap_or_default());
     if found.damaged == 0 {
-        return Ok(changed(format, format!("{objects} objects are intact"))?);
+        // As below, the result is the list of damaged objects.
+        return Ok(report(format, &json!([]), format!("{objects} objects are intact"))?);
     }
     let rows = found.damage.iter().map(|of| {
         vec![json!(of.topic), json!(of.partition), json!(of.start), json!(of.end), json!(of.reason)]
@@ -97,9 +98,10 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
 }
 
 /// Moves the objects to `url`, or cancels a move without one.
-async fn move_store(admin: &AdminPort, url: Option<String>) -> Result<()> {
+async fn move_store(admin: &AdminPort, url: Option<String>, format: DataFormat) -> Result<()> {
     let Some(url) = url else {
-        return Ok(line(admin.call(CancelTierMove {}).await?.message)?);
+        let outcome = admin.call(CancelTierMove {}).await?;
+        return Ok(report(format, &json!(outcome), &outcome.message)?);
     };
     url.parse::<strandline_tiering::StoreLocation>()?;
     let started = admin.call(MoveTier { url: url.clone() }).await?;
@@ -109,31 +111,35 @@ async fn move_store(admin: &AdminPort, url: Option<String>) -> Result<()> {
         bail!("{problem}. Run the command again to resume the move, or cancel it with --cancel");
     }
     ended.check()?;
-    Ok(line(format!(
+    let text = format!(
         "{} objects were copied, and the cluster uses {url}. Set tier.url to it on all brokers; \
          then the old objects can be deleted",
         ended.done()
-    ))?)
+    );
+    Ok(report(format, &json!({ "url": url, "objects": ended.done() }), text)?)
 }
 
 /// Lists the objects that are missing from the store, and adopts the store if `execute` is set.
-async fn adopt(admin: &AdminPort, execute: bool) -> Result<()> {
+async fn adopt(admin: &AdminPort, execute: bool, format: DataFormat) -> Result<()> {
     let request = ListObjects { missing: true, ..Default::default() };
-    let missing = objects(admin, request, DataFormat::Text).await?;
-    line(format!(
-        "{missing} objects are missing in the store. Records that are still on a local disk will \
+    let missing = objects(admin, request, format).await?;
+    changed(
+        format,
+        format!(
+            "{missing} objects are missing in the store. Records that are still on a local disk will \
          be uploaded again; the others can no longer be read, and `strandline topic repair` \
          discards them"
-    ))?;
+        ),
+    )?;
     if !execute {
         note(
             "If the brokers were started from older disks, this gives up the newer records and \
              topics in the store. `strandline cluster restore` keeps them.",
         );
-        return Ok(line("nothing was changed; add --execute to apply the change")?);
+        return Ok(changed(format, "nothing was changed; add --execute to apply the change")?);
     }
     admin.call(AdoptStore {}).await?;
-    Ok(line("the store belongs to this cluster now; tiering continues")?)
+    Ok(changed(format, "the store belongs to this cluster now; tiering continues")?)
 }
 
 /// Prints objects page by page, or all together as JSON, and returns their number.
@@ -205,9 +211,12 @@ async fn ls(client: &Client, format: DataFormat, topic: Option<String>) -> Resul
     )?)
 }
 
-async fn show(client: &Client, topic: &str, partition: i32) -> Result<()> {
+async fn show(client: &Client, topic: &str, partition: i32, format: DataFormat) -> Result<()> {
     check_partition(topic, &client.partitions(topic).await?, partition)?;
     let offsets = offsets(client, topic, partition).await?;
+    if format == DataFormat::Json {
+        return Ok(super::output::json(&json!(offsets))?);
+    }
     line(format!("{topic}-{partition}"))?;
     line(format!("  log        [{}, {})", offsets.start, offsets.end))?;
     match offsets.tiered_end {

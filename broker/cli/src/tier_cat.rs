@@ -87,7 +87,7 @@ async fn print_segment(
     let mut next = footer.base_offset;
     while next < footer.end_offset {
         let batches = inspect::read_batches(store, key, &footer, next).await.map_err(explained)?;
-        let printed = printer.print(footer.partition, next, &Records::from(batches)).await?;
+        let printed = printer.print(footer.partition, next, &Records::from(batches).into()).await?;
         if printed.next <= next {
             bail!("the object has no batch with offset {next}");
         }
@@ -111,7 +111,7 @@ async fn print_tail(
             continue;
         }
         let batches = backup.read_tail(&tail.key, &range).await.map_err(explained)?;
-        printer.print(range.partition, range.start_offset, &Records::from(batches)).await?;
+        printer.print(range.partition, range.start_offset, &Records::from(batches).into()).await?;
     }
     Ok(())
 }

@@ -1,81 +1,96 @@
 //! `strandline topic`.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Error, Result, ensure};
 use serde_json::{Map, Value, json};
-use strandline_admin::topics::{self, SET_ON_TOPIC, config, delete};
+use strandline_admin::answer::assignment;
+use strandline_admin::topics::{self, SET_ON_TOPIC, delete};
 use strandline_admin_api::types::{CloneTopic, StoredTopic, UndeleteTopic};
 use strandline_client::Client;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use strandline_protocol::messages::metadata_response::{
-    MetadataResponsePartition, MetadataResponseTopic,
-};
+use strandline_protocol::messages::metadata_response::MetadataResponsePartition;
 use strandline_security::check_topic_name;
 
-use super::admin::AdminPort;
 use super::arguments::{DataFormat, Topic, TopicCommand};
-use super::configs::{self, TOPIC};
+use super::configs::{self, Owner};
 use super::erasure::erase_topics;
-use super::output::{changed, json as json_output, line, objects, table};
+use super::output::{json as json_output, line, objects, report, report_each, table};
 use super::patterns::{NameKind, expand, is_pattern, select};
 use super::repair;
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
-    let format = arguments.output.output;
-    let config = &arguments.bootstrap.config;
-    match arguments.command {
+    let Topic { bootstrap, output, command } = arguments;
+    let format = output.output;
+    let made = |made: StoredTopic| Ok(report(format, &json!(made), made.to_string())?);
+    match command {
         TopicCommand::Clone { source, name, at, admin } => {
             check_topic_name(&name).map_err(Error::msg)?;
             let request = CloneTopic::beside(&source, &name, at);
-            let made = AdminPort::new(admin, config)?.call(request).await?;
-            return Ok(changed(format, StoredTopic { name, ..made }.to_string())?);
+            made(StoredTopic { name, ..bootstrap.admin(admin).await?.call(request).await? })
         }
         TopicCommand::Undelete { name, at, admin } => {
-            let made =
-                AdminPort::new(admin, config)?.call(UndeleteTopic { name, at_ms: at }).await?;
-            return Ok(changed(format, made.to_string())?);
+            made(bootstrap.admin(admin).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
         TopicCommand::Delete { mut names, dry_run, erase } if erase.erase => {
             // The operator has no Kafka listener for the topics of a tenant.
             if names.iter().any(|name| is_pattern(name)) {
-                names = selected(&arguments.bootstrap.connect().await?, &names).await?;
+                names = selected(&bootstrap.connect().await?, &names).await?;
             }
-            let admin = AdminPort::new(erase.admin.clone(), config)?;
-            return erase_topics(&admin, &names, (&erase, dry_run), format).await;
+            let admin = bootstrap.admin(erase.admin.clone()).await?;
+            erase_topics(&admin, &names, (&erase, dry_run), format).await
         }
-        _ => {}
+        command => with_brokers(&bootstrap.connect().await?, command, format).await,
     }
-    let client = arguments.bootstrap.connect().await?;
-    match arguments.command {
+}
+
+/// The commands that need no admin port.
+async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat) -> Result<()> {
+    match command {
         TopicCommand::Clone { .. } | TopicCommand::Undelete { .. } => Ok(()),
-        TopicCommand::Create { name, partitions, replication_factor, set } => {
-            create(&client, format, &name, partitions, replication_factor, &set).await
+        TopicCommand::Create { names, partitions, replication_factor, set } => {
+            let create = async |name: String| {
+                let count =
+                    topics::create(client, &name, partitions, replication_factor, &set).await?;
+                // The user may be allowed to create the topic but not to describe it.
+                let count = (count >= 0).then_some(count);
+                let with =
+                    count.map(|count| format!(" with {count} partitions")).unwrap_or_default();
+                Ok((json!({ "topic": name, "partitions": count }), format!("created {name}{with}")))
+            };
+            report_each(format, names, create).await
         }
-        TopicCommand::List { names } => list(&client, format, &names).await,
+        TopicCommand::List { names } => list(client, format, &names).await,
         TopicCommand::Describe { names } => {
-            describe(&client, format, &selected(&client, &names).await?).await
+            describe(client, format, &selected(client, &names).await?).await
         }
         TopicCommand::Alter { names, partitions, set, unset, dry_run } => {
-            let names = selected(&client, &names).await?;
-            let change = Change { partitions, set: &set, unset: &unset, dry_run };
+            let names = selected(client, &names).await?;
+            let change = Change { partitions, configs: changes(&set, &unset)?, dry_run };
             change.check()?;
-            for name in names {
-                change.apply(&client, format, &name).await?;
-            }
-            Ok(())
+            report_each(format, names, async |name| change.apply(client, &name).await).await
+        }
+        TopicCommand::Empty { names, dry_run } => {
+            let empty = async |name: String| {
+                let offsets = topics::empty(client, &name, dry_run).await?;
+                let verb = if dry_run { "would delete" } else { "deleted" };
+                let result = json!({ "topic": name, "offsets": offsets, "dry_run": dry_run });
+                Ok((result, format!("{verb} {offsets} offsets of {name}")))
+            };
+            report_each(format, selected(client, &names).await?, empty).await
         }
         TopicCommand::Delete { names, dry_run, .. } => {
-            for name in selected(&client, &names).await? {
-                if dry_run {
-                    changed(format, format!("would delete {name}"))?;
-                } else {
-                    delete(&client, &name).await?;
-                    changed(format, format!("deleted {name}"))?;
+            let delete = async |name: String| {
+                if !dry_run {
+                    delete(client, &name).await?;
                 }
-            }
-            Ok(())
+                let verb = if dry_run { "would delete" } else { "deleted" };
+                Ok((json!({ "topic": name, "dry_run": dry_run }), format!("{verb} {name}")))
+            };
+            report_each(format, selected(client, &names).await?, delete).await
         }
         TopicCommand::Repair { name, partition, execute } => {
-            repair::run(&client, &name, partition, execute).await
+            repair::run(client, (&name, partition), execute, format).await
         }
     }
 }
@@ -93,33 +108,16 @@ async fn selected(client: &Client, wanted: &[String]) -> Result<Vec<String>> {
     expand(NameKind::Topic, wanted, existing).await
 }
 
-async fn create(
-    client: &Client,
-    format: DataFormat,
-    name: &str,
-    partitions: Option<i32>,
-    replication_factor: Option<i16>,
-    set: &[String],
-) -> Result<()> {
-    let created = topics::create(client, name, partitions, replication_factor, set).await?;
-    // The user may be allowed to create the topic but not to describe it.
-    let said = match created {
-        ..0 => format!("created {name}"),
-        count => format!("created {name} with {count} partitions"),
-    };
-    Ok(changed(format, said)?)
-}
-
 async fn list(client: &Client, format: DataFormat, wanted: &[String]) -> Result<()> {
-    let topics = client.metadata(None).await?.topics;
-    let name = |topic: &MetadataResponseTopic| topic.name.as_deref().unwrap_or_default().to_owned();
-    let mut names: Vec<String> = topics.iter().map(name).collect();
-    names.sort();
+    let topics = client.metadata(None).await?.topics.into_iter();
+    let topics: BTreeMap<String, _> =
+        topics.map(|topic| (topic.name.as_deref().unwrap_or_default().to_owned(), topic)).collect();
+    let mut names: Vec<String> = topics.keys().cloned().collect();
     if !wanted.is_empty() {
         names = select(NameKind::Topic, wanted, &names)?;
     }
     let rows = names.iter().filter_map(|name| {
-        let topic = topics.iter().find(|topic| topic.name.as_deref() == Some(name))?;
+        let topic = topics.get(name)?;
         Some(vec![json!(name), json!(topic.partitions.len()), json!(topic.topic_id.to_string())])
     });
     Ok(table(format, &["TOPIC", "PARTITIONS", "ID"], &rows.collect::<Vec<_>>())?)
@@ -174,45 +172,50 @@ async fn configs_of(client: &Client, topic: &str) -> Result<Vec<(String, String)
     Ok(set.map(pair).collect())
 }
 
+/// The options `--set` and `--unset` as names with their new values.
+pub(super) fn changes(set: &[String], unset: &[String]) -> Result<Vec<(String, Option<String>)>> {
+    let set = set
+        .iter()
+        .map(|text| assignment(text).map(|(name, value)| (name.into(), Some(value.into()))));
+    set.chain(unset.iter().map(|name| Ok((name.clone(), None)))).collect()
+}
+
 /// What to change of topics.
-struct Change<'a> {
+struct Change {
     partitions: Option<i32>,
-    set: &'a [String],
-    unset: &'a [String],
+    configs: Vec<(String, Option<String>)>,
     dry_run: bool,
 }
 
-impl Change<'_> {
+impl Change {
     fn check(&self) -> Result<()> {
         ensure!(
-            self.partitions.is_some() || !self.set.is_empty() || !self.unset.is_empty(),
+            self.partitions.is_some() || !self.configs.is_empty(),
             "nothing to alter: give --partitions, --set NAME=VALUE or --unset NAME"
         );
         Ok(())
     }
 
-    async fn apply(&self, client: &Client, format: DataFormat, name: &str) -> Result<()> {
-        let mut changes = Vec::new();
-        for text in self.set {
-            let (name, value) = config(text)?;
-            changes.push(configs::change(name, Some(value)));
+    async fn apply(&self, client: &Client, name: &str) -> Result<(Value, String)> {
+        let Self { partitions, configs, dry_run } = self;
+        let mut lines = Vec::new();
+        if let Some(count) = partitions.filter(|_| !configs.is_empty()) {
+            // Otherwise an invalid number would be refused only after the configs have changed.
+            topics::add_partitions(client, name, count, true).await?;
         }
-        changes.extend(self.unset.iter().map(|name| configs::change(name, None)));
-        if !changes.is_empty() {
-            let what = format!("alter `{name}`");
-            configs::alter(client, TOPIC, name, changes, self.dry_run, &what).await?;
-            let text = match self.dry_run {
-                true => format!("would alter configs of {name}"),
-                false => format!("altered configs of {name}"),
-            };
-            changed(format, text)?;
+        if !configs.is_empty() {
+            configs::alter_humane(client, Owner::Topic(name), configs.clone(), *dry_run).await?;
+            let verb = if *dry_run { "would alter" } else { "altered" };
+            lines.push(format!("{verb} configs of {name}"));
         }
-        if let Some(count) = self.partitions {
-            topics::add_partitions(client, name, count, self.dry_run).await?;
-            let has = if self.dry_run { "would have" } else { "has" };
-            changed(format, format!("{name} {has} {count} partitions"))?;
+        if let Some(count) = *partitions {
+            topics::add_partitions(client, name, count, *dry_run).await?;
+            let has = if *dry_run { "would have" } else { "has" };
+            lines.push(format!("{name} {has} {count} partitions"));
         }
-        Ok(())
+        let configs: BTreeMap<_, _> = configs.iter().cloned().collect();
+        let result = json!({ "topic": name, "partitions": partitions, "configs": configs, "dry_run": dry_run });
+        Ok((result, lines.join("\n")))
     }
 }
 
@@ -223,13 +226,14 @@ pub(super) async fn set_config(
     name: &str,
     value: &str,
 ) -> Result<()> {
-    let changes = vec![configs::change(name, Some(value.to_owned()))];
-    configs::alter(client, TOPIC, topic, changes, false, &format!("alter `{topic}`")).await
+    let change = (name.to_owned(), Some(value.to_owned()));
+    configs::alter_humane(client, Owner::Topic(topic), [change], false).await
 }
 
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
+    use strandline_admin::topics::config;
 
     use super::super::arguments::{Arguments, Command};
     use super::*;
@@ -237,6 +241,7 @@ mod tests {
     #[test]
     fn values_may_carry_units() {
         assert_eq!(config("retention.ms=5m").unwrap().1, "300000");
+        assert_eq!(config("retention.ms=7days").unwrap().1, "604800000");
         assert_eq!(config("segment.bytes=64MiB").unwrap().1, "67108864");
         assert_eq!(config("cleanup.policy=compact").unwrap().1, "compact");
         assert_eq!(config("retention.ms=soon").unwrap().1, "soon");
@@ -249,7 +254,7 @@ mod tests {
         for words in [
             "topic -b h:1 create t --config a=1 --set b=2",
             "topic create -b h:1 t --config a=1 --set b=2",
-            "topic create t --config a=1 --set b=2 -b h:1",
+            "topic create t u -r 1 -c a=1 --set b=2 -b h:1 -o json",
         ] {
             let words = ["strandline"].into_iter().chain(words.split(' '));
             let parsed = Arguments::try_parse_from(words).unwrap().command;

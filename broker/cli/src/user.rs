@@ -9,9 +9,8 @@ use strandline_admin::users;
 use strandline_admin_api::Secret;
 use strandline_admin_api::types::RotatePassword;
 
-use super::admin::AdminPort;
-use super::arguments::{DataFormat, User, UserCommand};
-use super::output::{self, changed, note, table};
+use super::arguments::{User, UserCommand};
+use super::output::{note, report, table};
 
 /// Longer input is not a password.
 const PASSWORD_BYTES_MAX: u64 = 4 << 10;
@@ -26,25 +25,25 @@ pub(super) async fn run(arguments: User) -> Result<()> {
             if let Some(inherited) = inherited {
                 note(format!("{inherited} See them with `strandline acl list {name}`."));
             }
-            Ok(changed(format, format!("{name} can log in"))?)
+            Ok(report(format, &json!({ "user": name }), format!("{name} can log in"))?)
         }
         UserCommand::Rotate { name, overlap, admin } => {
-            let admin = AdminPort::new(admin, &bootstrap.config)?;
+            let admin = bootstrap.admin(admin).await?;
             let overlap_ms = u64::try_from(overlap.as_millis()).unwrap_or(u64::MAX);
             let password = Secret(password()?);
             let rotated =
                 admin.call(RotatePassword { name: name.clone(), password, overlap_ms }).await?;
-            if format == DataFormat::Json {
-                output::json(&json!(rotated))?;
-            }
-            let end = rotated.overlap_end;
-            Ok(changed(format, format!("{name} has a new password; the former one ends at {end}"))?)
+            let text = format!(
+                "{name} has a new password; the former one ends at {}",
+                rotated.overlap_end
+            );
+            Ok(report(format, &json!(rotated), text)?)
         }
         UserCommand::Delete { name, acls: true } => {
             let count = users::delete_with_acls(&bootstrap.connect().await?, &name).await?;
             let text =
                 format!("deleted {name} and {count} ACLs; the brokers close its connections");
-            Ok(changed(format, text)?)
+            Ok(report(format, &json!({ "user": name, "acls": count }), text)?)
         }
         UserCommand::Delete { name, acls: false } => {
             let client = bootstrap.connect().await?;
@@ -52,7 +51,8 @@ pub(super) async fn run(arguments: User) -> Result<()> {
             if let Some(left) = users::orphaned_acls(&client, &name).await {
                 note(format!("{left} Delete them with `strandline acl delete {name}`."));
             }
-            Ok(changed(format, format!("deleted {name}; the brokers close its connections"))?)
+            let text = format!("deleted {name}; the brokers close its connections");
+            Ok(report(format, &json!({ "user": name, "acls": 0 }), text)?)
         }
         UserCommand::List => {
             let client = bootstrap.connect().await?;

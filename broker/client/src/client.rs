@@ -18,7 +18,7 @@ use strandline_protocol::messages::{
 use tokio::sync::Mutex;
 
 use crate::whole_batches::whole_batches;
-use crate::{ClientError, Confinement, Connection, Forwarder, Security};
+use crate::{ClientError, Confinement, Connection, Fetched, Forwarder, Isolation, Security};
 
 /// `ListOffsets`: the log start offset.
 pub const EARLIEST: i64 = -2;
@@ -51,9 +51,6 @@ pub const ACKS_LEADER: i16 = 1;
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 
-/// The `read_committed` isolation level of `Fetch`.
-const READ_COMMITTED: i8 = 1;
-
 /// Options of a client.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
@@ -76,20 +73,6 @@ impl Default for ClientOptions {
             confinement: None,
         }
     }
-}
-
-/// Batches of one partition.
-#[derive(Debug, Clone)]
-pub struct Fetched {
-    /// Whole batches; the first may start below the requested offset.
-    pub records: Records,
-    /// The high watermark.
-    pub high_watermark: i64,
-    /// The log start offset.
-    pub log_start_offset: i64,
-    /// Aborted transactions in the records: producer and first offset. Only if committed records
-    /// were asked for.
-    pub aborted: Vec<(i64, i64)>,
 }
 
 /// A client of a cluster. Opens connections on first use, and replaces broken ones.
@@ -404,7 +387,7 @@ impl Client {
         wait: Duration,
         bytes_max: i32,
     ) -> Result<Fetched, ClientError> {
-        self.fetch_at(topic, partition, offset, wait, bytes_max, 0).await
+        self.fetch_with(topic, partition, offset, wait, bytes_max, Isolation::ReadUncommitted).await
     }
 
     /// As [`fetch`](Self::fetch), up to the first transaction that is still open, at once.
@@ -418,20 +401,25 @@ impl Client {
         offset: i64,
         bytes_max: i32,
     ) -> Result<Fetched, ClientError> {
-        self.fetch_at(topic, partition, offset, Duration::ZERO, bytes_max, READ_COMMITTED).await
+        let isolation = Isolation::ReadCommitted;
+        self.fetch_with(topic, partition, offset, Duration::ZERO, bytes_max, isolation).await
     }
 
-    async fn fetch_at(
+    /// As [`fetch`](Self::fetch), with either isolation.
+    ///
+    /// # Errors
+    /// As [`fetch`](Self::fetch).
+    pub async fn fetch_with(
         &self,
         topic: &str,
         partition: i32,
         offset: i64,
         wait: Duration,
         bytes_max: i32,
-        isolation_level: i8,
+        isolation: Isolation,
     ) -> Result<Fetched, ClientError> {
         let request = FetchRequest {
-            isolation_level,
+            isolation_level: isolation as i8,
             replica_id: -1,
             max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: 1,
@@ -474,6 +462,10 @@ impl Client {
             Ok(Fetched {
                 records: whole_batches(&found.records.unwrap_or_default()),
                 high_watermark: found.high_watermark,
+                end: match isolation {
+                    Isolation::ReadUncommitted => found.high_watermark,
+                    Isolation::ReadCommitted => found.last_stable_offset,
+                },
                 log_start_offset: found.log_start_offset,
                 aborted: found
                     .aborted_transactions

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -47,6 +47,18 @@ impl ClientProperties {
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// The same properties with each relative path of a store in the first of `directories` that has
+    /// such a file.
+    #[must_use]
+    pub fn with_files_in(mut self, directories: &[&Path]) -> Self {
+        for name in [TRUST_FILE, KEY_FILE] {
+            let Some(path) = self.get(name) else { continue };
+            let found = directories.iter().map(|of| of.join(path)).find(|path| path.exists());
+            self.0.extend(found.map(|path| (name.to_owned(), path.display().to_string())));
+        }
+        self
     }
 
     /// The same properties with the certificates of the trust store in place of its path, so that

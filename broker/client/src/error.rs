@@ -105,6 +105,12 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// Whether the broker could not read its disk or its object store.
+    #[must_use]
+    pub fn is_storage_error(&self) -> bool {
+        matches!(self, Self::Kafka { code, .. } if *code == ErrorCode::KafkaStorageError.code())
+    }
+
     /// Whether another attempt may succeed: leaders move, and brokers restart.
     #[must_use]
     pub fn is_retriable(&self) -> bool {

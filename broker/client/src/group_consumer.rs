@@ -23,7 +23,7 @@ use strandline_protocol::messages::{
 
 use crate::client::{check, retry};
 use crate::subscription::{assign_ranges, assigned, subscribe};
-use crate::{Client, ClientError, EARLIEST};
+use crate::{Client, ClientError, EARLIEST, Fetched, Isolation};
 
 /// Session and rebalance timeout.
 const SESSION_MS: i32 = 30_000;
@@ -49,8 +49,8 @@ pub struct Polled {
     pub partition: i32,
     /// The requested offset; records below it must be skipped.
     pub from: i64,
-    /// Whole batches.
-    pub records: Records,
+    /// The response.
+    pub fetched: Fetched,
 }
 
 /// A member. Every poll sends a heartbeat, and joins again during a rebalance.
@@ -65,6 +65,8 @@ pub struct GroupConsumer {
     positions: BTreeMap<(String, i32), i64>,
     /// The first partition of the next poll, so that all take turns.
     turn: usize,
+    isolation: Isolation,
+    undelivered: Option<((String, i32), i64)>,
 }
 
 impl GroupConsumer {
@@ -86,9 +88,23 @@ impl GroupConsumer {
             generation: -1,
             positions: BTreeMap::new(),
             turn: 0,
+            isolation: Isolation::default(),
+            undelivered: None,
         };
         consumer.rejoin().await?;
         Ok(consumer)
+    }
+
+    /// Sets which records the next polls return.
+    pub fn set_isolation(&mut self, isolation: Isolation) {
+        self.isolation = isolation;
+    }
+
+    /// A partition and offset for which the last poll got no records although there are some, for
+    /// example because they are on their way from an object store.
+    #[must_use]
+    pub fn undelivered(&self) -> Option<&((String, i32), i64)> {
+        self.undelivered.as_ref()
     }
 
     /// The partitions of this member, with the next offset of each.
@@ -257,6 +273,7 @@ impl GroupConsumer {
     /// If the group or a partition fails with a final error.
     pub async fn poll(&mut self, wait: Duration) -> Result<Option<Polled>, ClientError> {
         self.heartbeat().await?;
+        self.undelivered = None;
         let partitions: Vec<(String, i32)> = self.positions.keys().cloned().collect();
         if partitions.is_empty() {
             tokio::time::sleep(wait).await;
@@ -268,14 +285,25 @@ impl GroupConsumer {
             self.turn += 1;
             let key = (topic.clone(), *partition);
             let from = self.positions[&key];
-            let fetched =
-                self.client.fetch(topic, *partition, from, wait_each, FETCH_BYTES_MAX).await?;
+            let (client, isolation) = (&self.client, self.isolation);
+            let fetching =
+                client.fetch_with(topic, *partition, from, wait_each, FETCH_BYTES_MAX, isolation);
+            let fetched = match fetching.await {
+                Err(error) if error.is_storage_error() => {
+                    self.undelivered = Some((key, from));
+                    continue;
+                }
+                fetched => fetched?,
+            };
             if let Some(next) = end_of(&fetched.records)?
                 && next > from
             {
                 self.positions.insert(key, next);
                 let (topic, partition) = (topic.clone(), *partition);
-                return Ok(Some(Polled { topic, partition, from, records: fetched.records }));
+                return Ok(Some(Polled { topic, partition, from, fetched }));
+            }
+            if from < fetched.end {
+                self.undelivered = Some((key, from));
             }
         }
         Ok(None)

@@ -10,6 +10,7 @@ mod client_properties;
 mod confinement;
 mod connection;
 mod error;
+mod fetched;
 mod forwarder;
 mod group_consumer;
 mod login_properties;
@@ -23,13 +24,13 @@ mod whole_batches;
 
 pub use aws_iam::AwsIam;
 pub use client::{
-    ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, FETCH_BY_NAME, Fetched, LATEST,
-    PRODUCE_BY_NAME,
+    ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, FETCH_BY_NAME, LATEST, PRODUCE_BY_NAME,
 };
 pub use client_properties::ClientProperties;
 pub use confinement::Confinement;
 pub use connection::Connection;
 pub use error::ClientError;
+pub use fetched::{Fetched, Isolation};
 pub use forwarder::{ForwardedResponse, Forwarder};
 pub use group_consumer::{GroupConsumer, Polled};
 pub use oauth::ClientCredentials;

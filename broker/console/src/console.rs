@@ -11,6 +11,7 @@ use tokio::sync::Semaphore;
 use crate::attempts::Attempts;
 use crate::history::History;
 use crate::sessions::Sessions;
+use crate::submissions::Submissions;
 use crate::usage::Usages;
 
 /// Maximum number of pages rendered concurrently; further requests wait.
@@ -52,6 +53,7 @@ pub struct Console {
     pub(crate) sessions: Sessions,
     pub(crate) attempts: Attempts,
     pub(crate) history: History,
+    pub(crate) submissions: Submissions,
     pub(crate) pages: Semaphore,
     pub(crate) searches: Semaphore,
     pub(crate) blocking: Blocking,
@@ -63,6 +65,7 @@ impl Console {
             sessions: Sessions::new(Arc::clone(&options.clock)),
             attempts: Attempts::default(),
             history: History::new(Arc::clone(&options.clock)),
+            submissions: Submissions::default(),
             pages: Semaphore::new(PAGES_MAX),
             searches: Semaphore::new(SEARCHES_MAX),
             blocking: Blocking::new(THREADS),

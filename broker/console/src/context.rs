@@ -1,8 +1,10 @@
 //! The context in which a page is rendered: the user, a client acting as that user, and the request
 //! parameters.
 
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use parking_lot::Mutex;
 use strandline_client::Client;
 use strandline_security::{AdminEvent, Operation, Resource};
 
@@ -18,6 +20,9 @@ use crate::request::Parameters;
 const BOOTSTRAP: &str = "127.0.0.1:9092";
 pub(crate) const ADMIN: &str = "127.0.0.1:9644";
 
+/// The field in which a user types the name of what is to be deleted.
+pub(crate) const CONFIRM: &str = "confirm";
+
 #[derive(Debug)]
 pub(crate) struct Context<'a> {
     pub(crate) console: &'a Console,
@@ -30,6 +35,10 @@ pub(crate) struct Context<'a> {
     pub(crate) parameters: &'a Parameters,
     /// The CSRF token for forms.
     pub(crate) csrf: String,
+    /// The token that tells a form that is sent twice from two forms.
+    pub(crate) once: String,
+    /// What fields show instead of their parameters.
+    pub(crate) filled_in: Mutex<BTreeMap<String, String>>,
 }
 
 impl Context<'_> {
@@ -51,6 +60,33 @@ impl Context<'_> {
     pub(crate) fn required(&self, name: &str) -> Result<&str> {
         let text = Some(self.text(name)).filter(|text| !text.is_empty());
         text.ok_or_else(|| Error::invalid(format!("The {name} is missing.")))
+    }
+
+    /// The parameter with the name of what is to be deleted, which the user must have typed too.
+    pub(crate) fn confirmed(&self, name: &str) -> Result<&str> {
+        let text =
+            self.given(name).ok_or_else(|| Error::invalid(format!("The {name} is missing.")))?;
+        // A field cannot have line breaks, and its spaces cannot be seen.
+        let visible = |text: &str| text.replace(|c: char| c.is_whitespace() || c.is_control(), "");
+        match visible(self.text(CONFIRM)) == visible(text) {
+            true => Ok(text),
+            false => Err(Error::invalid("The name does not match, so nothing was deleted.")),
+        }
+    }
+
+    /// What a field of a form shows.
+    pub(crate) fn field(&self, name: &str) -> String {
+        self.filled_in.lock().get(name).cloned().unwrap_or_else(|| self.text(name).to_owned())
+    }
+
+    pub(crate) fn fill_in(&self, name: &str, text: &str) {
+        self.filled_in.lock().insert(name.to_owned(), text.to_owned());
+    }
+
+    /// Whether a text contains the parameter `q`, in any letter case.
+    pub(crate) fn matches(&self, text: &str) -> bool {
+        let wanted = self.text("q").trim();
+        wanted.is_empty() || text.to_lowercase().contains(&wanted.to_lowercase())
     }
 
     pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>> {

@@ -2,6 +2,7 @@
 
 use axum::http::StatusCode;
 use strandline_admin::answer::error_code;
+use strandline_admin::reading::Undelivered;
 use strandline_admin_api::Problem;
 use strandline_client::ClientError;
 use strandline_protocol::ErrorCode;
@@ -50,7 +51,9 @@ impl From<anyhow::Error> for Error {
                 StatusCode::NOT_FOUND
             }
             Some(code) if code.is_retriable() => StatusCode::SERVICE_UNAVAILABLE,
-            None if error.is::<ClientError>() => StatusCode::SERVICE_UNAVAILABLE,
+            None if error.is::<ClientError>() || error.is::<Undelivered>() => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             _ => StatusCode::BAD_REQUEST,
         };
         Self::new(status, format!("{error:#}"))

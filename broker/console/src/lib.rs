@@ -32,6 +32,7 @@ mod request;
 mod search;
 mod server;
 mod sessions;
+mod submissions;
 mod usage;
 
 pub use admin_api::AdminApi;

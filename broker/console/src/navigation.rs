@@ -4,6 +4,9 @@ use strandline_security::{Operation, Resource};
 
 use crate::context::Context;
 
+/// The page of the search box.
+pub(crate) const FIND: &str = "/console/find";
+
 /// An entry of the navigation.
 #[derive(Debug)]
 pub(crate) struct Section {
@@ -23,6 +26,11 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { name: "Overview", path: "/", is_offered: |_| true },
     Section { name: "Topics", path: "/console/topics", is_offered: |_| true },
     Section { name: "Groups", path: "/console/groups", is_offered: |_| true },
+    Section {
+        name: "Clients",
+        path: "/console/clients",
+        is_offered: |cx| cx.may(Operation::Describe, Resource::CLUSTER),
+    },
     Section { name: "Schemas", path: "/console/schemas", is_offered: |_| true },
     Section {
         name: "Users",

@@ -18,9 +18,6 @@ impl Context<'_> {
     /// Decodes the records of a topic with the schemas that the user may read.
     pub(crate) fn decoder(&self, topic: &str) -> Decoder {
         let (options, user) = (&self.console.options, self.user.clone());
-        let (tenant, topology) = (self.user.tenant.name(), options.usages.metadata.topology());
-        let config =
-            topology.topic_by_name(tenant, topic).map(|of| options.settings.topic(&of.configs));
         let authorizer = Arc::clone(&options.authorizer);
         let caller = Caller::new(user.tenant.clone(), move |operation, resource| {
             let (principal, tenant, host) = (&user.principal, &user.tenant, user.host);
@@ -32,9 +29,17 @@ impl Context<'_> {
         });
         options.registry.decoder(
             caller,
-            (tenant, topic),
-            config.as_ref().map_or("", |of| &of.schemas.context),
+            (self.user.tenant.name(), topic),
+            &self.schema_context(topic),
         )
+    }
+
+    /// The context in which a topic has its schemas.
+    pub(crate) fn schema_context(&self, topic: &str) -> String {
+        let options = &self.console.options;
+        let topology = options.usages.metadata.topology();
+        let topic = topology.topic_by_name(self.user.tenant.name(), topic);
+        topic.map(|of| options.settings.topic(&of.configs).schemas.context).unwrap_or_default()
     }
 
     /// Names the admin port in a command for records that also needs schemas.

@@ -4,20 +4,24 @@
 //! is one offset per partition, which is carried in the URL of the next step. A search therefore
 //! stops as soon as the browser stops requesting it.
 
+mod fetch;
+pub(crate) mod whole;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use strandline_admin::json_record::JsonRecord;
 use strandline_admin::offsets::{Target, range};
 use strandline_admin::record_filter::RecordFilter;
-use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::RecordView;
 use strandline_registry::Decoder;
 use strandline_schema::Part;
 
+pub(crate) use self::fetch::Outcome;
+use self::fetch::{BATCH_BYTES_MAX, Response};
+pub(crate) use self::whole::{Decoded, Whole};
 use crate::context::Context;
 use crate::html::bytes::Excerpt;
 
@@ -30,12 +34,6 @@ const CONCURRENCY: usize = 8;
 /// Bytes that are asked for at once, of all partitions together, and at least of one.
 const FETCH_BYTES: usize = 2 << 20;
 const FETCH_BYTES_MIN: usize = 64 << 10;
-
-/// For records that are on their way from the object store.
-const FETCH_WAIT: Duration = Duration::from_millis(500);
-
-/// The largest batch after decompression.
-const BATCH_BYTES_MAX: usize = 32 << 20;
 
 /// Logs can only be read forwards, so a newest-first search reads windows of offsets. A window
 /// grows or shrinks to stay between these sizes.
@@ -60,6 +58,7 @@ pub(crate) struct Found {
     pub(crate) value_bytes: Option<usize>,
     /// Whether a part is shown as its schema decodes it.
     pub(crate) is_decoded: bool,
+    pub(crate) outcome: Outcome,
 }
 
 #[derive(Debug)]
@@ -71,8 +70,8 @@ pub(crate) struct Search<'a> {
     pub(crate) is_backward: bool,
     /// Where it begins in each partition.
     pub(crate) starts: BTreeMap<i32, Target>,
-    /// Whether partitions are left out because there are too many.
-    pub(crate) is_partial: bool,
+    /// The offsets before which a backward search ends; by default the start of each partition.
+    pub(crate) floors: BTreeMap<i32, i64>,
     /// The step ends when it has found this many records.
     pub(crate) wanted: usize,
 }
@@ -80,6 +79,8 @@ pub(crate) struct Search<'a> {
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) found: Vec<Found>,
+    /// Where this step began.
+    pub(crate) starts: Vec<(i32, i64)>,
     /// Where the next step begins, in the partitions that have more.
     pub(crate) next: Vec<(i32, i64)>,
     /// Offsets that were searched in this step, and that are left.
@@ -94,7 +95,9 @@ struct Reader {
     /// The offsets that are not read yet.
     low: i64,
     high: i64,
-    /// How many there were at first.
+    /// Where the search began.
+    start: i64,
+    /// How many offsets there were at first.
     offsets: u64,
     /// The offsets of the next window.
     window: i64,
@@ -122,7 +125,8 @@ impl Search<'_> {
                 None => self.read(reader).await?,
             }
         }
-        let mut step = Step { found, next: Vec::new(), searched: 0, left: 0 };
+        let starts = readers.iter().map(|reader| (reader.partition, reader.start)).collect();
+        let mut step = Step { found, starts, next: Vec::new(), searched: 0, left: 0 };
         for reader in readers {
             let (low, high) = match reader.found.front() {
                 Some(waiting) if self.is_backward => (reader.low, waiting.offset + 1),
@@ -150,12 +154,22 @@ impl Search<'_> {
     async fn open(&self, partition: i32, start: Target) -> Result<Reader> {
         let Range { start: first, end } = range(&self.cx.client, self.topic, partition).await?;
         let at = start.offset(&self.cx.client, self.topic, partition, first..end).await?;
-        let (low, high) = if self.is_backward { (first, at) } else { (at.min(end), end) };
+        let floor =
+            self.floors.get(&partition).map_or(first, |floor| (*floor).clamp(first, at.max(first)));
+        let (low, high) = if self.is_backward { (floor, at) } else { (at.min(end), end) };
         let window =
             if self.filter.selects_all() { i64::try_from(self.waiting_max())? } else { 1_024 };
         let offsets = high.abs_diff(low);
-        let mut reader =
-            Reader { partition, low, high, offsets, window, time: None, found: VecDeque::new() };
+        let mut reader = Reader {
+            partition,
+            low,
+            high,
+            start: at,
+            offsets,
+            window,
+            time: None,
+            found: VecDeque::new(),
+        };
         if low < high {
             self.read(&mut reader).await?;
         }
@@ -217,14 +231,12 @@ impl Search<'_> {
     async fn fetch(&self, mut scan: Scan) -> Result<Scan> {
         let bytes = i32::try_from((FETCH_BYTES / self.starts.len().max(1)).max(FETCH_BYTES_MIN))?;
         let (topic, partition) = (self.topic, scan.partition);
-        let fetched =
-            self.cx.client.fetch(topic, partition, scan.offset, FETCH_WAIT, bytes).await?;
+        let response = Response::fetch(self.cx, (topic, partition), scan.offset, bytes).await?;
         ensure!(
-            scan.offset < fetched.high_watermark,
+            !response.fetched.records.is_empty(),
             "{topic}-{partition} has changed; search again"
         );
-        let scanning =
-            self.cx.console.blocking.run(move || scan.add(&fetched.records).map(|()| scan));
+        let scanning = self.cx.console.blocking.run(move || scan.add(&response).map(|()| scan));
         scanning.await.context("the records cannot be read")?
     }
 }
@@ -247,18 +259,16 @@ struct Scan {
 }
 
 impl Scan {
-    fn add(&mut self, records: &Records) -> Result<()> {
+    fn add(&mut self, response: &Response) -> Result<()> {
         let bytes_max = self.bytes + WINDOW_BYTES_MAX;
-        for batch in records.batches() {
-            let batch = batch?;
-            batch.verify_crc()?;
+        for (batch, outcome) in response.batches()? {
             if !batch.header().attributes.is_control() {
                 for record in &batch.records(BATCH_BYTES_MAX)? {
                     let record = record?;
                     if record.offset >= self.end {
                         break;
                     }
-                    if record.offset >= self.offset && !self.take(&record) {
+                    if record.offset >= self.offset && !self.take(&record, outcome) {
                         return Ok(());
                     }
                 }
@@ -273,7 +283,7 @@ impl Scan {
     }
 
     /// Returns whether to continue.
-    fn take(&mut self, record: &RecordView<'_>) -> bool {
+    fn take(&mut self, record: &RecordView<'_>, outcome: Outcome) -> bool {
         self.offset = record.offset + 1;
         self.bytes += record.size;
         self.times =
@@ -295,45 +305,9 @@ impl Scan {
                 value: record.value.map(|value| Excerpt::new(value, VALUE_BYTES)),
                 value_bytes,
                 is_decoded: key.is_some() || value.is_some(),
+                outcome,
             });
         }
         self.is_backward || self.found.len() < self.keep
     }
-}
-
-/// The id of the schema of a key or value and its JSON, or why it does not decode. `None` if it has
-/// no id.
-pub(crate) type Decoded = Option<strandline_registry::Result<(i32, String)>>;
-
-/// The record at an offset, if there is one, with its decoded key and value.
-pub(crate) async fn record(
-    cx: &Context<'_>,
-    topic: &str,
-    partition: i32,
-    offset: i64,
-) -> Result<Option<(JsonRecord, [Decoded; 2])>> {
-    let _place = cx.console.searches.acquire().await;
-    let records = loop {
-        let fetched = cx.client.fetch(topic, partition, offset, FETCH_WAIT, 1).await?;
-        if !fetched.records.is_empty() || offset >= fetched.high_watermark {
-            break fetched.records;
-        }
-    };
-    let mut decoder = cx.decoder(topic);
-    let finding = cx.console.blocking.run(move || {
-        let batch = records.batches().next().transpose()?;
-        let Some(batch) = batch.filter(|batch| !batch.header().attributes.is_control()) else {
-            return Ok(None);
-        };
-        batch.verify_crc()?;
-        for record in &batch.records(BATCH_BYTES_MAX)? {
-            let record = record?;
-            if record.offset == offset {
-                let decoded = Part::BOTH.map(|part| decoder.decode(&record, part));
-                return Ok(Some((JsonRecord::new(partition, &record), decoded)));
-            }
-        }
-        Ok(None)
-    });
-    finding.await.context("the record cannot be read")?
 }

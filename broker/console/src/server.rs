@@ -20,6 +20,7 @@ use crate::pages;
 use crate::port::{AdminPort, Peer};
 use crate::request::{Incoming, Parameters};
 use crate::sessions::new_browser_id;
+use crate::submissions::ONCE;
 
 /// Maximum size of a form, for logged-in users and for all others.
 const FORM_BYTES_MAX: usize = 4 << 20;
@@ -77,8 +78,18 @@ pub fn routes(port: AdminPort) -> Router {
 async fn serve(
     State(port): State<Arc<AdminPort>>,
     Extension(peer): Extension<Peer>,
-    mut request: Request,
+    request: Request,
 ) -> Response {
+    if request.method() != Method::POST {
+        return handle(port, peer, request).await;
+    }
+    // A browser abandons the first request of a double click. Its change has to end all the same, so
+    // that the second request can tell whether it was made.
+    let handled = tokio::spawn(handle(port, peer, request)).await;
+    handled.unwrap_or_else(|_| layout::failure(&Error::unavailable("The change was interrupted.")))
+}
+
+async fn handle(port: Arc<AdminPort>, peer: Peer, mut request: Request) -> Response {
     let Some(console) = port.console.get() else {
         let text = "The broker is starting, or is waiting for a majority of its cluster. See strandline \
              cluster status.";
@@ -187,7 +198,15 @@ fn record_refusal(incoming: &Incoming<'_>, user: Option<&User>) {
 
 async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<Response> {
     let (console, browser) = (incoming.console, &incoming.browser);
+    let outcome =
+        if incoming.is_post { console.submissions.outcome(incoming) } else { Default::default() };
+    let mut outcome = outcome.lock().await;
+    if let Some(next) = &*outcome {
+        return Ok(Redirect::to(next).into_response());
+    }
     let _place = console.pages.acquire().await;
+    let once =
+        Some(incoming.parameters.text(ONCE)).filter(|once| incoming.is_post && !once.is_empty());
     let cx = Context {
         console,
         port: incoming.port,
@@ -197,12 +216,15 @@ async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<
         host: incoming.header("host"),
         parameters: &incoming.parameters,
         csrf: console.sessions.sign(login::CSRF, browser),
+        once: once.map_or_else(new_browser_id, str::to_owned),
+        filled_in: Default::default(),
     };
     let mut frame = Frame { has_session, done: None, refusal: None };
     if incoming.is_post {
         match pages::change(&cx).await {
             Ok(done) => {
                 let response = Redirect::to(&done.next).into_response();
+                *outcome = Some(done.next.clone());
                 console.sessions.leave_notice(browser, done);
                 return Ok(response);
             }
@@ -216,6 +238,8 @@ async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<
         }
     } else if cx.path == pages::DOWNLOAD {
         return pages::download(&cx).await;
+    } else if cx.path == pages::EXPORT {
+        return pages::export(&cx).await;
     } else if incoming.header(IN_BACKGROUND).is_empty() {
         frame.done = console.sessions.take_notice(browser);
     }

@@ -3,7 +3,7 @@
 //!
 //! This module does not check permissions. Pages request only what their user may see.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,8 +31,13 @@ pub(crate) enum Question {
     Broker,
     /// By id.
     Topics(Vec<[u8; 16]>),
+    /// Of all topics.
+    Sizes,
     Audit,
 }
+
+/// Records, local bytes, and bytes in the object store.
+pub(crate) type Size = [u64; 3];
 
 /// The answer of one broker: the fields that were asked for.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -46,6 +51,8 @@ pub(crate) struct Usage {
     pub(crate) warnings: Vec<String>,
     /// The replicas that it has of each topic, in the order of the question.
     pub(crate) topics: Vec<Vec<Replica>>,
+    /// The id of a topic and the [`Size`] of a partition, for each one that it leads and that is not empty.
+    sizes: Vec<([u8; 16], Size)>,
     /// `None` if it keeps no audit log.
     pub(crate) audit: Option<Vec<String>>,
 }
@@ -115,6 +122,15 @@ impl Usages {
         all
     }
 
+    /// The sizes of all topics that are not empty, by id.
+    pub(crate) async fn sizes(&self) -> HashMap<[u8; 16], Size> {
+        let mut sums = HashMap::<_, Size>::new();
+        for (id, size) in self.read(&Question::Sizes).await.into_values().flat_map(|of| of.sizes) {
+            sums.entry(id).or_default().iter_mut().zip(size).for_each(|(sum, part)| *sum += part);
+        }
+        sums
+    }
+
     async fn ask(&self, broker: i32, question: &Question) -> Option<Usage> {
         if broker == self.metadata.broker_id() {
             return Some(self.local(question));
@@ -144,6 +160,16 @@ impl Usages {
                     self.partitions.of_topic(&Uuid(*id)).iter().map(|of| self.replica(of)).collect()
                 };
                 Usage { topics: ids.iter().map(replicas).collect(), ..Usage::default() }
+            }
+            Question::Sizes => {
+                let led =
+                    self.partitions.all().into_iter().filter(|of| of.leader_epoch().is_some());
+                let sizes = led.filter(|of| of.high_watermark() > 0).map(|partition| {
+                    let of = self.replica(&partition);
+                    let records = of.high_watermark.saturating_sub(of.start).max(0).unsigned_abs();
+                    (partition.topic().id.0, [records, of.local_bytes, of.tiered_bytes])
+                });
+                Usage { sizes: sizes.collect(), ..Usage::default() }
             }
             Question::Audit => Usage { audit: self.audit.recent(), ..Usage::default() },
         }

@@ -102,6 +102,12 @@ pub const DECLARED: &[Declared] = &[
     ),
     gauge("groups", "state", "Consumer groups that this broker coordinates"),
     gauge("group_members", "", "Members of the groups that this broker coordinates"),
+    gauge(
+        "group_lag",
+        "group",
+        "Offsets that a group has not committed yet, with or without members, for the groups that \
+         this broker coordinates; updated every 10 s",
+    ),
     gauge("telemetry_series", "", "Series that clients have pushed, shown as kafka_client_*"),
     counter(
         "telemetry_dropped_series",

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -85,6 +86,9 @@ pub struct TopicMetrics {
     in_records: Counter,
     out_bytes: Counter,
     out_records: Counter,
+    /// The same four for this value and its clones alone. Topics beyond the limit of series share
+    /// the others.
+    own: Arc<[AtomicU64; TOPIC_SERIES]>,
     /// `None` for a topic without a tenant.
     tenant: Option<TenantMetrics>,
     meter: Option<Arc<dyn Meter>>,
@@ -96,10 +100,17 @@ impl TopicMetrics {
         self.meter.as_ref()
     }
 
+    /// The bytes and records that this value has counted as appended, and then as sent.
+    pub fn own(&self) -> [u64; TOPIC_SERIES] {
+        self.own.each_ref().map(|count| count.load(Ordering::Relaxed))
+    }
+
     /// Counts an appended batch. It is metered only when it is acknowledged.
     pub fn appended(&self, bytes: u64, records: u64) {
         self.in_bytes.inc_by(bytes);
         self.in_records.inc_by(records);
+        self.own[0].fetch_add(bytes, Ordering::Relaxed);
+        self.own[1].fetch_add(records, Ordering::Relaxed);
         if let Some(tenant) = &self.tenant {
             tenant.in_bytes.inc_by(bytes);
         }
@@ -109,6 +120,8 @@ impl TopicMetrics {
     pub fn sent(&self, bytes: u64, records: u64) {
         self.out_bytes.inc_by(bytes);
         self.out_records.inc_by(records);
+        self.own[2].fetch_add(bytes, Ordering::Relaxed);
+        self.own[3].fetch_add(records, Ordering::Relaxed);
         if let Some(tenant) = &self.tenant {
             tenant.out_bytes.inc_by(bytes);
         }
@@ -283,7 +296,8 @@ impl Metrics {
 
     /// The metrics of a topic; `tenant` is empty if it has none. Frequent callers must keep them.
     pub fn topic(&self, tenant: &str, name: &str) -> TopicMetrics {
-        TopicMetrics { meter: self.meter(tenant, name), ..self.topic_series(tenant, name) }
+        let (meter, own) = (self.meter(tenant, name), Arc::default());
+        TopicMetrics { meter, own, ..self.topic_series(tenant, name) }
     }
 
     fn topic_series(&self, tenant: &str, name: &str) -> TopicMetrics {
@@ -302,7 +316,7 @@ impl Metrics {
             out_bytes: out_bytes.get_or_create_owned(&labels),
             out_records: out_records.get_or_create_owned(&labels),
             tenant,
-            meter: None,
+            ..TopicMetrics::default()
         };
         topics.insert(label.to_owned(), metrics.clone());
         metrics

@@ -221,22 +221,6 @@ impl Client {
         Ok(Schema::parse(document.format()?, &document.schema, &sources)?)
     }
 
-    /// `message` selects a Protobuf message other than the first.
-    pub async fn encoder(
-        &self,
-        subject: &str,
-        version: &str,
-        message: Option<&str>,
-    ) -> Result<Encoder> {
-        let document = self.version(subject, version, false).await?;
-        let schema = self.parse(document.subject.as_deref().unwrap_or(subject), &document).await?;
-        Ok(Encoder {
-            id: document.id.unwrap_or_default(),
-            schema,
-            message: message.map(str::to_owned),
-        })
-    }
-
     /// A decoder for a topic whose schemas are in `context`, or wherever its subjects are.
     pub fn decoder(&self, topic: &str, context: &str) -> RemoteDecoder {
         let (topic, context) = (topic.to_owned(), context_name(context));
@@ -309,7 +293,37 @@ impl RemoteDecoder {
         ))
     }
 
-    async fn fetch(&self, id: SchemaId, part: Part) -> Result<Schema> {
+    /// An encoder for records that this decoder reads as they were written. `message` selects a
+    /// Protobuf message other than the first.
+    ///
+    /// # Errors
+    /// Also if the id means another schema in this topic, because its context is another one.
+    pub async fn encoder(
+        &self,
+        part: Part,
+        (subject, version): (&str, &str),
+        message: Option<&str>,
+    ) -> Result<Encoder> {
+        let document = self.client.version(subject, version, false).await?;
+        let (id, subject) =
+            (document.id.unwrap_or_default(), document.subject.as_deref().unwrap_or(subject));
+        let is_same = match self.document(SchemaId::Number(id), part).await {
+            Err(error) if error.is(Code::SchemaNotFound) || error.is(Code::Forbidden) => false,
+            found => found?.1.guid == document.guid,
+        };
+        if !is_same {
+            return Err(Code::InvalidSubject.because(format!(
+                "{subject} is not in the context of the topic {}, so consumers would look for another \
+                 schema; see the topic's config confluent.schema.validation.context.name",
+                self.topic
+            )));
+        }
+        let schema = self.client.parse(subject, &document).await?;
+        Ok(Encoder { id, schema, message: message.map(str::to_owned) })
+    }
+
+    /// The subject of a part, and the schema that an id means in it.
+    async fn document(&self, id: SchemaId, part: Part) -> Result<(String, Document)> {
         let target = format!(
             "/associations/resources/-/{}?associationType={}",
             segment(&self.topic),
@@ -317,9 +331,13 @@ impl RemoteDecoder {
         );
         let associations: Value = self.client.get(&target).await?;
         let associated = associations[0]["subject"].as_str().map(str::to_owned);
-        let mut subject =
-            associated.unwrap_or_else(|| join(&self.context, &part.subject(&self.topic)));
+        let subject = associated.unwrap_or_else(|| join(&self.context, &part.subject(&self.topic)));
         let document = self.client.schema(&name_of(id), &subject).await?;
+        Ok((subject, document))
+    }
+
+    async fn fetch(&self, id: SchemaId, part: Part) -> Result<Schema> {
+        let (mut subject, document) = self.document(id, part).await?;
         if !document.references.is_empty() {
             // They are in the context in which the schema was found.
             let target =

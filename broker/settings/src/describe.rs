@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::broker_settings::REMOTE_LOG_STORAGE_SYSTEM_ENABLE;
 use super::group_settings::{CLIENT_METRICS, GROUP};
+use super::own_settings::TIER_DEFAULT_ENABLE;
 use super::registry::{broker_setting, broker_settings};
 use super::setting::{Kind, Scope, Setting};
 use super::settings::{ConfigSource, Settings};
@@ -135,6 +136,8 @@ fn broker_entry(settings: &Settings, setting: &'static Setting, name: &'static s
     let (mut value, source) = settings.effective(setting);
     if setting.name == REMOTE_LOG_STORAGE_SYSTEM_ENABLE.name {
         value = Value::Bool(settings.tiering());
+    } else if setting.name == TIER_DEFAULT_ENABLE.name && settings.tiers_by_default() {
+        value = Value::Bool(true);
     }
     Described {
         name,

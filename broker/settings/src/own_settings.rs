@@ -310,7 +310,7 @@ settings! {
             }),
         };
     METRICS_SERIES_MAX: i32 = BrokerStatic "metrics.series.max",
-        "Maximum number of series in /metrics; topics beyond it are shown as one sum." {
+        "Maximum number of series in /metrics; topics and groups beyond it are shown as one sum." {
             default: Fallback::Text("2000"),
             validator: Validator::AtLeast(100),
         };

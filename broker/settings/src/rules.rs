@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::own_settings::TIER_DEFAULT_ENABLE;
 use super::registry::{nearest, topic_setting};
 use super::setting::{Key, Setting, Typed};
-use super::settings::{ConfigSource, Settings};
+use super::settings::Settings;
 use super::topic_config::inherited;
 use super::topic_settings as topic;
-use super::value::Value;
 
 /// Why a topic's overrides are refused, in Kafka's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -47,9 +45,7 @@ pub fn check_topic(
 /// otherwise. The choice is stored on the topic, so that brokers with other settings or an older
 /// version agree on it.
 pub fn tier_by_default(settings: &Settings, overrides: &mut BTreeMap<String, String>) {
-    let (is_tiered, source) = settings.effective(TIER_DEFAULT_ENABLE.setting());
-    let is_unset = source == ConfigSource::Default && is_tiered == Value::Bool(false);
-    if settings.tiering() && is_unset {
+    if settings.tiers_by_default() {
         let name = topic::REMOTE_STORAGE_ENABLE.name.to_owned();
         overrides.entry(name).or_insert_with(|| "true".to_owned());
     }

@@ -13,7 +13,7 @@ use super::broker_settings::{
 use super::listeners::{ListenerAddress, parse_listeners};
 use super::loader::{Loader, Place};
 use super::machine::Machine;
-use super::own_settings::{MEMORY, TIER_URL};
+use super::own_settings::{MEMORY, TIER_DEFAULT_ENABLE, TIER_URL};
 use super::registry::{broker_setting, name_of_listener, setting_of_listener};
 use super::setting::{Key, Scope, Setting, Typed};
 use super::topic_config::TopicConfig;
@@ -133,6 +133,12 @@ impl Settings {
 
     pub fn effective(&self, setting: &Setting) -> (Value, ConfigSource) {
         self.candidates(setting).swap_remove(0)
+    }
+
+    /// Whether new topics are tiered because there is a store and `tier.default.enable` is not set.
+    pub fn tiers_by_default(&self) -> bool {
+        let unset = (Value::Bool(false), ConfigSource::Default);
+        self.tiering() && self.effective(TIER_DEFAULT_ENABLE.setting()) == unset
     }
 
     /// All values of `setting`, the effective one first and the default, which may be null, last.

@@ -72,9 +72,10 @@ impl Session {
     pub(super) async fn gather<T: Send, E: Paged<Response = Page<T>>>(
         &self,
         only: Option<i32>,
-        request: fn(i32) -> E,
+        request: impl Fn(i32) -> E + Sync,
     ) -> Result<Vec<T>> {
         let brokers = only.map_or_else(|| self.live_brokers(), |broker| Ok(vec![broker]))?;
+        let request = &request;
         let ask = |broker| async move { self.on(broker).all(request(broker)).await };
         Ok(try_join_all(brokers.into_iter().map(ask)).await?.into_iter().flatten().collect())
     }

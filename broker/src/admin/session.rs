@@ -15,7 +15,7 @@ use strandline_settings::own_settings::TIER_READ_ONLY;
 use super::guard::Visitor;
 use super::handlers::{self, failed};
 use super::state::{AdminState, joined, serving};
-use crate::api::{Identity, READ_ONLY};
+use crate::api::{Broker, Identity, READ_ONLY};
 
 /// The requests of one visitor.
 #[derive(Debug, Clone)]
@@ -122,6 +122,10 @@ impl Session {
 
     pub(super) fn metadata(&self) -> Result<&Metadata> {
         joined(&self.state.metadata)
+    }
+
+    pub(super) fn broker(&self) -> Result<&Arc<Broker>> {
+        Ok(&serving(&self.state.forwarding)?.broker)
     }
 
     /// Whether the visitor may read text that can name any topic, or any of its tenant.

@@ -10,6 +10,7 @@ use strandline_protocol::messages::api_versions_response::{
 use strandline_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use strandline_protocol::{ApiKey, ErrorCode};
 
+use super::describe_configs::ResourceType;
 use super::{Broker, RequestContext, Software};
 
 /// Features with the levels that this broker supports. Tools derive the Kafka version from
@@ -65,13 +66,31 @@ pub async fn handle(
         max_version: *max,
     });
     ApiVersionsResponse {
-        api_keys: super::served().map(key).collect(),
+        api_keys: super::served()
+            .filter(|api| is_offered(*api, context, &topology))
+            .map(key)
+            .collect(),
         // KAFKA-17011: clients below version 4 cannot read a feature whose minimum is 0.
         supported_features: supported.filter(|f| version > 3 || f.min_version > 0).collect(),
         finalized_features_epoch: i64::try_from(topology.index).unwrap_or(i64::MAX),
         finalized_features: finalized_levels(&topology).map(finalized).collect(),
         ..ApiVersionsResponse::default()
     }
+}
+
+/// librdkafka logs a line on standard error as soon as it uses the APIs for client metrics, which
+/// Kafka offers only with a plugin. It therefore learns of them only if there is a subscription.
+fn is_offered(api: ApiKey, context: &RequestContext, topology: &Topology) -> bool {
+    let Software { name, version } = &*context.software;
+    let is_librdkafka = || {
+        name.contains("rdkafka")
+            || version.contains("rdkafka")
+            || name.starts_with("confluent-kafka")
+    };
+    let subscriptions = || topology.configs_of_type(ResourceType::ClientMetrics.code(), "");
+    !matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
+        || !is_librdkafka()
+        || subscriptions().next().is_some()
 }
 
 fn failed(error: ErrorCode) -> ApiVersionsResponse {

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use strandline_activity::{Clients, LagWatch};
 use strandline_backup::RestorePoints;
 use strandline_coordinator::GroupCoordinator;
 use strandline_coordinator::share::{SharePartitions, ShareSessions};
@@ -37,6 +38,8 @@ pub struct Broker {
     pub partitions: Arc<Partitions>,
     pub high_watermarks: HighWatermarks,
     pub groups: GroupCoordinator,
+    pub lags: Arc<LagWatch>,
+    pub clients: Arc<Clients>,
     pub transactions: TransactionCoordinator,
     /// Unfinished records of share groups, in the partitions that this broker leads.
     pub shares: Arc<SharePartitions>,

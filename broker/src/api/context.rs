@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_activity::ClientIdentity;
 use strandline_metrics::TenantMetrics;
 use strandline_protocol::ApiKey;
 use strandline_protocol::codec::StrBytes;
@@ -119,6 +120,18 @@ impl RequestContext {
             tenant: self.tenant.name(),
             user: self.principal.name(),
             client_id: self.client_id_str(),
+        }
+    }
+
+    /// The client as the list of clients shows it.
+    pub fn identity(&self) -> ClientIdentity {
+        ClientIdentity {
+            client_id: self.client_id.clone().unwrap_or_default(),
+            tenant: self.tenant.clone(),
+            principal: self.principal.clone(),
+            host: self.peer.ip(),
+            software: self.software.name.clone(),
+            version: self.software.version.clone(),
         }
     }
 

@@ -9,11 +9,13 @@
 //! | -5 | latest that is in the object store | the last tiered offset |
 //! | -6 | earliest that waits for upload | the end of what is tiered, or the log start |
 //! | -1001 | earliest that all replicas have on their disks, for `strandline tier home` | nothing while a replica is unavailable |
+//! | -2⁶² minus an offset | first record at that offset or later, for the lag in time | its offset and timestamp |
 //! | 0 and up | first record at that time or later | its offset and timestamp |
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use strandline_admin::ends::AT_OFFSET;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::list_offsets_response::{
@@ -55,6 +57,7 @@ enum Wanted {
     EarliestPendingUpload,
     EarliestOnAllDisks,
     At(i64),
+    FromOffset(i64),
 }
 
 impl Wanted {
@@ -70,6 +73,7 @@ impl Wanted {
             -6 if version >= 11 => Ok(Self::EarliestPendingUpload),
             EARLIEST_ON_ALL_DISKS => Ok(Self::EarliestOnAllDisks),
             at if at >= 0 => Ok(Self::At(at)),
+            at if (i64::MIN + 1..=AT_OFFSET).contains(&at) => Ok(Self::FromOffset(AT_OFFSET - at)),
             _ => Err(ErrorCode::UnsupportedVersion),
         }
     }
@@ -242,7 +246,18 @@ impl Asked<'_> {
             }
             Wanted::MaxTimestamp => self.max_timestamp(partition).await?,
             Wanted::At(timestamp) => self.at_time(partition, timestamp).await?,
+            Wanted::FromOffset(offset) => self.at_offset(&partition, offset).await?,
         })
+    }
+
+    /// The first record at `offset` or later.
+    async fn at_offset(&self, partition: &Arc<Partition>, offset: i64) -> Result<Found, ErrorCode> {
+        let from = offset.max(partition.log().log_start_offset());
+        let place = match &self.broker.tier {
+            Some(tier) if from < partition.log().local_log_start_offset() => Place::Store(tier),
+            _ => Place::Log { limit: partition.visible_end(self.isolation) },
+        };
+        Ok(self.first_since(place, partition, 0, from).await?.unwrap_or(Found::NOTHING))
     }
 
     fn tiered_end(&self, partition: &Partition) -> i64 {

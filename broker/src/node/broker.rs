@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::FutureExt as _;
+use strandline_activity::LagWatch;
 use strandline_coordinator::share::{DeadLetterWriter, SharePartitions, ShareSessions};
 use strandline_coordinator::transaction::{TransactionCoordinator, TransactionOptions};
 use strandline_coordinator::{GroupCoordinator, GroupCoordinatorOptions};
@@ -16,7 +17,7 @@ use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Namespace,
 use strandline_settings::broker_settings::{
     GROUP_SHARE_MAX_SHARE_SESSIONS, MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS,
 };
-use strandline_settings::own_settings::{THREADS, TIER_READ_ONLY};
+use strandline_settings::own_settings::{METRICS_SERIES_MAX, THREADS, TIER_READ_ONLY};
 use strandline_telemetry::ClientMetrics;
 use strandline_tenancy::{Shares, Tenancy, TenancyOptions};
 use strandline_tiering::Tier;
@@ -78,6 +79,25 @@ impl Parts {
         );
         self.metrics.add_source(Box::new(groups.clone()));
         groups
+    }
+
+    /// Samples the lag of groups until the broker stops.
+    fn watch_lags(
+        &self,
+        (groups, metadata): (&GroupCoordinator, &Metadata),
+        high_watermarks: &HighWatermarks,
+        stopping: &CancellationToken,
+    ) -> Arc<LagWatch> {
+        let lags = Arc::new(LagWatch::new(
+            groups.clone(),
+            metadata.clone(),
+            high_watermarks.clone(),
+            Arc::clone(&self.clock),
+            usize::try_from(self.settings.get(&METRICS_SERIES_MAX)).unwrap_or(0),
+        ));
+        self.metrics.add_source(Box::new(Arc::clone(&lags)));
+        drop(tokio::spawn(stopping.clone().run_until_cancelled_owned(Arc::clone(&lags).run())));
+        lags
     }
 
     /// Limits tenants until the broker stops.
@@ -171,6 +191,8 @@ impl Parts {
         let is_read_only = self.settings.get(&TIER_READ_ONLY);
         Arc::new(Broker {
             registry: Registry::new(metadata.clone(), Arc::clone(&self.clock), is_read_only),
+            lags: self.watch_lags((&groups, &metadata), &high_watermarks, &stopping),
+            clients: Arc::default(),
             node_id: self.node_id,
             users,
             restore_points: self.services.restore_points,

@@ -24,7 +24,9 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::FutureExt as _;
+use strandline_activity::Registration;
 use strandline_protocol::ApiKey;
 use strandline_resources::{TIME_SLICE, yield_now};
 use strandline_security::PasswordWatch;
@@ -116,6 +118,8 @@ pub(super) struct Connection<S> {
     password: Option<Arc<PasswordWatch>>,
     /// Counts the connection for its tenant.
     seat: Option<Seat>,
+    /// Lists the connection among the clients, from its first request after the login.
+    registration: Option<Registration>,
     pending: VecDeque<PendingReply>,
     held: Option<Incoming>,
     /// Of the responses that are not written yet.
@@ -140,6 +144,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             context,
             password: None,
             seat: None,
+            registration: None,
             pending: VecDeque::new(),
             held: None,
             traces: Vec::new(),
@@ -274,14 +279,37 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         self.context.received = self.broker.clock.monotonic();
     }
 
+    /// Shows the client as its last request has described it.
+    fn register(&mut self) -> &Registration {
+        let (context, clients) = (&self.context, &self.broker.clients);
+        match &mut self.registration {
+            Some(registration) => {
+                registration.identify(context.identity());
+                registration
+            }
+            none => none.insert(clients.register(
+                context.connection_id,
+                context.identity(),
+                context.received,
+            )),
+        }
+    }
+
     /// Starts a request; if that takes time, the responses before it are written meanwhile.
     async fn start(&mut self, incoming: Incoming) -> Result<(), CloseReason> {
         if self.password.as_ref().is_some_and(|password| password.is_revoked()) {
             return Err(CloseReason::Revoked);
         }
+        // An ApiVersions request has named the software by now.
+        let has_changed = self.context.client_id != incoming.client_id
+            || self.context.api_key == ApiKey::ApiVersions;
         self.enter(&incoming);
-        let is_fetch = matches!(incoming.api, ApiKey::Fetch | ApiKey::ShareFetch);
         let received = self.context.received;
+        match &self.registration {
+            Some(registration) if !has_changed => registration.received(incoming.bytes, received),
+            _ => self.register().received(incoming.bytes, received),
+        }
+        let is_fetch = matches!(incoming.api, ApiKey::Fetch | ApiKey::ShareFetch);
         let begun = {
             let mut beginning = pin!(dispatch::begin(&self.broker, &mut self.context, incoming));
             match beginning.as_mut().now_or_never() {
@@ -356,19 +384,21 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
 
     fn queue(&mut self, reply: Reply) -> Result<(), CloseReason> {
         self.last_activity = Instant::now();
-        match reply {
+        let (bytes, mute) = match reply {
             Reply::Response { segments, mute, memory, trace } => {
                 self.traces.extend(trace.map(|trace| *trace));
-                self.mute = self.mute.max(mute);
+                let bytes = segments.iter().map(Bytes::len).sum();
                 self.send_buffer.push_response(segments, memory);
-                Ok(())
+                (bytes, mute)
             }
-            Reply::Nothing { mute } => {
-                self.mute = self.mute.max(mute);
-                Ok(())
-            }
-            Reply::Close(reason) => Err(CloseReason::Refused(reason)),
+            Reply::Nothing { mute } => (0, mute),
+            Reply::Close(reason) => return Err(CloseReason::Refused(reason)),
+        };
+        self.mute = self.mute.max(mute);
+        if let Some(registration) = &self.registration {
+            registration.answered(self.context.api_key, bytes, mute, self.broker.clock.monotonic());
         }
+        Ok(())
     }
 
     fn next_check(&self) -> Instant {

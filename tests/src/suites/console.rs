@@ -13,6 +13,7 @@ use strandline_harness::cluster::Cluster;
 use strandline_harness::command::Cmd;
 use strandline_harness::http;
 use strandline_harness::ports::free_port;
+use strandline_harness::wire::Wire;
 use strandline_harness::{tools, workspace};
 use strandline_protocol::messages::create_topics_request::CreatableTopic;
 use strandline_protocol::messages::{
@@ -20,6 +21,7 @@ use strandline_protocol::messages::{
 };
 
 use crate::suite::{Class, Need, Run, Suite, When};
+use crate::transaction::Transaction;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "console",
@@ -76,6 +78,8 @@ fn without_security(run: &mut Run, dir: &Path, source: &str) -> Result<()> {
         || Ok::<_, anyhow::Error>(browser(dir, &cluster, &address)?.env("SOURCE", source));
     with_client(&cluster, ClientOptions::default(), join_groups)?;
     report(run, "security off", browser()?.arg("open").args(PARTS))?;
+    let _open = transactions(&cluster)?;
+    report(run, "security off", browser()?.args(["finding", "records", "actions"]))?;
     let topics = run.amount(120, 10_000);
     with_client(&cluster, ClientOptions::default(), async |client| {
         create_topics(client, topics).await
@@ -184,6 +188,18 @@ fn with_client(
 ) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async { work(&Client::connect(cluster.bootstrap(), options).await?).await })
+}
+
+/// Makes the topic `ledger`, with an aborted, a committed and a pending record.
+fn transactions(cluster: &Cluster) -> Result<Transaction> {
+    Wire::connect(cluster.bootstrap())?.create_topic("ledger", 1, &[("retention.ms", "-1")])?;
+    let begin = || {
+        let mut transaction = Transaction::begin(cluster.bootstrap(), "accountant")?;
+        transaction.write("ledger", 1).map(|()| transaction)
+    };
+    begin()?;
+    begin()?.commit()?;
+    begin()
 }
 
 /// Makes groups of the kinds that the command line cannot join.

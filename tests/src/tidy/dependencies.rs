@@ -35,6 +35,7 @@ const ORDER: &[&str] = &[
     "strandline-metering",
     "strandline-backup",
     "strandline-coordinator",
+    "strandline-activity",
     "strandline-erasure",
     "strandline-link",
     "strandline-console",

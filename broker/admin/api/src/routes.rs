@@ -52,6 +52,16 @@ routes! {
             needs [Read Topic(topic), Read Group(group)], audit [group, topic, to],
             errors [NotFound, Conflict], seconds 600;
     }
+    "Activity" {
+        ListGroupLags: Get "/v1/group-lags" => 200 Page<GroupLag>,
+            needs [Describe AnyGroup], audit [group, topic], errors [NotFound];
+        ExplainGroup: Get "/v1/groups/{group}/explanation" => 200 Explanation,
+            needs [Describe Group(group)], audit [group], errors [NotFound];
+        ListTopicTraffic: Get "/v1/topic-traffic" => 200 Page<TopicTraffic>,
+            needs [Describe AnyTopic], audit [], errors [NotFound];
+        ListClients: Get "/v1/clients" => 200 Page<ConnectedClient>,
+            needs [Describe Namespace], audit [], errors [NotFound];
+    }
     "Access" {
         ListUsers: Get "/v1/users" => 200 Page<User>,
             needs [Describe Namespace], audit [];

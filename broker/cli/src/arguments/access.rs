@@ -38,6 +38,7 @@ pub(crate) enum UserCommand {
         admin: Option<String>,
     },
     /// List users
+    #[command(visible_alias = "ls")]
     List,
     /// Delete a user
     Delete {
@@ -62,6 +63,7 @@ pub(crate) struct Acl {
 #[derive(Debug, Subcommand)]
 pub(crate) enum AclCommand {
     /// List ACLs
+    #[command(visible_alias = "ls")]
     List {
         /// Only ACLs for this user
         user: Option<String>,
@@ -178,6 +180,7 @@ pub(crate) struct Quota {
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuotaCommand {
     /// List quotas
+    #[command(visible_alias = "ls")]
     List,
     /// Set quotas, such as producer_byte_rate=10MB
     Set {

@@ -32,6 +32,8 @@ pub(crate) struct Apply {
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]
+    pub(crate) output: Output,
+    #[command(flatten)]
     pub(crate) config: CommandConfig,
     /// Admin port of any broker [default: 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]

@@ -34,6 +34,8 @@ pub(crate) enum ClusterCommand {
         /// SCRAM-SHA-256=[name=NAME,password=PASSWORD]
         #[arg(long, value_name = "MECHANISM=[...]")]
         add_scram: Vec<String>,
+        #[command(flatten)]
+        output: Output,
     },
     /// Issue the certificate for another broker; run this on the broker where the cluster was
     /// created
@@ -43,6 +45,8 @@ pub(crate) enum ClusterCommand {
         /// Output directory for the files to copy to the new broker
         #[arg(long, value_name = "DIR")]
         out: PathBuf,
+        #[command(flatten)]
+        output: Output,
         #[command(flatten)]
         configured: Configured,
     },
@@ -66,6 +70,8 @@ pub(crate) enum ClusterCommand {
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
+    /// Show the settings of a running broker, or change those that apply without a restart
+    Config(BrokerConfig),
     /// Check whether a broker can stop now without interrupting writes or the metadata
     ///
     /// Exits with status 0 if it can. The answer reserves nothing, so stop one broker at a time.
@@ -79,6 +85,8 @@ pub(crate) enum ClusterCommand {
         node: i32,
         #[command(flatten)]
         bootstrap: Bootstrap,
+        #[command(flatten)]
+        output: Output,
     },
     /// Move all replicas off a broker, for example before removing it
     ///
@@ -128,6 +136,8 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         yes: bool,
         #[command(flatten)]
+        output: Output,
+        #[command(flatten)]
         configured: Configured,
     },
     /// Restore a cluster from its object store alone
@@ -143,6 +153,8 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         finalize: bool,
         #[command(flatten)]
+        output: Output,
+        #[command(flatten)]
         config: CommandConfig,
         /// Admin port of any broker [default: 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
@@ -155,6 +167,8 @@ pub(crate) enum ClusterCommand {
 pub(crate) struct DepartureTarget {
     #[command(flatten)]
     pub(crate) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(crate) output: Output,
     /// Admin port of another broker, which then does the work instead of this command
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
@@ -178,4 +192,21 @@ pub(crate) struct CanStop {
     /// Admin port of any broker [default: 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BrokerConfig {
+    #[command(flatten)]
+    pub(crate) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(crate) output: Output,
+    /// The broker's node.id [default: show the first broker, change all brokers]
+    #[arg(long, value_name = "ID")]
+    pub(crate) broker: Option<i32>,
+    /// Change a setting, e.g. log.retention.ms=7d
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub(crate) set: Vec<String>,
+    /// Undo the change of a setting
+    #[arg(long, value_name = "NAME")]
+    pub(crate) unset: Vec<String>,
 }

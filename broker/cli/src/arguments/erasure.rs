@@ -20,6 +20,7 @@ pub(crate) struct Erasure {
 #[derive(Debug, Subcommand)]
 pub(crate) enum ErasureCommand {
     /// List the running and completed erasures
+    #[command(visible_alias = "ls")]
     List,
     /// Show the state of an erasure, and what it waits for
     Describe {

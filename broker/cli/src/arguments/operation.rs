@@ -20,6 +20,7 @@ pub(crate) struct Operation {
 #[derive(Debug, Subcommand)]
 pub(crate) enum OperationCommand {
     /// List the running and recent operations of all brokers
+    #[command(visible_alias = "ls")]
     List,
     /// Show the progress of an operation until it ends, and then its result
     ///

@@ -4,16 +4,18 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::Bootstrap;
+use super::{Bootstrap, Output};
 use crate::timestamp::timestamp;
 
 #[derive(Debug, Args)]
 pub(crate) struct Replay {
     #[command(flatten)]
     pub(crate) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(crate) output: Output,
     /// Topic to replay; it is not modified
     pub(crate) topic: String,
-    /// Start here: an offset in each partition, an age (1h), or a UTC date [default: the beginning]
+    /// Start here: an offset in each partition, an age (1h), or a date [default: the beginning]
     #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Position::parse)]
     pub(crate) from: Option<Position>,
     /// Stop before this offset or time [default: the current end]

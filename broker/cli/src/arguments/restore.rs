@@ -16,7 +16,7 @@ pub(crate) struct Restore {
     /// Empty object store for the new cluster, to which the objects are copied [default: tier.url]
     #[arg(long, value_name = "DIR-or-URL", requires = "copy_of", conflicts_with = "from")]
     pub(crate) to: Option<String>,
-    /// Restore the state at this time: an age such as 2h, or a UTC date [default: the newest state]
+    /// Restore the state at this time: an age such as 2h, or a date [default: the newest state]
     #[arg(long, value_name = "TIME", value_parser = timestamp)]
     pub(crate) at: Option<i64>,
     /// Skip the confirmation

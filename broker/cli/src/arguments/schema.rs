@@ -27,6 +27,7 @@ pub(crate) struct Schema {
 #[derive(Debug, Subcommand)]
 pub(crate) enum SchemaCommand {
     /// List subjects, or the versions of one
+    #[command(visible_alias = "ls")]
     List {
         /// The subject whose versions are listed
         subject: Option<String>,

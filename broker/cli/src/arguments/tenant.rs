@@ -35,6 +35,7 @@ pub(crate) enum TenantCommand {
         output: Output,
     },
     /// List tenants
+    #[command(visible_alias = "ls")]
     List {
         #[command(flatten)]
         output: Output,
@@ -114,6 +115,7 @@ pub(crate) struct Plan {
 #[derive(Debug, Subcommand)]
 pub(crate) enum PlanCommand {
     /// List plans
+    #[command(visible_alias = "ls")]
     List,
     /// Show the limits and the topic policy of a plan
     Describe {

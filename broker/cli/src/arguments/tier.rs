@@ -19,6 +19,7 @@ pub(crate) struct Tier {
 #[derive(Debug, Subcommand)]
 pub(crate) enum TierCommand {
     /// Show how much of each partition is in the object store
+    #[command(visible_alias = "list")]
     Ls {
         /// Only this topic
         topic: Option<String>,
@@ -125,7 +126,7 @@ pub(crate) enum TierCommand {
     /// with status 1 if a restore would lose records. A light drill also runs automatically, once
     /// per tier.drill.interval.
     Drill {
-        /// Drill the state at this time: an age such as 2h, or a UTC date [default: the newest]
+        /// Drill the state at this time: an age such as 2h, or a date [default: the newest]
         #[arg(long, value_name = "TIME", value_parser = crate::timestamp::timestamp)]
         at: Option<i64>,
         /// Check that all objects exist, but read the records of only a few partitions
@@ -193,10 +194,11 @@ pub(crate) struct TierSetup {
 pub(crate) struct TierRecover {
     #[command(flatten)]
     pub(crate) bucket: Bucket,
-    /// A time before the damage began: an age such as 2h, or a UTC date
+    /// A time before the damage began: an age such as 2h, or a date
     #[arg(long, value_name = "TIME", value_parser = crate::timestamp::timestamp)]
     pub(crate) at: i64,
-    /// Recover the cluster of that time even if another one has claimed the prefix since
+    /// Recover the cluster of that time even if another one has claimed the prefix since, or it
+    /// has moved to another store
     #[arg(long)]
     pub(crate) take_over: bool,
     #[command(flatten)]

@@ -19,7 +19,7 @@ pub(crate) struct TenantUsage {
     #[arg(long, value_enum, default_value_t = UsageRows::Tenant)]
     pub(crate) by: UsageRows,
     /// Output format of results; messages go to standard error
-    #[arg(long, value_enum, default_value_t = UsageFormat::Text)]
+    #[arg(long, short, value_enum, default_value_t = UsageFormat::Text)]
     pub(crate) output: UsageFormat,
 }
 

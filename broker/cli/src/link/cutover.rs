@@ -54,6 +54,9 @@ pub(super) async fn run(admin: &AdminPort, request: CutOver, format: DataFormat)
         Ok(())
     };
     let ended = follow_with(admin, started, Interrupt::Cancels, print).await.context(CONTINUES)?;
+    if format == DataFormat::Json {
+        output::json(&json!(ended.cutover.clone().unwrap_or_default()))?;
+    }
     if ended.state == OperationState::Cancelled {
         stay_linked(&ended.cutover.unwrap_or_default().failed, format)?;
         bail!("the cutover was cancelled");
@@ -66,7 +69,11 @@ pub(super) async fn cancel(
     request: CancelCutover,
     format: DataFormat,
 ) -> Result<()> {
-    stay_linked(&admin.call(request).await?.topics, format)
+    let cancelled = admin.call(request).await?;
+    if format == DataFormat::Json {
+        output::json(&json!(cancelled))?;
+    }
+    stay_linked(&cancelled.topics, format)
 }
 
 fn stay_linked(topics: &[String], format: DataFormat) -> Result<()> {
@@ -82,7 +89,11 @@ pub(super) async fn import(
     format: DataFormat,
 ) -> Result<()> {
     let mut ended = follow(admin, started, Interrupt::Leaves).await.context(CONTINUES)?;
-    let mut imported = ended.cutover.take().unwrap_or_default().writable;
+    let cutover = ended.cutover.take().unwrap_or_default();
+    if format == DataFormat::Json {
+        output::json(&json!(cutover))?;
+    }
+    let mut imported = cutover.writable;
     if !imported.is_empty() {
         imported.sort_unstable();
         changed(format, format!("imported {}", imported.join(", ")))?;

@@ -3,15 +3,17 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Result;
 use bytes::BytesMut;
-use strandline_client::Client;
+use strandline_admin::reading::Reading;
+use strandline_client::{Client, Isolation};
 use strandline_protocol::record_batch::{
     BatchHeader, RecordBatch, RecordBatchBuilder, TimestampType, patch_base_offset,
 };
 
-use super::committed::committed;
+use crate::slow_read;
 
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 
@@ -102,15 +104,17 @@ impl PartitionHistory {
     async fn fill(&mut self, client: &Client, topic: &str) -> Result<()> {
         while self.batches.is_empty() && !self.left.is_empty() {
             let offset = self.left.start;
-            let fetched =
-                client.fetch_committed(topic, self.partition, offset, FETCH_BYTES_MAX).await?;
+            let (partition, isolation) = (self.partition, Isolation::ReadCommitted);
+            let (bytes_max, wait) = (FETCH_BYTES_MAX, Duration::ZERO);
+            let reading = Reading { client, topic, partition, isolation, bytes_max, wait };
+            let fetched = slow_read::fetch(&reading, offset).await?;
             let last = fetched.records.batches().filter_map(Result::ok).last();
             // If no batch was returned, the remaining offsets belong to open transactions.
             let end = last.map_or(self.left.end, |batch| batch.header().end_offset());
             let wanted = |batch: &RecordBatch| {
                 batch.header().end_offset() > offset && batch.header().base_offset < self.left.end
             };
-            self.batches.extend(committed(&fetched)?.into_iter().filter(wanted));
+            self.batches.extend(fetched.committed()?.into_iter().filter(wanted));
             self.left.start = end.min(self.left.end);
         }
         Ok(())

@@ -5,13 +5,15 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
 use strandline_admin::offsets::range;
-use strandline_client::ClientProperties;
+use strandline_admin::reading::Reading;
+use strandline_client::{ClientProperties, Isolation};
 use strandline_registry::client::Client;
 use strandline_registry::copy::{Action, Dump, Report, Source, TopicDump, URL_PROPERTY};
 
 use crate::arguments::{Bootstrap, CommandConfig, DataFormat, SchemaImport};
 use crate::command_config::read_properties;
 use crate::output::note;
+use crate::slow_read;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 const FETCH_BYTES_MAX: i32 = 4 << 20;
@@ -41,6 +43,11 @@ pub(super) async fn run(
         ensure!(left.changes.is_empty() && left.conflicts.is_empty(), incomplete);
     }
     report.warnings.iter().for_each(|warning| note(format!("warning: {}", warning.detail)));
+    if let Some(context) = &import.context {
+        note(format!(
+            "Set confluent.schema.validation.context.name={context} on each topic whose records have these schemas."
+        ));
+    }
     let (verb, changes) = (if import.dry_run { "would copy" } else { "copied" }, &report.changes);
     let mut lines: Vec<String> =
         changes.iter().map(|change| format!("{verb} {}", change.detail)).collect();
@@ -77,19 +84,16 @@ async fn read_topic(topic: &str, import: &SchemaImport, own: &CommandConfig) -> 
         (None, None) => own.clone(),
         (_, path) => CommandConfig { profile: None, command_config: path.clone() },
     };
-    let from_environment =
-        || std::env::var("BOOTSTRAP_SERVERS").ok().filter(|_| own.profile.is_none());
-    let client =
-        Bootstrap { bootstrap: import.bootstrap.clone().or_else(from_environment), config }
-            .connect()
-            .await?;
+    let client = Bootstrap { bootstrap: import.bootstrap.clone(), config }.connect().await?;
     if client.partitions(topic).await.with_context(|| format!("cannot read `{topic}`"))?.len() != 1
     {
         bail!("`{topic}` is not the topic of a registry, which has one partition");
     }
     let (mut offsets, mut dump) = (range(&client, topic, 0).await?, TopicDump::default());
+    let (isolation, bytes_max, wait) = (Isolation::ReadUncommitted, FETCH_BYTES_MAX, FETCH_WAIT);
+    let reading = Reading { client: &client, topic, partition: 0, isolation, bytes_max, wait };
     while !offsets.is_empty() {
-        let fetched = client.fetch(topic, 0, offsets.start, FETCH_WAIT, FETCH_BYTES_MAX).await?;
+        let fetched = slow_read::fetch(&reading, offsets.start).await?;
         for batch in fetched.records.batches() {
             let batch = batch?;
             batch.verify_crc()?;

@@ -35,9 +35,7 @@ impl Decoding {
         arguments: &Consume,
     ) -> Result<Self> {
         let registry = connect(kafka, arguments.admin.clone(), &arguments.bootstrap).await?;
-        let context = topic_value(kafka, &arguments.topic, CONFLUENT_SCHEMA_CONTEXT.name).await?;
-        let context = context.as_deref().map_or("", SchemaValidation::context_named);
-        Ok(Self { decoder: registry.decoder(&arguments.topic, context), failures: 0 })
+        Ok(Self { decoder: decoder(kafka, &registry, &arguments.topic).await?, failures: 0 })
     }
 
     /// The key and the value as JSON, each if it has a schema.
@@ -74,21 +72,25 @@ impl Decoding {
 impl Encoders {
     pub(crate) async fn open(
         kafka: &strandline_client::Client,
-        bootstrap: &Bootstrap,
+        (bootstrap, topic): (&Bootstrap, &str),
         arguments: &Encoding,
     ) -> Result<Self> {
         let mut encoders = Self::default();
         if arguments.schema.is_some() || arguments.key_schema.is_some() {
             let registry = connect(kafka, arguments.admin.clone(), bootstrap).await?;
+            let topic = decoder(kafka, &registry, topic).await?;
             if let Some(subject) = &arguments.key_schema {
-                encoders.0[0] = Some(registry.encoder(subject, "latest", None).await?);
+                encoders.0[0] = Some(topic.encoder(Part::Key, (subject, "latest"), None).await?);
             }
             if let Some(subject) = &arguments.schema {
                 let version = arguments
                     .schema_version
                     .map_or_else(|| "latest".to_owned(), |of| of.to_string());
-                encoders.0[1] =
-                    Some(registry.encoder(subject, &version, arguments.message.as_deref()).await?);
+                encoders.0[1] = Some(
+                    topic
+                        .encoder(Part::Value, (subject, &version), arguments.message.as_deref())
+                        .await?,
+                );
             }
         }
         Ok(encoders)
@@ -110,6 +112,32 @@ impl Encoders {
     }
 }
 
+async fn decoder(
+    kafka: &strandline_client::Client,
+    registry: &Client,
+    topic: &str,
+) -> Result<RemoteDecoder> {
+    let context = topic_value(kafka, topic, CONFLUENT_SCHEMA_CONTEXT.name).await?;
+    Ok(registry.decoder(topic, context.as_deref().map_or("", SchemaValidation::context_named)))
+}
+
+/// Checks that the schema ids in the records of one topic mean the same in another.
+pub(crate) async fn check_same_context(
+    kafka: &strandline_client::Client,
+    from: &str,
+    to: &str,
+) -> Result<()> {
+    let config = CONFLUENT_SCHEMA_CONTEXT.name;
+    let wanted = topic_value(kafka, from, config).await?.unwrap_or_else(|| "default".to_owned());
+    let found = topic_value(kafka, to, config).await?.unwrap_or_default();
+    ensure!(
+        SchemaValidation::subject_prefix(&wanted) == SchemaValidation::subject_prefix(&found),
+        "`{from}` and `{to}` have their schemas in different contexts, so the records would decode \
+         wrongly; first run: strandline topic alter {to} --set {config}={wanted}"
+    );
+    Ok(())
+}
+
 /// The registry of the cluster that `kafka` is connected to. Another cluster has other schemas under
 /// the same ids.
 async fn connect(
@@ -118,7 +146,7 @@ async fn connect(
     bootstrap: &Bootstrap,
 ) -> Result<Client> {
     // Brokers that are named outside a profile do not get the login of the default profile.
-    let is_named = bootstrap.bootstrap.is_some() && bootstrap.config.profile.is_none();
+    let is_named = bootstrap.config.profile.is_none() && bootstrap.named()?.is_some();
     let admin = admin.or_else(|| is_named.then(|| ADMIN.to_owned()));
     let registry = Client::new(&*AdminPort::new(admin, &bootstrap.config)?, None);
     let (there, here) = (registry.cluster_id().await?, kafka.metadata(Some(&[])).await?.cluster_id);

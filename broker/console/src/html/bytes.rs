@@ -4,20 +4,24 @@ use std::fmt::Write as _;
 
 use maud::{Markup, Render, html};
 use serde::de::IgnoredAny;
+use strandline_admin::encoding::{Encoding, has_controls, is_text, number_or_uuid};
 
 use super::format::clip;
 
-/// The beginning of some bytes: as text if they are text, and else in hex.
+/// The beginning of some bytes: as text if they are text, and else as an integer, a UUID or in hex.
 #[derive(Debug)]
 pub(crate) struct Excerpt {
     text: String,
-    is_hex: bool,
+    encoding: Encoding,
     /// Of all the bytes.
     pub(crate) len: usize,
 }
 
 impl Excerpt {
     pub(crate) fn new(bytes: &[u8], bytes_max: usize) -> Self {
+        if let Some(text) = number_or_uuid(bytes) {
+            return Self { text, encoding: Encoding::guess(bytes), len: bytes.len() };
+        }
         // A character may be cut at the end.
         let start = &bytes[..bytes.len().min(bytes_max + 4)];
         let text = start.utf8_chunks().next().map_or("", |chunk| chunk.valid());
@@ -28,7 +32,7 @@ impl Excerpt {
         };
         Self {
             text: clip(text.trim_end_matches(|c| is_hex && c == ' '), bytes_max),
-            is_hex,
+            encoding: if is_hex { Encoding::Hex } else { Encoding::Text },
             len: bytes.len(),
         }
     }
@@ -37,7 +41,7 @@ impl Excerpt {
 impl Render for Excerpt {
     fn render(&self) -> Markup {
         html! {
-            @if self.is_hex { span.muted { "hex " } }
+            @if self.encoding != Encoding::Text { span.muted { (self.encoding.name()) " " } }
             @if self.len == 0 { span.muted { "empty" } } @else { code { (self.text) } }
         }
     }
@@ -46,14 +50,6 @@ impl Render for Excerpt {
 /// An excerpt, or that there are no bytes at all.
 pub(crate) fn nullable(excerpt: Option<&Excerpt>) -> Markup {
     excerpt.map_or_else(|| html! { span.muted { "null" } }, Render::render)
-}
-
-fn has_controls(text: &str) -> bool {
-    text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace())
-}
-
-pub(crate) fn is_text(bytes: &[u8]) -> bool {
-    str::from_utf8(bytes).is_ok_and(|text| !has_controls(text))
 }
 
 pub(crate) fn is_json(bytes: &[u8]) -> bool {

@@ -3,7 +3,8 @@
 
 use maud::{Markup, Render, html};
 
-use crate::context::Context;
+use crate::context::{CONFIRM, Context};
+use crate::submissions::ONCE;
 
 /// A form that changes something. It is sent to its own page, with the parameters that say what it
 /// is `about`.
@@ -21,6 +22,18 @@ pub(crate) fn confirmation(
     post(cx, about, html! { p { (consequence) } }, "danger", submit)
 }
 
+/// A [`confirmation`] for which the user types the value of the first parameter in `about`. The
+/// change checks that with [`Context::confirmed`].
+pub(crate) fn deletion(
+    cx: &Context<'_>,
+    about: &[&str],
+    consequence: impl Render,
+    submit: &str,
+) -> Markup {
+    let fields = html! { p { (consequence) } (input(cx, CONFIRM, "Type its name to confirm", "")) };
+    post(cx, about, fields, "danger", submit)
+}
+
 fn post(
     cx: &Context<'_>,
     about: &[&str],
@@ -31,6 +44,7 @@ fn post(
     html! {
         form.fields.card method="post" action=(cx.url_of(about)) {
             input type="hidden" name="csrf" value=(cx.csrf);
+            input type="hidden" name=(ONCE) value=(cx.once);
             (fields)
             button class=(class) { (submit) }
         }
@@ -45,7 +59,7 @@ pub(crate) fn filter(
     submit: &str,
 ) -> Markup {
     html! {
-        form.filter action=(cx.path) role="search" {
+        form.filter action=(cx.path) role="search" aria-label="This page" {
             @for name in about { input type="hidden" name=(name) value=(cx.text(name)); }
             (fields)
             button { (submit) }
@@ -73,7 +87,7 @@ fn field(
 pub(crate) fn input(cx: &Context<'_>, name: &str, label: &str, hint: &str) -> Markup {
     field(name, label, hint, |hint| {
         html! {
-            input id=(name) name=(name) value=(cx.text(name)) aria-describedby=[hint] autocomplete="off" autocapitalize="off" spellcheck="false";
+            input id=(name) name=(name) value=(cx.field(name)) aria-describedby=[hint] autocomplete="off" autocapitalize="off" spellcheck="false";
         }
     })
 }
@@ -82,7 +96,7 @@ pub(crate) fn textarea(cx: &Context<'_>, name: &str, label: &str, hint: &str) ->
     // Browsers drop the first line break.
     field(name, label, hint, |hint| {
         html! {
-            textarea id=(name) name=(name) rows="4" aria-describedby=[hint] spellcheck="false" { "\n" (cx.text(name)) }
+            textarea id=(name) name=(name) rows="4" aria-describedby=[hint] spellcheck="false" { "\n" (cx.field(name)) }
         }
     })
 }
@@ -115,12 +129,12 @@ pub(crate) fn select<'a>(
     field(name, label, "", |_| {
         html! {
             select id=(name) name=(name) { @for (value, text) in choices {
-                option value=(value) selected[value == cx.text(name)] { (text) }
+                option value=(value) selected[value == cx.field(name)] { (text) }
             } }
         }
     })
 }
 
 pub(crate) fn checkbox(cx: &Context<'_>, name: &str, label: &str) -> Markup {
-    html! { label.check { input type="checkbox" name=(name) checked[!cx.text(name).is_empty()]; (label) } }
+    html! { label.check { input type="checkbox" name=(name) checked[!cx.field(name).is_empty()]; (label) } }
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use maud::{Markup, html};
+pub(crate) use strandline_admin::units::{byte_rate, duration, size};
 
 /// Stands for a value that is not known.
 pub(crate) const UNKNOWN: &str = "–";
@@ -30,41 +31,19 @@ pub(crate) fn counted(number: impl ToString, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
-pub(crate) fn size(bytes: f64) -> String {
-    let (mut value, mut unit) = (bytes.abs(), "B");
-    for larger in ["KiB", "MiB", "GiB", "TiB", "PiB"] {
-        if value >= 1024.0 {
-            (value, unit) = (value / 1024.0, larger);
-        }
-    }
-    format!("{value:.*} {unit}", usize::from(unit != "B"))
-}
-
-pub(crate) fn byte_rate(bytes: f64) -> String {
-    size(bytes) + "/s"
-}
-
 pub(crate) fn record_rate(records: f64) -> String {
     count(records.abs().ceil()) + "/s"
 }
 
-pub(crate) fn duration(seconds: f64) -> String {
-    match seconds.abs() {
-        days if days >= 172_800.0 => format!("{:.0} days", days / 86_400.0),
-        hours if hours >= 7_200.0 => format!("{:.0} h", hours / 3_600.0),
-        minutes if minutes >= 120.0 => format!("{:.0} min", minutes / 60.0),
-        seconds => format!("{seconds:.0} s"),
-    }
+/// A time in ms since 1970, if it is within the years that have four digits.
+pub(crate) fn rfc3339(ms: i64) -> Option<String> {
+    let ms = u64::try_from(ms).ok().filter(|ms| *ms < TIME_END)?;
+    Some(humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string())
 }
 
 /// A time in ms since 1970.
 pub(crate) fn time(ms: i64) -> Markup {
-    match u64::try_from(ms).ok().filter(|ms| *ms < TIME_END) {
-        Some(ms) => date(
-            &humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string(),
-        ),
-        None => html! { (ms) },
-    }
+    rfc3339(ms).map_or_else(|| html! { (ms) }, |text| date(&text))
 }
 
 /// A time in UTC as RFC 3339 has it. The script shows it in the reader's zone.

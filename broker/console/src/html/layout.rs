@@ -10,7 +10,7 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
-use crate::navigation::{SECTIONS, Section};
+use crate::navigation::{FIND, SECTIONS, Section};
 
 /// Messages may quote what a user has entered.
 const MESSAGE_BYTES_MAX: usize = 1_000;
@@ -23,6 +23,8 @@ pub(crate) struct Page {
     actions: Vec<Markup>,
     body: Markup,
     commands: Vec<Command>,
+    /// Why it does not show all that was asked for.
+    refusal: Option<Error>,
 }
 
 impl Page {
@@ -32,6 +34,10 @@ impl Page {
 
     pub(crate) fn below(self, parent: &str, href: &str) -> Self {
         Self { parent: Some((name(parent), href.to_owned())), ..self }
+    }
+
+    pub(crate) fn refused(self, error: Error) -> Self {
+        Self { refusal: Some(error), ..self }
     }
 
     /// A button beside the title, for those who may use it.
@@ -58,8 +64,9 @@ pub(crate) struct Frame {
 }
 
 pub(crate) fn respond(cx: &Context<'_>, mut frame: Frame, page: Result<Page>) -> Response {
-    let page = page
+    let mut page = page
         .unwrap_or_else(|error| Page::new(title_of(frame.refusal.get_or_insert(error)), html! {}));
+    frame.refusal = frame.refusal.or_else(|| page.refusal.take());
     let body = html! {
         a.skip href="#main" { "Skip to the content" }
         (sidebar(cx, frame.has_session))
@@ -97,6 +104,9 @@ fn sidebar(cx: &Context<'_>, has_session: bool) -> Markup {
     html! {
         header.sidebar {
             (brand())
+            form.find action=(FIND) role="search" aria-label="Cluster" {
+                input type="search" name="q" value=[(cx.path == FIND).then(|| cx.text("q"))] aria-label="Find a topic, group or user" placeholder="Find…" required autocomplete="off" autocapitalize="off" spellcheck="false";
+            }
             nav aria-label="Sections" { @for section in SECTIONS.iter().filter(|section| (section.is_offered)(cx)) {
                 a href=(section.path) aria-current=[is_current(section).then_some("true")] { (section.name) }
             } }

@@ -5,6 +5,7 @@ pub(crate) mod form;
 pub(crate) mod format;
 pub(crate) mod layout;
 pub(crate) mod paging;
+pub(crate) mod table;
 pub(crate) mod widgets;
 
 /// Builds a URL. Names go in the query, because browsers normalize `..` in a path.

@@ -1,4 +1,4 @@
-//! Tables, figures, curves and notices.
+//! Figures, curves and notices.
 
 use maud::{Markup, Render, html};
 
@@ -12,25 +12,6 @@ const COMMAND_BYTES_MAX: usize = 4_000;
 
 /// The longest name that is shown whole, in bytes: that of a topic.
 pub(crate) const NAME_MAX: usize = 249;
-
-/// A table that scrolls sideways on a small screen. Columns of numbers begin with `#`, and their
-/// cells have the class `n`.
-pub(crate) fn table(
-    label: &str,
-    columns: &[&str],
-    rows: impl IntoIterator<Item = Markup>,
-) -> Markup {
-    html! {
-        div.table role="region" aria-label=(label) tabindex="0" {
-            table {
-                thead { tr { @for column in columns {
-                    th.n[column.starts_with('#')] scope="col" { (column.trim_start_matches('#')) }
-                } } }
-                tbody { @for row in rows { tr { (row) } } }
-            }
-        }
-    }
-}
 
 /// A part that the script refreshes.
 pub(crate) fn live(content: impl Render) -> Markup {

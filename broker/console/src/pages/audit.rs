@@ -12,7 +12,8 @@ use crate::html::form::{filter, input};
 use crate::html::format::date;
 use crate::html::layout::Page;
 use crate::html::paging;
-use crate::html::widgets::{badge, empty, live, table};
+use crate::html::table::table;
+use crate::html::widgets::{badge, empty, live};
 use crate::usage::Question;
 
 #[derive(Debug, Default, Deserialize)]

@@ -15,8 +15,9 @@ use crate::html::form::{confirmation, form};
 use crate::html::format::{UNKNOWN, count, joined, or_unknown, size};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{badge, empty, live, notice, table};
+use crate::html::widgets::{badge, empty, live, notice};
 
 const PAGE: &str = "/console/cluster";
 
@@ -70,7 +71,13 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
         @if shown.is_empty() { (empty("No replicas are moving", "Replicas move when a broker is added or drained.")) }
         @else { (table("Moves", &["Partition", "From brokers", "To brokers", "Copied", "Reason"], moving)) (pager) }
     });
-    let page = Page::new("Cluster", body).action(true, "Upgrade", "/console/cluster/upgrade");
+    let page = Page::new("Cluster", body)
+        .action(
+            cx.may_operate(Operation::DescribeConfigs),
+            "Broker settings",
+            "/console/cluster/settings",
+        )
+        .action(true, "Upgrade", "/console/cluster/upgrade");
     Ok(page.command(cx.admin_command("cluster status")).command(cx.admin_command("cluster moves")))
 }
 

@@ -1,12 +1,12 @@
 //! The configs of a topic, with their defaults and sources.
 
 use maud::{Markup, html};
-use strandline_admin::configs::{self, TOPIC};
+use strandline_admin::configs::{self, Owner};
 use strandline_admin::topics::{self, SET_ON_TOPIC};
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult as Config;
 use strandline_security::{Operation, Resource};
 use strandline_settings::registry::topic_setting;
-use strandline_settings::{Unit, humane_bytes, humane_milliseconds};
+use strandline_settings::{Setting, Unit, humane_bytes, humane_milliseconds};
 
 use super::topic::{address, tabbed};
 use crate::command::Command;
@@ -16,12 +16,17 @@ use crate::error::{Error, Result};
 use crate::html::form::{checkbox, form, input};
 use crate::html::format::{UNKNOWN, clip};
 use crate::html::layout::Page;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{badge, figures, table};
+use crate::html::widgets::{badge, figures};
+
+fn shown(setting: &str, value: Option<&str>) -> String {
+    humane(topic_setting(setting), value)
+}
 
 /// A value with the unit of its setting.
-fn shown(setting: &str, value: Option<&str>) -> String {
-    let unit = topic_setting(setting).map(|setting| setting.unit);
+pub(super) fn humane(setting: Option<&Setting>, value: Option<&str>) -> String {
+    let unit = setting.map(|setting| setting.unit);
     match (unit, value.and_then(|value| value.parse::<i64>().ok())) {
         (Some(Unit::Bytes | Unit::Milliseconds), Some(i64::MAX)) => "no limit".to_owned(),
         (Some(Unit::Bytes), Some(bytes @ 1..)) => humane_bytes(bytes),
@@ -46,14 +51,12 @@ fn default(config: &Config) -> String {
     }
 }
 
-fn source(config: &Config) -> Markup {
-    // Kafka's numbers.
+pub(super) fn source(config: &Config) -> Markup {
+    let name = configs::source_name(config.config_source);
     match config.config_source {
-        SET_ON_TOPIC => badge("good", "this topic"),
-        2 => badge("plain", "this broker"),
-        3 => badge("plain", "all brokers"),
-        4 => badge("plain", "the broker's settings"),
-        _ => html! { span.muted { "default" } },
+        SET_ON_TOPIC => badge("good", name),
+        2..=4 => badge("plain", name),
+        _ => html! { span.muted { (name) } },
     }
 }
 
@@ -65,7 +68,7 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
         th scope="row" { a href=(url("/console/topic/config", &[("topic", topic), ("config", &config.name)])) { (config.name) } }
         td { code { (shown(&config.name, config.value.as_deref())) } } td { code { (default(config)) } } td { (source(config)) }
     });
-    let body = table("Configs", &["Config", "Value", "Default", "Source"], rows);
+    let body = table("Configs", &["Config", "Value", "~Default", "~Source"], rows);
     Ok(tabbed(cx, &body).command(cx.command("topic describe").argument(topic)))
 }
 
@@ -101,8 +104,8 @@ pub(super) async fn edit(cx: &Context<'_>) -> Result<Page> {
 
 pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
     let (topic, config) = (cx.required("topic")?, cx.required("config")?);
-    let value = topics::config(&format!("{config}={}", cx.text("value").trim()))?.1;
-    let change = configs::change(config, cx.text("unset").is_empty().then_some(value));
-    configs::alter(&cx.client, TOPIC, topic, vec![change], false, config).await?;
+    let value = cx.text("unset").is_empty().then(|| cx.text("value").trim().to_owned());
+    configs::alter_humane(&cx.client, Owner::Topic(topic), [(config.to_owned(), value)], false)
+        .await?;
     Ok(Done::new(address(cx, "/configs"), format!("Changed {config}."), alteration(cx)))
 }

@@ -8,7 +8,8 @@ use crate::error::Result;
 use crate::html::format::time;
 use crate::html::layout::Page;
 use crate::html::paging;
-use crate::html::widgets::{badge, empty, live, table};
+use crate::html::table::table;
+use crate::html::widgets::{badge, empty, live};
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     let mut erasures = cx.api().all(ListErasures::default()).await?;

@@ -1,24 +1,25 @@
-//! Groups of all kinds: their members and their lag.
+//! A group of any kind: its lag and its members.
 
 use std::time::Duration;
 
-use futures::future::join_all;
 use maud::{Markup, html};
-use strandline_admin::groups::{self, Kind, Listed, Listing, Member};
-use strandline_admin::offsets::{self, Position};
+use strandline_admin::groups::{self, Kind, Listing, Member};
+use strandline_admin::lag::{self, Position};
+use strandline_admin_api::types::ListGroupLags;
 use strandline_security::{Operation, Resource};
 
+use super::{group_diagnosis, group_list};
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
-use crate::history::Series;
-use crate::html::form::{confirmation, filter, input};
-use crate::html::format::{clip, count, joined, or_unknown};
+use crate::html::form::deletion;
+use crate::html::format::{UNKNOWN, clip, count, duration, joined, or_unknown};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::{Key, Sorting, table};
 use crate::html::url;
 use crate::html::widgets::{
-    NAME_MAX, badge, curve, empty, figures, live, name, notice, table, tabs, topic_link,
+    NAME_MAX, badge, curve, empty, figures, live, name, notice, tabs, topic_link,
 };
 
 /// The groups of a broker that takes longer to respond are left out of the page.
@@ -26,6 +27,10 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn all(cx: &Context<'_>) -> Result<Listing> {
     Ok(groups::list(&cx.client, RESPONSE_TIMEOUT).await?)
+}
+
+pub(super) fn silent_brokers(listing: &Listing) -> Markup {
+    html! { @for (broker, _) in &listing.silent { (notice("warn", format!("Broker {broker} does not respond, so its groups are missing here."))) } }
 }
 
 /// The parameter `group`. Its id may be empty.
@@ -37,7 +42,7 @@ pub(super) fn address(page: &str, group: &str) -> String {
     url(&format!("/console/group{page}"), &[("group", group)])
 }
 
-fn state(text: &str) -> Markup {
+pub(super) fn state(text: &str) -> Markup {
     badge(
         match text {
             "Stable" => "good",
@@ -48,99 +53,84 @@ fn state(text: &str) -> Markup {
     )
 }
 
-/// The total lag of a group and its history. Each user has a separate history, because users may
-/// see different topics.
-fn total(cx: &Context<'_>, group: &str, positions: Option<&[Position]>) -> (Option<i64>, Series) {
-    let lag = positions
-        .and_then(|all| all.iter().try_fold(0_i64, |sum, at| Some(sum.saturating_add(at.lag()?))));
-    let key = ("lag", &cx.user.tenant, &cx.user.principal, group);
-    (lag, cx.console.history.record(key, lag.map(|lag| lag as f64)))
-}
-
-async fn positions_of(cx: &Context<'_>, group: &Listed) -> Option<Vec<Position>> {
-    tokio::time::timeout(RESPONSE_TIMEOUT, offsets::positions(&cx.client, &group.id, group.kind))
-        .await
-        .ok()?
-        .ok()
-}
-
-pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
-    let Listing { mut groups, silent } = all(cx).await?;
-    let has_any = !groups.is_empty();
-    groups.retain(|group| group.id.contains(cx.text("q")));
-    let (shown, pager) = paging::page(cx, &groups, |group| group.id.len())?;
-    let asking: Vec<_> = shown.iter().map(|group| positions_of(cx, group)).collect();
-    let positions = join_all(asking).await;
-    let rows = shown.iter().zip(&positions).map(|(group, positions)| {
-        let (lag, trend) = total(cx, &group.id, positions.as_deref());
-        html! {
-            th scope="row" { a href=(address("", &group.id)) { (name(&group.id)) } } td { (group.kind.name()) } td { (state(&group.state)) }
-            td.n { (or_unknown(positions.as_ref().map(Vec::len), count)) } td.n { (or_unknown(lag, count)) } td { (curve(&trend, count)) }
-        }
-    });
-    let list = html! {
-        @for (broker, _) in &silent { (notice("warn", format!("Broker {broker} does not respond, so its groups are missing here."))) }
-        @if !has_any { (empty("No groups", "A group appears here when a consumer joins it, if you have permission to describe it.")) }
-        @else if shown.is_empty() { (empty("No group matches the filter", "Try a shorter part of the id.")) }
-        @else { (table("Groups", &["Group", "Type", "State", "#Partitions", "#Lag", "Trend"], rows)) (pager) }
-    };
-    let body = html! { @if has_any { (filter(cx, &[], input(cx, "q", "Id contains", ""), "Filter")) } (live(list)) };
-    Ok(Page::new("Groups", body).command(cx.command("group list")))
-}
-
 pub(super) async fn describe(cx: &Context<'_>) -> Result<Page> {
     let group = id(cx)?;
     let described = groups::describe(&cx.client, group).await?;
-    let positions = offsets::positions(&cx.client, group, described.kind).await?;
-    let (lag, trend) = total(cx, group, Some(&positions));
-    let shows_members = cx.text("view") == "members";
-    let views = [
-        ("Lag", address("", group), !shows_members),
-        ("Members", address("", group) + "&view=members", shows_members),
-    ];
-    let body = live(html! {
-        (figures([
-            ("Lag", html! { (or_unknown(lag, count)) (curve(&trend, count)) }),
-            ("State", html! { (described.state) }),
-            ("Type", html! { (described.kind.name()) small { (clip(&described.protocol, 40)) } }),
-            ("Members", html! { (count(described.members.len())) }),
-        ]))
-        (tabs("Group", views))
-        @if shows_members { (members(cx, &described.members, described.kind)?) } @else { (lags(cx, group, &positions, described.kind)?) }
-    });
+    let positions = async {
+        let mut positions = lag::positions(&cx.client, group, &described).await?;
+        lag::add_times(&cx.client, &mut positions).await?;
+        Ok(positions)
+    };
+    let request = ListGroupLags { group: Some(group.to_owned()), ..Default::default() };
+    let (mut positions, (rates, _)) = tokio::try_join!(positions, group_list::lags(cx, request))?;
+    let (lag, now_ms) = (lag::total(&positions), cx.console.options.clock.unix_millis());
+    // Each user has a separate history, because users may see different topics.
+    let key = ("lag", &cx.user.tenant, &cx.user.principal, group, "");
+    let trend = cx.console.history.record(key, lag.map(|lag| lag as f64));
+    let outlook = rates.first().filter(|_| lag != Some(0)).map(group_list::outlook);
+    let topic = positions.first().map(|first| first.topic.clone()).unwrap_or_default();
+    let figures = figures([
+        ("Lag", html! { (or_unknown(lag, count)) (curve(&trend, count)) }),
+        ("Time behind", html! { (or_unknown(lag::total_seconds(&positions, now_ms), duration)) }),
+        ("Zero in", html! { (outlook.as_deref().unwrap_or(UNKNOWN)) }),
+        ("State", html! { (described.state) }),
+        ("Type", html! { (described.kind.name()) small { (clip(&described.protocol, 40)) } }),
+        ("Members", html! { (count(described.members.len())) }),
+    ]);
+    let describing = cx.command("group describe");
+    let (shown, view, command) = match cx.text("view") {
+        "members" => ("members", members(cx, &described.members, described.kind)?, describing),
+        "diagnosis" => (
+            "diagnosis",
+            group_diagnosis::view(cx, group).await?,
+            cx.admin_command("group explain"),
+        ),
+        _ => ("", lags(cx, group, &mut positions, described.kind)?, describing),
+    };
+    let views = [("Lag", ""), ("Members", "members"), ("Why is it slow?", "diagnosis")].map(
+        |(text, view)| {
+            (text, url("/console/group", &[("group", group), ("view", view)]), view == shown)
+        },
+    );
     let may = |operation| cx.may(operation, Resource::group(group));
-    let topic = positions.first().map_or("", |first| &first.topic);
-    Ok(Page::new(group, body)
+    Ok(Page::new(group, live(html! { (figures) (tabs("Group", views)) (view) }))
         .below("Groups", "/console/groups")
         .action(
             may(Operation::Read),
             "Reset offsets",
-            &url("/console/group/reset", &[("group", group), ("topic", topic)]),
+            &url("/console/group/reset", &[("group", group), ("topic", &topic)]),
         )
         .action(may(Operation::Delete), "Delete", &address("/delete", group))
-        .command(cx.command("group describe").argument(group)))
+        .command(command.argument(group)))
 }
 
-fn lags(cx: &Context<'_>, group: &str, positions: &[Position], kind: Kind) -> Result<Markup> {
+fn lags(cx: &Context<'_>, group: &str, positions: &mut [Position], kind: Kind) -> Result<Markup> {
     if positions.is_empty() {
         return Ok(empty(
             "No offsets",
             "Offsets appear when a member has consumed records, or after a reset.",
         ));
     }
+    let offset = if kind == Kind::Share { "~#Start offset" } else { "~#Committed" };
+    let columns = ["^Topic", "#Partition", offset, "~#End", "^#Lag", "^#Behind", "~Trend"];
+    let (sorting, now_ms) = (Sorting::new(cx, &columns), cx.console.options.clock.unix_millis());
+    sorting.sort(positions, |at, column| match column {
+        "Lag" => Key::Number(at.lag()),
+        "Behind" => Key::fraction(at.lag_seconds(now_ms)),
+        _ => Key::Text(&at.topic),
+    });
     let (shown, pager) = paging::page(cx, positions, |at| at.topic.len())?;
     let rows = shown.iter().map(|at| {
         let key = (&cx.user.tenant, group, &at.topic, at.partition);
         let trend = cx.console.history.record(key, at.lag().map(|lag| lag as f64));
         html! {
-            th scope="row" { (topic_link(&at.topic)) } td.n { (at.partition) } td.n { (count(at.offset)) }
-            td.n { (or_unknown(at.end, count)) } td.n { (or_unknown(at.lag(), count)) } td { (curve(&trend, count)) }
+            th scope="row" { (topic_link(&at.topic)) } td.n { (at.partition) }
+            td.n { @if let Some(offset) = at.offset { (count(offset)) } @else { span.muted { "never" } } }
+            td.n { (or_unknown(at.end, count)) } td.n { (or_unknown(at.lag(), count)) }
+            td.n { (or_unknown(at.lag_seconds(now_ms), duration)) } td { (curve(&trend, count)) }
         }
     });
-    let offset = if kind == Kind::Share { "#Start offset" } else { "#Committed" };
-    Ok(
-        html! { (table("Lag by partition", &["Topic", "#Partition", offset, "#End", "#Lag", "Trend"], rows)) (pager) },
-    )
+    Ok(html! { (sorting.table("Lag by partition", rows)) (pager) })
 }
 
 fn members(cx: &Context<'_>, members: &[Member], kind: Kind) -> Result<Markup> {
@@ -167,18 +157,18 @@ fn members(cx: &Context<'_>, members: &[Member], kind: Kind) -> Result<Markup> {
     let (shown, pager) = paging::page(cx, &all, |row| row.iter().map(String::len).sum())?;
     let rows = shown.iter().map(|[id, client, host, assigned]| html! { th scope="row" { (id) } td { (client) } td { (host) } td.text { (assigned) } });
     let assigned = if kind == Kind::Streams { "Tasks by subtopology" } else { "Partitions" };
-    Ok(html! { (table("Members", &["Member", "Client", "Host", assigned], rows)) (pager) })
+    Ok(html! { (table("Members", &["~Member", "Client", "~Host", assigned], rows)) (pager) })
 }
 
 pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let group = id(cx)?;
     let text = html! { "This deletes " strong { (name(group)) } " with its offsets. It must have no members." };
-    let page = Page::new("Delete group", confirmation(cx, &["group"], text, "Delete group"));
+    let page = Page::new("Delete group", deletion(cx, &["group"], text, "Delete group"));
     Ok(page.below(group, &address("", group)).command(cx.command("group delete").argument(group)))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    let group = id(cx)?;
+    let group = cx.confirmed("group")?;
     groups::delete(&cx.client, group).await?;
     Ok(Done::new(
         "/console/groups",

@@ -13,12 +13,13 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
-use crate::html::form::{checkbox, confirmation, form, input, secret_lines};
+use crate::html::form::{self, checkbox, form, input, secret_lines};
 use crate::html::format::{clip, count, or_unknown};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{badge, empty, live, name, notice, table, topic_link};
+use crate::html::widgets::{badge, empty, live, name, notice, topic_link};
 
 const LIST: &str = "/console/links";
 
@@ -143,13 +144,15 @@ fn deletion(cx: &Context<'_>) -> Command {
 
 pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let text = html! { strong { (name(cx.required("name")?)) } " will stop copying. Its topics stay read-only until you run strandline link promote." };
-    Ok(Page::new("Delete link", confirmation(cx, &["name", "tenant"], text, "Delete link"))
+    Ok(Page::new("Delete link", form::deletion(cx, &["name", "tenant"], text, "Delete link"))
         .below("Links", LIST)
         .command(deletion(cx)))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    cx.api().call(DeleteLink { name: cx.required("name")?.to_owned(), tenant: tenant(cx) }).await?;
+    cx.api()
+        .call(DeleteLink { name: cx.confirmed("name")?.to_owned(), tenant: tenant(cx) })
+        .await?;
     Ok(Done::new(LIST, format!("Deleted the link {}.", cx.text("name")), deletion(cx)))
 }
 

@@ -2,39 +2,51 @@
 //! [`SECTIONS`](crate::navigation::SECTIONS), and arms in [`page`] and [`change`].
 
 mod audit;
+mod clients;
 mod cluster;
 mod configs;
 mod erasures;
+mod export;
+mod find;
+mod group_diagnosis;
+mod group_list;
 mod groups;
 mod links;
 mod overview;
 mod plans;
 mod produce;
+mod produce_again;
 mod quotas;
 mod record;
+mod record_query;
 mod records;
 mod reset;
 mod rules;
 mod schemas;
+mod settings;
 mod tenant;
 mod tenant_usage;
 mod tenants;
 mod tier;
 mod topic;
+mod topic_actions;
 mod topics;
 mod users;
 
 use futures::FutureExt as _;
 
+pub(crate) use self::export::{EXPORT, export};
 pub(crate) use self::record::{DOWNLOAD, download};
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
 use crate::html::layout::Page;
+use crate::navigation::FIND;
 
 pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
     let page = match cx.path {
         "/" => overview::page(cx).boxed(),
+        FIND => find::page(cx).boxed(),
         "/console/topics" => topics::list(cx).boxed(),
         "/console/topics/new" => return topics::new(cx),
         "/console/topic" => topic::partitions(cx).boxed(),
@@ -44,8 +56,13 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/topic/config" => configs::edit(cx).boxed(),
         "/console/topic/records" => records::page(cx).boxed(),
         "/console/topic/record" => record::page(cx).boxed(),
-        "/console/topic/produce" => return produce::page(cx),
-        "/console/groups" => groups::list(cx).boxed(),
+        "/console/topic/produce" => produce::page(cx).boxed(),
+        "/console/topic/consumers" => group_list::of_topic(cx).boxed(),
+        "/console/topic/clone" => return topic_actions::clone_form(cx),
+        "/console/topic/empty" => topic_actions::empty_form(cx).boxed(),
+        "/console/topics/undelete" => return topic_actions::undelete_form(cx),
+        "/console/clients" => clients::list(cx).boxed(),
+        "/console/groups" => group_list::list(cx).boxed(),
         "/console/group" => groups::describe(cx).boxed(),
         "/console/group/delete" => return groups::delete_form(cx),
         "/console/group/reset" => reset::page(cx).boxed(),
@@ -78,6 +95,8 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/cluster" => cluster::page(cx).boxed(),
         "/console/cluster/drain" => return cluster::drain_form(cx),
         "/console/cluster/upgrade" => cluster::upgrade_form(cx).boxed(),
+        "/console/cluster/settings" => settings::list(cx).boxed(),
+        "/console/cluster/setting" => settings::edit(cx).boxed(),
         "/console/tier" => tier::cost(cx).boxed(),
         "/console/tier/objects" => tier::objects(cx).boxed(),
         "/console/tier/restore-points" => tier::restore_points(cx).boxed(),
@@ -100,6 +119,10 @@ pub(crate) async fn change(cx: &Context<'_>) -> Result<Done> {
         "/console/topic/delete" => topic::delete(cx).boxed(),
         "/console/topic/config" => configs::alter(cx).boxed(),
         "/console/topic/produce" => produce::send(cx).boxed(),
+        "/console/topic/clone" => topic_actions::clone(cx).boxed(),
+        "/console/topic/empty" => topic_actions::empty(cx).boxed(),
+        "/console/topics/undelete" => topic_actions::undelete(cx).boxed(),
+        "/console/cluster/setting" => settings::alter(cx).boxed(),
         "/console/group/delete" => groups::delete(cx).boxed(),
         "/console/group/reset" => reset::execute(cx).boxed(),
         "/console/users/new" => users::create(cx).boxed(),

@@ -12,7 +12,8 @@ use crate::error::Result;
 use crate::html::format::{byte_rate, clip, count, duration, joined, or_unknown, size};
 use crate::html::layout::Page;
 use crate::html::paging;
-use crate::html::widgets::{curve, empty, figures, live, notice, table};
+use crate::html::table::table;
+use crate::html::widgets::{curve, empty, figures, live, notice};
 use crate::usage::{Question, Usage};
 
 /// Warnings that are shown, of all brokers together.

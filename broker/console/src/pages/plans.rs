@@ -11,10 +11,10 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
-use crate::html::form::{confirmation, form, input, textarea};
+use crate::html::form::{deletion, form, input, textarea};
 use crate::html::format::{count, counted, or_unknown};
 use crate::html::layout::Page;
-use crate::html::widgets::table;
+use crate::html::table::table;
 use crate::html::{paging, url};
 
 const LIST: &str = "/console/plans";
@@ -98,11 +98,11 @@ pub(super) async fn set(cx: &Context<'_>) -> Result<Done> {
 
 pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let text = html! { "This deletes " strong { (cx.required("name")?) } ", unless a tenant has it. A built-in plan gets its original values back." };
-    let page = Page::new("Delete plan", confirmation(cx, &["name"], text, "Delete plan"));
+    let page = Page::new("Delete plan", deletion(cx, &["name"], text, "Delete plan"));
     Ok(page.below("Plans", LIST).command(command(cx, "delete")))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    cx.api().call(DeletePlan { name: cx.required("name")?.to_owned() }).await?;
+    cx.api().call(DeletePlan { name: cx.confirmed("name")?.to_owned() }).await?;
     Ok(Done::new(LIST, "Deleted your settings for the plan.", command(cx, "delete")))
 }

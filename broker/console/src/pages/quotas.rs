@@ -12,8 +12,9 @@ use crate::html::form::{confirmation, form, input, select};
 use crate::html::format::{byte_rate, or_unknown};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{empty, name, table};
+use crate::html::widgets::{empty, name};
 
 const LIST: &str = "/console/quotas";
 

@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::html::form::{confirmation, filter, input};
 use crate::html::format::{count, counted, or_unknown};
 use crate::html::layout::Page;
-use crate::html::widgets::table;
+use crate::html::table::table;
 
 /// Partitions whose changes are listed.
 const LISTED_MAX: usize = 300;
@@ -46,7 +46,7 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
     let group = id(cx)?;
     let fields = html! {
         (input(cx, "topic", "Topic", ""))
-        (input(cx, "to", "Reset to", "earliest, latest, an offset, @1h, or @ followed by a UTC date"))
+        (input(cx, "to", "Reset to", "earliest, latest, an offset, @1h, or @ followed by a date"))
     };
     let preview = match cx.text("to").is_empty() {
         true => {

@@ -14,8 +14,9 @@ use crate::error::{Error, Result};
 use crate::html::form::{confirmation, filter, form, input, select};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{badge, empty, name, table};
+use crate::html::widgets::{badge, empty, name};
 
 const LIST: &str = "/console/rules";
 

@@ -9,7 +9,8 @@ use crate::error::Result;
 use crate::html::form::{filter, input};
 use crate::html::format::{clip, time};
 use crate::html::layout::Page;
-use crate::html::widgets::{badge, copy_button, empty, figures, name, table};
+use crate::html::table::table;
+use crate::html::widgets::{badge, copy_button, empty, figures, name};
 use crate::html::{paging, url};
 
 const LIST: &str = "/console/schemas";

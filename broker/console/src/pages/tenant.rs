@@ -17,11 +17,12 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
-use crate::html::form::{confirmation, form, input, password, select, textarea};
+use crate::html::form::{confirmation, deletion, form, input, password, select, textarea};
 use crate::html::format::{count, or_unknown, size};
 use crate::html::layout::Page;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{badge, figures, table};
+use crate::html::widgets::{badge, figures};
 
 pub(super) const LIMITS_HINT: &str =
     "One NAME=VALUE per line, such as topics=10 or produce.rate=5MiB.";
@@ -205,12 +206,12 @@ pub(super) async fn resume(cx: &Context<'_>) -> Result<Done> {
 pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let text = html! { "This deletes " strong { (cx.required("tenant")?) } " with its users, groups and topics, and erases its records from \
     all disks, clones and backups. It cannot be undone." };
-    let form = confirmation(cx, &["tenant"], text, "Delete tenant");
+    let form = deletion(cx, &["tenant"], text, "Delete tenant");
     form_page(cx, "Delete tenant", form, command(cx, "delete"))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    let tenant = cx.required("tenant")?;
+    let tenant = cx.confirmed("tenant")?;
     cx.api().call(DeleteTenant { tenant: tenant.to_owned() }).await?;
     let text = format!("Deleted {tenant}. The erasure of its records has begun.");
     Ok(Done::new("/console/erasures", text, command(cx, "delete")))

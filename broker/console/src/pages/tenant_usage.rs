@@ -9,7 +9,8 @@ use crate::error::{Error, Result};
 use crate::html::form::{filter, input, select};
 use crate::html::format::{count, size, time};
 use crate::html::layout::Page;
-use crate::html::widgets::{empty, name, table};
+use crate::html::table::table;
+use crate::html::widgets::{empty, name};
 use crate::html::{paging, url};
 
 pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {

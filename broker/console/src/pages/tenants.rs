@@ -10,8 +10,9 @@ use crate::error::Result;
 use crate::html::format::{count, size};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{NAME_MAX, empty, live, name, table};
+use crate::html::widgets::{NAME_MAX, empty, live, name};
 
 pub(super) const LIST: &str = "/console/tenants";
 

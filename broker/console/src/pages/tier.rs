@@ -14,7 +14,8 @@ use crate::html::format::{count, date, size};
 use crate::html::layout::Page;
 use crate::html::paging;
 use crate::html::paging::ROWS_MAX;
-use crate::html::widgets::{empty, figures, table, tabs};
+use crate::html::table::table;
+use crate::html::widgets::{empty, figures, tabs};
 
 fn tabbed(cx: &Context<'_>, body: &Markup, command: Command) -> Page {
     let all = [

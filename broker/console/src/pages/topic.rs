@@ -15,12 +15,13 @@ use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
 use crate::history::Series;
-use crate::html::form::{confirmation, form, input};
+use crate::html::form::{self, form, input};
 use crate::html::format::{count, or_unknown, record_rate, size};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{badge, curve, figures, live, table, tabs};
+use crate::html::widgets::{badge, curve, figures, live, tabs};
 use crate::usage::Replica;
 
 /// By partition and broker.
@@ -108,6 +109,7 @@ pub(super) fn tabbed(cx: &Context<'_>, body: &Markup) -> Page {
     let all = [
         ("Partitions", "", Operation::Describe),
         ("Records", "/records", Operation::Read),
+        ("Consumers", "/consumers", Operation::Describe),
         ("Configs", "/configs", Operation::DescribeConfigs),
     ];
     let offered = all.into_iter().filter(|(.., operation)| may(*operation));
@@ -118,6 +120,12 @@ pub(super) fn tabbed(cx: &Context<'_>, body: &Markup) -> Page {
         .below("Topics", "/console/topics")
         .action(may(Operation::Write), "Produce", &address(cx, "/produce"))
         .action(may(Operation::Alter), "Add partitions", &address(cx, "/partitions"))
+        .action(
+            may(Operation::Read) && cx.may(Operation::Alter, Resource::CLUSTER),
+            "Clone",
+            &address(cx, "/clone"),
+        )
+        .action(may(Operation::Delete), "Empty", &address(cx, "/empty"))
         .action(may(Operation::Delete), "Delete", &address(cx, "/delete"))
 }
 
@@ -128,7 +136,8 @@ pub(super) async fn partitions(cx: &Context<'_>) -> Result<Page> {
     let summary = Summary::new(cx, &topic, &replicas);
     let (shown, pager) = paging::page(cx, &topic.partitions, |_| 0)?;
     let rows = shown.iter().map(|partition| row(partition, &replicas));
-    let columns = ["Partition", "Leader", "Replicas", "#Start", "#End", "#Local", "#In the bucket"];
+    let columns =
+        ["Partition", "~Leader", "Replicas", "~#Start", "#End", "#Local", "~#In the bucket"];
     let body = live(html! {
         (figures([
             ("Records", html! { (or_unknown(summary.records, count)) }),
@@ -199,12 +208,12 @@ fn deletion(cx: &Context<'_>) -> Command {
 pub(super) async fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let id = describe(cx).await?.topic_id;
     let text = html! { "This deletes " strong { (cx.text("topic")) } " with all its records." input type="hidden" name="id" value=(id); };
-    let page = Page::new("Delete topic", confirmation(cx, &["topic"], text, "Delete topic"));
+    let page = Page::new("Delete topic", form::deletion(cx, &["topic"], text, "Delete topic"));
     Ok(page.below(cx.text("topic"), &address(cx, "")).command(deletion(cx)))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
     describe(cx).await?;
-    topics::delete(&cx.client, cx.text("topic")).await?;
+    topics::delete(&cx.client, cx.confirmed("topic")?).await?;
     Ok(Done::new("/console/topics", format!("Deleted {}.", cx.text("topic")), deletion(cx)))
 }

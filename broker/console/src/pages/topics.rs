@@ -1,5 +1,7 @@
 //! The list of topics, and new ones.
 
+use std::collections::HashMap;
+
 use maud::html;
 use strandline_admin::topics;
 use strandline_protocol::messages::MetadataRequest;
@@ -16,8 +18,20 @@ use crate::html::form::{filter, form, input, textarea};
 use crate::html::format::{count, or_unknown, record_rate, size};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::{Key, Sorting};
 use crate::html::url;
-use crate::html::widgets::{empty, live, table, topic_link};
+use crate::html::widgets::{empty, live, topic_link};
+
+const COLUMNS: [&str; 8] = [
+    "^Topic",
+    "~State",
+    "^~#Partitions",
+    "~#Replicas",
+    "^#Records",
+    "~#Rate",
+    "^#Local",
+    "^~#In the bucket",
+];
 
 /// The topics that the user may describe, in any order.
 pub(super) async fn all(cx: &Context<'_>) -> Result<Vec<MetadataResponseTopic>> {
@@ -27,14 +41,32 @@ pub(super) async fn all(cx: &Context<'_>) -> Result<Vec<MetadataResponseTopic>> 
     Ok(cx.client.request(&request).await?.topics)
 }
 
-fn name_of(topic: &MetadataResponseTopic) -> &str {
+pub(super) fn name_of(topic: &MetadataResponseTopic) -> &str {
     topic.name.as_deref().unwrap_or_default()
 }
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
-    let (all, wanted) = (all(cx).await?, cx.text("q"));
-    let mut topics: Vec<_> = all.iter().filter(|topic| name_of(topic).contains(wanted)).collect();
+    let (all, sorting) = (all(cx).await?, Sorting::new(cx, &COLUMNS));
+    let mut topics: Vec<_> = all.iter().filter(|topic| cx.matches(name_of(topic))).collect();
     topics.sort_unstable_by_key(|topic| name_of(topic));
+    let sizes = match sorting.by {
+        "Topic" | "Partitions" => HashMap::new(),
+        _ => cx.console.options.usages.sizes().await,
+    };
+    let size_of =
+        |topic: &MetadataResponseTopic| sizes.get(&topic.topic_id.0).copied().unwrap_or_default();
+    let mut topics: Vec<_> = topics.into_iter().map(|topic| (topic, size_of(topic))).collect();
+    sorting.sort(
+        &mut topics,
+        |(topic, [records, local_bytes, tiered_bytes]), column| match column {
+            "Partitions" => Key::number(topic.partitions.len()),
+            "Records" => Key::number(*records),
+            "Local" => Key::number(*local_bytes),
+            "In the bucket" => Key::number(*tiered_bytes),
+            _ => Key::Text(name_of(topic)),
+        },
+    );
+    let topics: Vec<_> = topics.into_iter().map(|(topic, _)| topic).collect();
     let (shown, pager) = paging::page(cx, &topics, |topic| name_of(topic).len())?;
     let ids: Vec<_> = shown.iter().map(|topic| topic.topic_id).collect();
     let replicas = cx.console.options.usages.replicas(&ids).await;
@@ -49,16 +81,6 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
             td.n { (or_unknown(summary.local_bytes, size)) } td.n { (or_unknown(summary.tiered_bytes, size)) }
         }
     });
-    let columns = [
-        "Topic",
-        "State",
-        "#Partitions",
-        "#Replicas",
-        "#Records",
-        "#Rate",
-        "#Local",
-        "#In the bucket",
-    ];
     let may_create = cx.may(Operation::Create, Resource::CLUSTER)
         || cx.console.options.authorizer.check_any(
             cx.user.caller(),
@@ -75,14 +97,19 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
                  ACL.",
         ),
         (_, true) => empty("No topic matches the filter", "Try a shorter part of the name."),
-        _ => html! { (table("Topics", &columns, rows)) (pager) },
+        _ => html! { (sorting.table("Topics", rows)) (pager) },
     };
-    let body = html! { @if !all.is_empty() { (filter(cx, &[], input(cx, "q", "Name contains", ""), "Filter")) } (live(list)) };
-    let command = cx.command("topic list");
+    let body = html! { @if !all.is_empty() { (filter(cx, &Sorting::PARAMETERS, input(cx, "q", "Name contains", ""), "Filter")) } (live(list)) };
+    let (command, wanted) = (cx.command("topic list"), cx.text("q").trim());
     let command =
         if wanted.is_empty() { command } else { command.argument(&format!("*{wanted}*")) };
     Ok(Page::new("Topics", body)
         .action(may_create, "Create topic", "/console/topics/new")
+        .action(
+            may_create && cx.may(Operation::Alter, Resource::CLUSTER),
+            "Undelete",
+            "/console/topics/undelete",
+        )
         .command(command))
 }
 

@@ -10,18 +10,19 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::done::Done;
 use crate::error::{Error, Result};
-use crate::html::form::{confirmation, filter, form, input, password};
+use crate::html::form::{deletion, filter, form, input, password};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::table::table;
 use crate::html::url;
-use crate::html::widgets::{empty, name, table};
+use crate::html::widgets::{empty, name};
 
 const LIST: &str = "/console/users";
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     let mut all = users::list(&cx.client).await?;
     let (has_any, may_change) = (!all.is_empty(), cx.may(Operation::Alter, Resource::CLUSTER));
-    all.retain(|user| user.name.contains(cx.text("q")));
+    all.retain(|user| cx.matches(&user.name));
     let (shown, pager) = paging::page(cx, &all, |user| 2 * user.name.len())?;
     let rows = shown.iter().map(|user| {
         let link = |path, text| html! { a href=(url(path, &[("name", &user.name)])) { (text) } };
@@ -109,12 +110,12 @@ pub(super) async fn rotate(cx: &Context<'_>) -> Result<Done> {
 pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let text = html! { strong { (name(cx.required("name")?)) } " will no longer be able to log in, and the user's connections are closed. The \
     user's ACLs are kept, and apply to a new user of that name." };
-    let page = Page::new("Delete user", confirmation(cx, &["name"], text, "Delete user"));
+    let page = Page::new("Delete user", deletion(cx, &["name"], text, "Delete user"));
     Ok(page.below("Users", LIST).command(command(cx, "delete")))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    let user = cx.required("name")?;
+    let user = cx.confirmed("name")?;
     users::delete(&cx.client, user).await?;
     let left = users::orphaned_acls(&cx.client, user).await;
     Ok(Done::new(LIST, followed_by(format!("Deleted {user}."), left), command(cx, "delete")))

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use strandline_admin::groups::{self, Kind};
+use strandline_admin::lag;
 use strandline_admin::offsets::{self, Target};
 use strandline_admin_api::types::{
     DeleteGroup, GetGroup, Group, GroupKind, GroupOffset, GroupSummary, ListGroupOffsets,
@@ -61,8 +62,8 @@ pub(super) async fn delete(cx: &Session, request: DeleteGroup) -> Result<()> {
 
 pub(super) async fn offsets(cx: &Session, request: ListGroupOffsets) -> Result<Page<GroupOffset>> {
     let client = cx.kafka().await?;
-    let kind = groups::describe(&client, &request.group).await.map_err(failed)?.kind;
-    let positions = offsets::positions(&client, &request.group, kind).await.map_err(failed)?;
+    let described = groups::describe(&client, &request.group).await.map_err(failed)?;
+    let positions = lag::positions(&client, &request.group, &described).await.map_err(failed)?;
     let offsets = positions.into_iter().map(|of| GroupOffset {
         lag: of.lag(),
         topic: of.topic,

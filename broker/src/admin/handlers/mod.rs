@@ -2,6 +2,7 @@
 //! what its visitor may not see.
 
 mod access;
+mod activity;
 mod backup;
 mod brokers;
 mod client_properties;
@@ -9,6 +10,7 @@ mod clocks;
 mod cluster;
 mod cutover;
 mod erasures;
+mod explanation;
 mod faults;
 mod groups;
 mod links;
@@ -64,6 +66,10 @@ handlers! {
     DeleteGroup => groups::delete,
     ListGroupOffsets => groups::offsets,
     ResetGroupOffsets => groups::reset,
+    ListGroupLags => activity::lags,
+    ExplainGroup => explanation::explain,
+    ListTopicTraffic => activity::traffic,
+    ListClients => activity::clients,
     ListUsers => access::users,
     SetUser => access::set_user,
     RotatePassword => access::rotate_password,

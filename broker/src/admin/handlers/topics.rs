@@ -1,6 +1,6 @@
 //! Topics, through Kafka's requests.
 
-use strandline_admin::configs::{self, TOPIC};
+use strandline_admin::configs::{self, Owner};
 use strandline_admin::{repair, topics};
 use strandline_admin_api::types::{
     AddPartitions, AlterTopicConfigs, Config, CreateTopic, CreatedTopic, DeleteTopic, GetTopic,
@@ -97,11 +97,8 @@ pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<P
 
 pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> Result<()> {
     let AlterTopicConfigs { name, configs, dry_run } = request;
-    let change = |(name, value): (String, Option<String>)| {
-        configs::change(&name, value.map(|value| topics::plain_value(&name, &value)))
-    };
-    let (changes, what) = (configs.into_iter().map(change).collect(), format!("alter `{name}`"));
-    configs::alter(&cx.kafka().await?, TOPIC, &name, changes, dry_run, &what).await.map_err(failed)
+    let client = cx.kafka().await?;
+    configs::alter_humane(&client, Owner::Topic(&name), configs, dry_run).await.map_err(failed)
 }
 
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {

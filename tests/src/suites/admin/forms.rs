@@ -14,7 +14,8 @@ const PAGES: &str = "broker/console/src/pages/mod.rs";
 /// Enough for each form to get as far as its permission check.
 const FIELDS: &str = "name=NAME&topic=NAME&group=NAME&user=NAME&topics=NAME&password=other&broker=1\
                       &partitions=2&config=retention.ms&value=1&quota=producer_byte_rate&limit=1\
-                      &principal=User:NAME&permission=3&operation=3&type=2&pattern=3&host=*";
+                      &principal=User:NAME&permission=3&operation=3&type=2&pattern=3&host=*\
+                      &confirm=NAME&once=form";
 
 const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 

@@ -99,11 +99,11 @@ objects! {
         topic: String,
         /// The partition.
         partition: i32,
-        /// The committed offset, or the start offset of a share group.
-        offset: i64,
+        /// The committed offset, or the start offset of a share group; null before the first commit.
+        offset: Option<i64>,
         /// The end of the partition; null if its leader does not respond.
         end: Option<i64>,
-        /// The number of offsets that are left to process.
+        /// The number of offsets that are left to process. Deleted ones do not count.
         lag: Option<i64>,
     }
 

@@ -1,6 +1,7 @@
 //! Requests and responses. Their doc comments are the text of the reference page.
 
 mod access;
+mod activity;
 mod cluster;
 mod cutover;
 mod erasures;
@@ -16,6 +17,7 @@ mod topics;
 mod usage;
 
 pub use access::*;
+pub use activity::*;
 pub use cluster::*;
 pub use cutover::*;
 pub use erasures::*;

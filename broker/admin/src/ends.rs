@@ -1,0 +1,84 @@
+//! Looks up one offset or timestamp in each of many partitions, with one request to each leader.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use anyhow::Result;
+use futures::future::join_all;
+use strandline_client::{Client, EARLIEST, Isolation, LATEST};
+use strandline_protocol::messages::ListOffsetsRequest;
+use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+
+use crate::offsets::Offsets;
+
+/// `ListOffsets`: this minus an offset asks Strandline for the first record from that offset on.
+pub const AT_OFFSET: i64 = -(1 << 62);
+
+/// How long a leader may take to respond.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Asked {
+    Start,
+    End,
+    LastStable,
+    /// The timestamp of the first record from this offset on. Apache Kafka does not tell.
+    TimeAt(i64),
+}
+
+/// The answers by topic and partition. Those that a leader does not give are left out.
+pub async fn lookup<'a>(
+    client: &Client,
+    asked: impl IntoIterator<Item = (&'a str, i32, Asked)>,
+) -> Result<Offsets> {
+    let asked: BTreeMap<_, _> = asked.into_iter().map(|(a, b, asked)| ((a, b), asked)).collect();
+    let topics: BTreeSet<&str> = asked.keys().map(|(topic, _)| *topic).collect();
+    let mut requests = HashMap::<(i32, i8), Vec<ListOffsetsTopic>>::new();
+    for topic in client.metadata(Some(&Vec::from_iter(topics))).await?.topics {
+        let name = topic.name.unwrap_or_default();
+        for of in topic.partitions.iter().filter(|partition| partition.leader_id >= 0) {
+            let partition_index = of.partition_index;
+            let (timestamp, isolation) = match asked.get(&(&*name, partition_index)) {
+                None => continue,
+                Some(Asked::Start) => (EARLIEST, Isolation::ReadUncommitted),
+                Some(Asked::End) => (LATEST, Isolation::ReadUncommitted),
+                Some(Asked::LastStable) => (LATEST, Isolation::ReadCommitted),
+                Some(Asked::TimeAt(offset)) => {
+                    (AT_OFFSET.saturating_sub(*offset), Isolation::ReadUncommitted)
+                }
+            };
+            let partition =
+                ListOffsetsPartition { partition_index, timestamp, ..Default::default() };
+            let topics = requests.entry((of.leader_id, isolation as i8)).or_default();
+            match topics.last_mut().filter(|last| last.name == name) {
+                Some(last) => last.partitions.push(partition),
+                None => topics
+                    .push(ListOffsetsTopic { name: name.clone(), partitions: vec![partition] }),
+            }
+        }
+    }
+    let ask = |((leader, isolation_level), topics)| async move {
+        let mut request =
+            ListOffsetsRequest { replica_id: -1, isolation_level, topics, ..Default::default() };
+        let asking = async {
+            let leader = client.broker(leader).await?;
+            // A read from the object store must not cost the answers for the other partitions.
+            if leader.version::<ListOffsetsRequest>()? >= 10 {
+                request.timeout_ms = i32::try_from(LEADER_TIMEOUT.as_millis() / 2).unwrap_or(0);
+            }
+            leader.request(&request).await
+        };
+        tokio::time::timeout(LEADER_TIMEOUT, asking).await.ok()?.ok()
+    };
+    let mut found = Offsets::new();
+    let answers = join_all(requests.into_iter().map(ask)).await;
+    for topic in answers.into_iter().flatten().flat_map(|answer| answer.topics) {
+        for of in topic.partitions.iter().filter(|of| of.error_code == 0 && of.offset >= 0) {
+            let is_time =
+                matches!(asked.get(&(&*topic.name, of.partition_index)), Some(Asked::TimeAt(_)));
+            let value = if is_time { of.timestamp } else { of.offset };
+            found.insert((topic.name.to_string(), of.partition_index), value);
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,150 @@
+//! `strandline top`: the rates of topics and the lag of groups, updated continuously.
+
+use std::collections::HashMap;
+use std::io::{self, IsTerminal as _};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result};
+use serde::Serialize;
+use serde_json::{Value, json};
+use strandline_admin::units::{byte_rate, duration};
+use strandline_admin_api::Client;
+use strandline_admin_api::types::{GroupLag, ListGroupLags, ListTopicTraffic, TopicTraffic};
+
+use super::arguments::{DataFormat, Top};
+use super::output::{line, note, table, text};
+
+/// An update that takes longer is reported as failed, so that old figures do not look current.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Moves the cursor to the top of the screen, and clears it.
+const CLEAR: &str = "\x1b[H\x1b[J";
+
+/// Lines of the screen that are not rows.
+const HEADING_LINES: usize = 6;
+
+/// The rates of a topic per second.
+#[derive(Debug, Serialize)]
+struct Rates {
+    topic: String,
+    in_records_per_second: f64,
+    in_bytes_per_second: f64,
+    out_records_per_second: f64,
+    out_bytes_per_second: f64,
+}
+
+/// The counters of all topics at one time.
+struct Counters(Instant, HashMap<String, TopicTraffic>);
+
+pub(super) async fn run(arguments: Top) -> Result<()> {
+    let admin = arguments.bootstrap.admin(arguments.admin).await?;
+    let format = arguments.output.output;
+    let is_screen = format == DataFormat::Text && io::stdout().is_terminal();
+    let (mut former, _) = read(&admin).await?;
+    for _ in 0..arguments.count.unwrap_or(u64::MAX) {
+        tokio::time::sleep(arguments.interval).await;
+        let read = read(&admin).await;
+        text(if is_screen { CLEAR } else { "" })?;
+        let (counters, mut groups) = match read {
+            Err(error) if arguments.count.is_none() => {
+                note(format!("{error:#}; retrying"));
+                continue;
+            }
+            read => read?,
+        };
+        let mut topics = counters.rates_since(&former);
+        former = counters;
+        groups.sort_by_key(|group| std::cmp::Reverse(group.lag.unwrap_or(i64::MAX)));
+        let totals = (topics.len(), groups.len());
+        let height =
+            rustix::termios::tcgetwinsize(io::stdout()).map_or(0, |size| size.ws_row.into());
+        let fitting =
+            (is_screen && height > 0).then(|| usize::saturating_sub(height, HEADING_LINES) / 2);
+        let rows = arguments.rows.or(fitting).unwrap_or(usize::MAX);
+        topics.truncate(rows);
+        groups.truncate(rows);
+        match format {
+            DataFormat::Json => line(json!({ "topics": topics, "groups": groups }).to_string())?,
+            DataFormat::Text => show(&topics, &groups, totals)?,
+        }
+    }
+    Ok(())
+}
+
+async fn read(admin: &Client) -> Result<(Counters, Vec<GroupLag>)> {
+    let reading = async {
+        let topics = admin.all(ListTopicTraffic::default()).await?;
+        let topics = topics.into_iter().map(|of| (of.topic.clone(), of)).collect();
+        let counters = Counters(Instant::now(), topics);
+        // A user may be allowed to see topics but no groups.
+        match admin.all(ListGroupLags::default()).await {
+            Err(problem) if problem.code.is_refusal() => Ok((counters, Vec::new())),
+            groups => Ok((counters, groups?)),
+        }
+    };
+    tokio::time::timeout(TIMEOUT, reading).await.ok().context("a broker does not respond")?
+}
+
+impl Counters {
+    /// The busiest topic first. The counters of a broker start again when it restarts.
+    fn rates_since(&self, former: &Self) -> Vec<Rates> {
+        let (seconds, none) = ((self.0 - former.0).as_secs_f64(), TopicTraffic::default());
+        let rates = self.1.values().map(|now| {
+            let before = former.1.get(&now.topic).unwrap_or(&none);
+            let rate =
+                |of: fn(&TopicTraffic) -> u64| of(now).saturating_sub(of(before)) as f64 / seconds;
+            Rates {
+                topic: now.topic.clone(),
+                in_records_per_second: rate(|of| of.in_records),
+                in_bytes_per_second: rate(|of| of.in_bytes),
+                out_records_per_second: rate(|of| of.out_records),
+                out_bytes_per_second: rate(|of| of.out_bytes),
+            }
+        });
+        let mut rates: Vec<Rates> = rates.collect();
+        let bytes = |of: &Rates| of.in_bytes_per_second + of.out_bytes_per_second;
+        rates.sort_by(|a, b| bytes(b).total_cmp(&bytes(a)).then_with(|| a.topic.cmp(&b.topic)));
+        rates
+    }
+}
+
+fn show(
+    topics: &[Rates],
+    groups: &[GroupLag],
+    (all_topics, all_groups): (usize, usize),
+) -> Result<()> {
+    let whole = |rate: f64| json!(format!("{rate:.0}"));
+    let of_topic = |of: &Rates| {
+        vec![
+            json!(of.topic),
+            whole(of.in_records_per_second),
+            json!(byte_rate(of.in_bytes_per_second)),
+            whole(of.out_records_per_second),
+            json!(byte_rate(of.out_bytes_per_second)),
+        ]
+    };
+    let of_group = |of: &GroupLag| {
+        let rates = [of.consumed_per_second, of.produced_per_second];
+        let [consumed, produced] = rates.map(|rate| rate.map_or(Value::Null, whole));
+        let left = of.catch_up_seconds.filter(|_| of.lag != Some(0)).map(duration);
+        vec![
+            json!(of.group),
+            json!(of.state),
+            json!(of.members),
+            json!(of.lag),
+            consumed,
+            produced,
+            json!(left),
+        ]
+    };
+    line(format!(
+        "{} of {all_topics} topics, {} of {all_groups} groups\n",
+        topics.len(),
+        groups.len()
+    ))?;
+    let columns = ["TOPIC", "RECORDS-IN/S", "IN", "RECORDS-OUT/S", "OUT"];
+    table(DataFormat::Text, &columns, &topics.iter().map(of_topic).collect::<Vec<_>>())?;
+    line("")?;
+    let columns = ["GROUP", "STATE", "MEMBERS", "LAG", "COMMITTED/S", "PRODUCED/S", "ZERO-IN"];
+    Ok(table(DataFormat::Text, &columns, &groups.iter().map(of_group).collect::<Vec<_>>())?)
+}
