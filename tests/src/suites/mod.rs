@@ -15,6 +15,7 @@ mod connect;
 mod console;
 mod containers;
 mod crash;
+mod daily;
 mod deploy;
 mod differential;
 mod eos;
@@ -69,6 +70,7 @@ pub(crate) const SUITES: &[Suite] = &[
     security::SUITE,
     logins::SUITE,
     console::SUITE,
+    daily::SUITE,
     admin::SUITE,
     admin::APPLY_SUITE,
     registry::SUITE,

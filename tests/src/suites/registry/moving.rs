@@ -195,3 +195,59 @@ pub(super) fn link_into_context(dir: &Path) -> Result<()> {
     source.stop()?;
     target.stop()
 }
+
+/// Topics move one after the other, each with its own link.
+pub(super) fn waves(dir: &Path) -> Result<()> {
+    let source = start(dir, "waves-source")?;
+    let tier = dir.join("waves-tier").display().to_string();
+    let target =
+        Site::start(BrokerOptions::new(dir.join("waves-target")).tier(tier).allow_warnings())?;
+    source.run("topic create pay clicks")?;
+    source.registry.register("pay-R", &record_schema([1]))?;
+    source.registry.register("pay-value", &record_schema([2]))?;
+    source.registry.call("PUT /config/pay-value", &json!({ "compatibility": "NONE" }))?;
+    let wave = |topic: &str, options: &str, local: &str| {
+        let (from, url) = (source.broker.bootstrap(), source.url());
+        target.run(&format!(
+            "link create {local} --from {from} --topics {topic} --schema-registry {url}{options}"
+        ))?;
+        target.run(&format!("link cutover {local}"))?;
+        target.run(&format!("link delete {local}"))
+    };
+    wave("pay", " --prefix x.", "x.pay")?;
+    target.registry.has("/subjects/x.pay-R/versions", &json!([1]))?;
+    wave("pay", "", "pay")?;
+    target.registry.call("PUT /config/pay-value", &json!({ "compatibility": "FULL" }))?;
+    source.registry.call("DELETE /subjects/pay-R", &Value::Null)?;
+    source.registry.register("pay-value", &record_schema([3]))?;
+    target.registry.register("pay-value", &record_schema([4]))?;
+    wave("clicks", "", "clicks")?;
+    target.registry.has("/subjects/pay-R/versions", &json!([1]))?;
+    target.registry.has("/config/pay-value", &json!({ "compatibilityLevel": "FULL" }))?;
+    target.command("topic clone pay copy")?.args(["--admin", target.broker.admin()]).output()?;
+    target.registry.has("/subjects/copy-R/versions", &json!([1]))?;
+    source.stop()?;
+    target.stop()
+}
+
+/// The id 1 means one schema here, and another one in an imported context.
+pub(super) fn contexts(dir: &Path) -> Result<()> {
+    let (source, target) = (start(dir, "contexts-source")?, start(dir, "contexts-target")?);
+    source.registry.register("clicks-value", &record_schema([1]))?;
+    target.registry.register("person", &record_schema([2]))?;
+    target.run("topic create clicks")?;
+    target.command("produce clicks --schema person")?.input("{}").output()?;
+    let import = format!("schema import --from {} --context old", source.url());
+    target.run(&import)?;
+    let read = target.run("consume clicks --decode")?;
+    ensure!(read == "{\"f2\":0}\n", "the import has changed a record to {read}");
+    fails(target.command("produce clicks --schema :.old:clicks-value")?.input("{}"), "context")?;
+    target.run("topic create moved --config confluent.schema.validation.context.name=old")?;
+    fails(target.command("produce moved --schema person")?.input("{}"), "context")?;
+    fails(target.command("replay clicks --into moved")?, "context")?;
+    source.registry.call("DELETE /subjects/clicks-value", &Value::Null)?;
+    let plan = target.run(&format!("{import} --dry-run"))?;
+    ensure!(plan.contains("the deletion of version 1"), "{plan}");
+    source.stop()?;
+    target.stop()
+}

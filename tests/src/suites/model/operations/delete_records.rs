@@ -3,13 +3,14 @@
 use anyhow::{Context, Result};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
+use strandline_client::LATEST;
 use strandline_protocol::messages::DeleteRecordsRequest;
 use strandline_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::Topic;
+use crate::suites::model::reference::{Topic, split};
 use crate::suites::model::world::{Address, TIMEOUT_MS, To, World, check, persist};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -25,6 +26,14 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         return Ok(Done::NotApplicable);
     };
     let deletes_all = random.random_bool(0.6);
+    if deletes_all && ends_with_records(world, &name, &topic)? {
+        let words = format!("topic empty {}", split(&name).1);
+        world.note(&words);
+        persist(|| world.client_of(&name, &words)?.output())?;
+        let topic = world.timeline.change().topics.get_mut(&name).context("no topic")?;
+        topic.logs.iter_mut().for_each(|log| log.start = log.end());
+        return Ok(Done::Yes);
+    }
     for (log, partition) in topic.logs.iter().zip(0..) {
         let offset =
             if deletes_all { log.end() } else { random.random_range(log.start..=log.end()) };
@@ -34,6 +43,16 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         topic.logs[usize::try_from(partition)?].start = offset;
     }
     Ok(Done::Yes)
+}
+
+/// Whether there is one partition, and no marker follows its last record. The reference knows
+/// neither the offsets of markers nor the order in which a command empties several partitions.
+fn ends_with_records(world: &World, name: &str, topic: &Topic) -> Result<bool> {
+    let [log] = &topic.logs[..] else { return Ok(false) };
+    persist(|| {
+        let (session, local) = world.cluster.address().owner_of(name)?;
+        Ok(session.offset(local, 0, LATEST)? == log.end())
+    })
 }
 
 fn delete_before(address: &Address, name: &str, partition: i32, offset: i64) -> Result<()> {

@@ -27,6 +27,7 @@ mod evict;
 mod expire;
 mod follow;
 mod grant;
+mod inspect;
 mod kill;
 mod limit;
 mod link;
@@ -107,6 +108,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     lose_disk::OPERATION,
     // Checks.
     follow::OPERATION,
+    inspect::OPERATION,
     compare::OPERATION,
     every_path::OPERATION,
     every_point::OPERATION,

@@ -9,7 +9,7 @@ use super::produce::write_some;
 use super::restore_copy::{check_copy, may_have_expired};
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::split;
-use crate::suites::model::world::{World, configs, persist, strandline};
+use crate::suites::model::world::{World, configs, persist};
 
 pub(super) const OPERATION: Operation = Operation {
     name: "store-lost",
@@ -49,13 +49,6 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
 
 /// `tier home`, as the owner of the topic.
 fn download(world: &World, name: &str) -> Result<()> {
-    let (tenant, local) = split(name);
-    let words = format!("tier home {local}");
-    if tenant.is_empty() {
-        return persist(|| world.cluster.client(&words)?.output().map(drop));
-    }
-    persist(|| {
-        let command = strandline(&words)?.args(["--bootstrap", &world.cluster.address().sasl]);
-        world.as_tenant(command)?.output().map(drop)
-    })
+    let words = format!("tier home {}", split(name).1);
+    persist(|| world.client_of(name, &words)?.output().map(drop))
 }

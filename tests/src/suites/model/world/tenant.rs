@@ -6,7 +6,7 @@ use strandline_harness::command::Cmd;
 use strandline_harness::http;
 
 use super::observer::is_refused_login;
-use super::{PASSWORD, Ports, TENANT_ADMIN, World, persist};
+use super::{PASSWORD, Ports, TENANT_ADMIN, World, persist, strandline};
 use crate::suites::admin::Api;
 use crate::suites::model::reference::{Mismatch, Seen, TENANT, Terms, is_tenants};
 
@@ -79,6 +79,15 @@ impl World {
         );
         std::fs::write(&file, properties)?;
         Ok(command.arg("--command-config").arg(file))
+    }
+
+    /// A command that uses the Kafka protocol, as the owner of `topic`.
+    pub(crate) fn client_of(&self, topic: &str, words: &str) -> Result<Cmd> {
+        match is_tenants(topic) {
+            true => self
+                .as_tenant(strandline(words)?.args(["--bootstrap", &self.cluster.address().sasl])),
+            false => self.cluster.client(words),
+        }
     }
 
     /// Suspends or resumes the tenant, and waits until every broker that is up acts on that.

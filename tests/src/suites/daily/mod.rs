@@ -1,0 +1,60 @@
+//! `daily`: the commands of a day's work tell the truth, and `group explain` finds the cause of
+//! staged incidents.
+
+mod every_command;
+mod incidents;
+mod lag;
+mod partial;
+mod profiles;
+mod records;
+mod shell;
+mod store;
+
+use std::path::Path;
+
+use anyhow::Result;
+use strandline_harness::parallel;
+
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "daily",
+    about: "every command with --output json; lag, filters and profiles; group explain in incidents",
+    when: When::Always,
+    class: Class::Waiting,
+    budget_seconds: 120,
+    needs: &[Need::Python, Need::Minio],
+    inputs: &[],
+    run,
+};
+
+type Check = fn(&Path) -> Result<()>;
+
+/// The longest ones come first.
+const CHECKS: [(&str, Check); 10] = [
+    ("group explain names the cause of each incident", incidents::run),
+    ("every command prints JSON", every_command::run),
+    ("readers wait for the store, and say so", store::run),
+    ("lag is that of the records that are left", lag::run),
+    ("commands tell what has not reached all brokers", partial::run),
+    ("a copy has no aborted records", records::copy),
+    ("records are found by key and by condition", records::find),
+    ("ordinary input is read as it is meant", records::input),
+    ("what is typed selects the cluster", profiles::precedence),
+    ("a profile works in any directory", profiles::relative_paths),
+];
+
+const THREADS: usize = 4;
+
+fn run(run: &mut Run) -> Result<()> {
+    let dir = run.dir().to_owned();
+    let outcomes = parallel::map(&CHECKS, THREADS, |(name, check)| {
+        let own = dir.join(name.replace([' ', ','], "-"));
+        std::fs::create_dir(&own)?;
+        check(&own)
+    });
+    for ((name, _), outcome) in CHECKS.iter().zip(outcomes) {
+        run.check(name, outcome);
+    }
+    Ok(())
+}
