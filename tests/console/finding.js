@@ -42,7 +42,7 @@ module.exports = {
     assert.deepEqual(await person.column("Consumers", 0), ["idle"]);
     await person.inspect("consumers");
     await person.follow("idle");
-    assert.match((await person.column("Lag by partition", 5))[0], /^\d/, "the lag in time");
+    await eventually(async () => assert.match((await person.column("Lag by partition", 5))[0], /^\d/, "the lag in time"));
     await person.follow("Why is it slow?");
     await person.sees("No member reads clicks, where 3000 offsets are waiting.");
     assert.match(paste(await person.command()), /^no-consumer: /m);

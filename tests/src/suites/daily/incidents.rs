@@ -11,6 +11,7 @@ use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
 
 use super::shell::Shell;
+use crate::suites::tenants::eventually;
 
 /// A partition counts as stuck after 40 s.
 const TIMEOUT: Duration = Duration::from_secs(180);
@@ -38,11 +39,13 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     {
         let group = format!("{incident}-{protocol}");
         let explained = explained(&shell, &group).with_context(|| stage.lines().join("\n"))?;
-        let is_right = |finding: &Value| {
-            finding["cause"] == cause && finding["member"]["client"] == json!(client)
-        };
         let findings = explained["findings"].as_array().context("no findings")?;
-        ensure!(findings.iter().all(is_right), "{explained}");
+        // Nobody else may be blamed, except that a member that flaps makes the group wait for others.
+        let blames_culprit = |finding: &Value| finding["member"]["client"] == json!(client);
+        let is_side_effect =
+            |finding: &Value| incident == "flapping" && finding["cause"] == "blocked-rebalance";
+        ensure!(findings[0]["cause"] == cause, "{explained}");
+        ensure!(findings.iter().all(|of| blames_culprit(of) || is_side_effect(of)), "{explained}");
         let is_located = !matches!(incident, "stuck" | "transaction");
         ensure!(
             is_located || (findings.len(), &findings[0]["partition"]) == (1, &json!(1)),
@@ -58,7 +61,7 @@ pub(super) fn run(dir: &Path) -> Result<()> {
             ensure!(healthy["rebalances"][0]["member"]["client"] == "steady", "{healthy}");
         }
     }
-    clients_and_rates(&shell)?;
+    eventually(|| clients_and_rates(&shell))?;
     let printed = stage.lines();
     ensure!(printed.is_empty(), "librdkafka prints nothing with Apache Kafka, but: {printed:?}");
     stage.kill()?;

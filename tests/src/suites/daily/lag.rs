@@ -34,7 +34,10 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     ensure!([row(0), row(1)] == [json!([null, 100]), json!([null, 30])], "no commit yet: {fresh}");
     let behind = fresh[0]["lag_seconds"].as_i64().context("no lag in time")?;
     ensure!((3_600..4_000).contains(&behind), "{fresh}");
-    ensure!(reported(&broker, "fresh")? == 130, "the admin API differs");
+    // The admin API has samples that are up to a second old.
+    eventually(|| {
+        (reported(&broker, "fresh")? == 130).then_some(()).context("the admin API differs")
+    })?;
     runtime.block_on(member.leave())?;
 
     shell.run("group reset idle --topic orders --to 10 --execute")?;

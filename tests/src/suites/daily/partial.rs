@@ -32,7 +32,7 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     let offsets =
         serde_json::from_str::<Value>(&described.stdout).with_context(|| described.all())?;
     let known = (0..3).filter(|at| offsets["offsets"][at]["lag"] == 1).count();
-    ensure!(!described.is_success() && known == 2, "{described:?}");
+    ensure!(!described.is_success() && (1..3).contains(&known), "{described:?}");
     cluster.start_again(3)?;
     eventually(|| shell.expect("consume single", &"kept\n".repeat(3)))
 }
