@@ -1,9 +1,12 @@
 //! Which partitions accept writes, and what the restart of a broker would change about that.
 
+use std::collections::HashMap;
+
 use strandline_metadata::controller::is_rebuilding;
 use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
+use strandline_settings::topic_settings::MIN_INSYNC_REPLICAS;
 
 /// The partitions that would reject writes with `acks=all` without a broker.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -19,8 +22,12 @@ fn with_min_isr<'a>(
     topology: &'a Topology,
     settings: &'a Settings,
 ) -> impl Iterator<Item = (TopicPartition, &'a PartitionRegistration, usize)> {
+    // Resolving the configs of each topic would take most of the time.
+    let mut by_override = HashMap::new();
     topology.topics().flat_map(move |topic| {
-        let configured = settings.topic(&topic.configs).min_insync_replicas;
+        let resolved = by_override.entry(topic.configs.get(MIN_INSYNC_REPLICAS.name));
+        let configured =
+            *resolved.or_insert_with(|| settings.topic(&topic.configs).min_insync_replicas);
         // A restored topic waits for the replicas that it had.
         let pending = topology.pending_replication_factor(&topic.id).unwrap_or(0);
         (0..).zip(&topic.partitions).map(move |(number, partition)| {

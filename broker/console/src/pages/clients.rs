@@ -51,7 +51,7 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
         @if shown.is_empty() { (empty("No clients", "No connected client matches. A client appears here with its first request.")) }
         @else { (sorting.table("Clients", rows)) (pager) }
     };
-    let field = input(cx, "q", "Client id, user, host or software contains", "");
+    let field = input(cx, "q", "Any column contains", "");
     let body = html! { (filter(cx, &Sorting::PARAMETERS, field, "Filter")) (live(list)) };
     Ok(Page::new("Clients", body).command(cx.admin_command("client list")))
 }
