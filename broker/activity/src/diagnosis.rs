@@ -287,11 +287,14 @@ impl Evidence {
         for of in self.partitions.iter().filter(|of| !of.is_read && !is_rebalancing) {
             tracks.entry(&of.topic).or_default().push(&of.track);
         }
+        // The rates still include the commits of members that have just left.
+        let is_abandoned = self.members.is_empty() && self.recent_rebalances().next().is_some();
         let describe = |(topic, tracks): (&str, Vec<&Track>)| {
             let totals = Totals::of(tracks);
             let lag = totals.lag.filter(|lag| *lag > 0)?;
             // Applications that assign partitions themselves commit without being members.
-            let is_advancing = totals.rates.is_some_and(|(consumed, _)| consumed > 0.0);
+            let is_advancing =
+                !is_abandoned && totals.rates.is_some_and(|(consumed, _)| consumed > 0.0);
             let message = format!("No member reads {topic}, where {lag} offsets are waiting.");
             let advice = match self.members.is_empty() {
                 true => "Start a consumer with this group id, or delete the group if it is unused.",

@@ -85,6 +85,15 @@ fn a_stalled_offset_is_stuck_unless_a_transaction_explains_it() {
 }
 
 #[test]
+fn commits_without_members_are_healthy_unless_the_members_have_just_left() {
+    let mut evidence = Evidence { members: Vec::new(), ..healthy() };
+    evidence.partitions.iter_mut().for_each(|of| (of.is_read, of.owner) = (false, None));
+    assert_eq!(found(&evidence), []);
+    evidence.rebalances.push(event(5, RebalanceCause::Left, "good"));
+    assert_eq!(found(&evidence), [(Cause::NoConsumer, String::new())]);
+}
+
+#[test]
 fn an_offset_beyond_the_end_is_reported() {
     assert_eq!(found(&group(|_| (Some(5_000), 2))), [(Cause::OffsetOutOfRange, String::new())]);
 }
