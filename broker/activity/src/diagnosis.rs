@@ -16,6 +16,9 @@ const FINDINGS_MAX: usize = 10;
 /// Rebalances that ended earlier than this are no longer a finding.
 const RECENT_MS: i64 = 300_000;
 
+/// How long after a rebalance a partition without a reader is no finding yet.
+const SETTLING_MS: i64 = 10_000;
+
 /// A member flaps if it has returned this often within that time.
 const RETURNS_MIN: usize = 3;
 
@@ -282,8 +285,13 @@ impl Evidence {
 
     fn unread_topics(&self) -> Vec<Finding> {
         let mut tracks = BTreeMap::<&str, Vec<&Track>>::new();
-        // During a rebalance, partitions are expected to have no reader.
-        let is_rebalancing = self.rebalances.iter().any(|of| of.duration_ms.is_none());
+        // During a rebalance, partitions are expected to have no reader. The assignments are read
+        // before the rebalances, and can be from one that has just ended.
+        let is_current = |of: &Rebalance| {
+            let age = |ms: u64| (self.now_ms - of.at_ms).saturating_sub_unsigned(ms);
+            of.duration_ms.is_none_or(|ms| !self.members.is_empty() && age(ms) < SETTLING_MS)
+        };
+        let is_rebalancing = self.rebalances.iter().any(is_current);
         for of in self.partitions.iter().filter(|of| !of.is_read && !is_rebalancing) {
             tracks.entry(&of.topic).or_default().push(&of.track);
         }

@@ -138,6 +138,9 @@ fn a_rebalance_names_the_member_that_it_waits_for() {
 fn waiting_records_without_a_member_are_named_unless_somebody_commits() {
     let mut evidence = group(|second| (Some(7), 10 + second));
     (evidence.partitions[1].is_read, evidence.partitions[1].owner) = (false, None);
+    evidence.rebalances.push(event(1, RebalanceCause::Joined, "suspect"));
+    assert_eq!(found(&evidence), []);
+    evidence.rebalances.clear();
     assert_eq!(found(&evidence), [(Cause::NoConsumer, String::new())]);
     evidence.partitions[1].track = evidence.partitions[0].track;
     assert_eq!(found(&evidence), []);
