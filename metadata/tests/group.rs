@@ -350,6 +350,11 @@ fn three_voters_agree_whatever_happens() {
     });
 }
 
+/// Nodes join as learners. Until they vote, nobody can succeed the founder.
+fn sees_three_voters(node: &Metadata) -> bool {
+    node.topology().live_brokers().count() == 3 && !node.has_pending_vote()
+}
+
 /// On a busy machine, a slow disk or a long way every answer takes longer than openraft waits for one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_is_elected_and_writes_however_late_answers_come() {
@@ -359,7 +364,7 @@ async fn a_leader_is_elected_and_writes_however_late_answers_come() {
     for node in NODES {
         nodes.insert(node, start(&network, dir.path(), node, uuid(node)).await.unwrap());
     }
-    while nodes.values().any(|node| node.controller_id() != 1) {
+    while !nodes.values().all(|node| node.controller_id() == 1 && sees_three_voters(node)) {
         tokio::time::sleep(ms(1)).await;
     }
     // An answer takes three of them: much more than the election timeout.
@@ -461,7 +466,7 @@ async fn end_the_leader(delay: Duration) {
             .await
             .expect("nobody waits for a timeout");
     };
-    until(&|| nodes.values().all(|node| node.topology().live_brokers().count() == 3)).await;
+    until(&|| nodes.values().all(sees_three_voters)).await;
     let leader = nodes[&1].controller_id();
     network.set_delay(delay);
     // Heartbeats are on their way from now on.
