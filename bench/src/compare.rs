@@ -9,7 +9,7 @@ use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, failover, growth, headline, history, idle, link,
-    partitions, produce, rebalance, recovery, replication, schemas, start, tenants, tls,
+    partitions, produce, rebalance, recovery, replication, schemas, start, tables, tenants, tls,
     transactions,
 };
 use crate::report;
@@ -138,6 +138,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("schemas", schemas::rows),
+    ("tables", tables::rows),
     ("connections", connections::rows),
     ("start", start::rows),
     ("idle", idle::rows),

@@ -14,6 +14,7 @@ pub(crate) struct Usage {
     /// Resident memory in bytes.
     pub(crate) resident_bytes: u64,
     /// Resident memory that no file backs, in bytes.
+    pub(crate) highest_resident_bytes: u64,
     pub(crate) anonymous_bytes: u64,
     /// Voluntary and involuntary context switches of the threads that live now.
     pub(crate) context_switches: u64,
@@ -41,6 +42,7 @@ pub(crate) fn usage(pid: u32) -> Result<Usage> {
     Ok(Usage {
         cpu: Duration::from_nanos(nanoseconds),
         resident_bytes: field(&status, "VmRSS:") * 1024,
+        highest_resident_bytes: field(&status, "VmHWM:") * 1024,
         anonymous_bytes: field(&status, "RssAnon:") * 1024,
         context_switches,
     })

@@ -150,7 +150,15 @@ impl Strandline {
             return Ok(Self { binary: std::path::absolute(binary)?, name: "Strandline" });
         }
         let status = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".into()))
-            .args(["build", "--profile", "dist", "-p", "strandline", "--bin", "strandline"])
+            .args([
+                "build",
+                "--profile",
+                "dist",
+                "-p",
+                "strandline",
+                "-p",
+                "strandline-table-writer",
+            ])
             .status()
             .context("run cargo")?;
         ensure!(status.success(), "cargo build failed");
@@ -283,7 +291,10 @@ pub(crate) fn admin_address(dir: &Path) -> Result<String> {
 }
 
 /// The address for clients and the settings of a single broker on free ports.
-fn single_settings(dir: &Path, tls: Option<&TlsListener>) -> Result<(String, Vec<String>)> {
+pub(crate) fn single_settings(
+    dir: &Path,
+    tls: Option<&TlsListener>,
+) -> Result<(String, Vec<String>)> {
     let bootstrap = format!("127.0.0.1:{}", free_port()?);
     let mut listeners = format!("listeners=PLAINTEXT://{bootstrap}");
     let admin = format!("127.0.0.1:{}", free_port()?);

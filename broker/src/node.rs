@@ -22,6 +22,7 @@ mod metering;
 mod metrics;
 mod predecessor;
 mod start_error;
+mod tables;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -110,6 +111,7 @@ struct AdminServices {
     bucket: Arc<OnceLock<Arc<BucketWatch>>>,
     lineage: Arc<OnceLock<Arc<LineageCheck>>>,
     links: Arc<OnceLock<Links>>,
+    tables: Arc<OnceLock<strandline_tables::Tables>>,
     usage_counters: Arc<OnceLock<Arc<strandline_metering::Counters>>>,
     usage_history: Arc<OnceLock<strandline_metering::History>>,
     console: Arc<OnceLock<strandline_console::Console>>,
@@ -254,6 +256,7 @@ impl Node {
             self.maintain(&host);
             self.link_topics(host);
             self.write_dead_letters();
+            self.write_tables();
         }
         self.erase();
         self.report_usage();

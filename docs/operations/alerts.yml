@@ -171,6 +171,24 @@ groups:
           summary: "The brokers' clocks cannot be trusted"
           description: "Time-based deletion is paused, so the disks are filling up."
           runbook: docs/operations/runbook.md#strandlineclockwrong
+      - alert: StrandlineTableBlocked
+        expr: max by (topic) (strandline_table_blocked) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The Iceberg table of {{ $labels.topic }} is blocked"
+          description: "It gets no new rows until somebody solves its problem."
+          runbook: docs/operations/runbook.md#strandlinetableblocked
+      - alert: StrandlineTableBehind
+        expr: max by (topic) (strandline_table_lag_seconds) > 3600
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The Iceberg table of {{ $labels.topic }} is more than an hour behind"
+          description: "After table.retention.wait, retention deletes records that the table lacks."
+          runbook: docs/operations/runbook.md#strandlinetablebehind
       - alert: StrandlineErasureBlocked
         expr: max(strandline_erasures_blocked) > 0
         for: 10m

@@ -2,6 +2,7 @@
 
 use crate::command::Command;
 use crate::image::MoveReason;
+use crate::image::table_state::{TABLE_MODE, is_table_mode};
 use crate::resource_type;
 
 /// The lowest level that this build reads.
@@ -19,7 +20,8 @@ const SECOND: i32 = 2;
 const THIRD: i32 = 3;
 
 /// Since this level restore points belong to a life of the cluster, linked topics have a state,
-/// tenants have plans and can be erased, brokers have slots, and there is a schema registry.
+/// tenants have plans and can be erased, brokers have slots, and there are a schema registry and
+/// Iceberg tables.
 pub const FOURTH: i32 = 4;
 
 /// The level of a cluster that this build cannot serve.
@@ -41,8 +43,13 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 /// place here, and so does a new value in an existing one.
 pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
-        // An older broker would accept every record.
-        _ if turns_validation_on(command) => FOURTH,
+        // An older broker would accept every record, or delete records that a table has not read.
+        _ if sets_config(command, |name, value| {
+            validates(name, value) || makes_table(name, value)
+        }) =>
+        {
+            FOURTH
+        }
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)
@@ -78,6 +85,7 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         Command::SetConfigs(c) if c.resource_type == resource_type::LINK => THIRD,
         Command::SetConfigs(_) => MIN,
         Command::SetLinkStates(_)
+        | Command::SetTableState(_)
         | Command::PutTenant(_)
         | Command::PutPlan(_)
         | Command::Erase(_)
@@ -111,17 +119,22 @@ pub(crate) fn of_command(command: &Command) -> i32 {
     }
 }
 
-/// Whether a command makes a topic validate records against their schemas.
-fn turns_validation_on(command: &Command) -> bool {
-    let validates = |name: &str, value: &str| {
-        name.contains("schema.")
-            && name.ends_with(".validation")
-            && !["none", "false", ""].iter().any(|off| value.trim().eq_ignore_ascii_case(off))
-    };
+/// Whether a config makes a topic validate records against their schemas.
+fn validates(name: &str, value: &str) -> bool {
+    name.contains("schema.")
+        && name.ends_with(".validation")
+        && !["none", "false", ""].iter().any(|off| value.trim().eq_ignore_ascii_case(off))
+}
+
+fn makes_table(name: &str, value: &str) -> bool {
+    name == TABLE_MODE && is_table_mode(value)
+}
+
+fn sets_config(command: &Command, is_meant: impl Fn(&str, &str) -> bool) -> bool {
     match command {
-        Command::CreateTopic(c) => c.configs.iter().any(|of| validates(&of.name, &of.value)),
+        Command::CreateTopic(c) => c.configs.iter().any(|of| is_meant(&of.name, &of.value)),
         Command::SetConfigs(c) => {
-            c.changes.iter().any(|of| validates(&of.name, of.value.as_deref().unwrap_or_default()))
+            c.changes.iter().any(|of| is_meant(&of.name, of.value.as_deref().unwrap_or_default()))
         }
         _ => false,
     }

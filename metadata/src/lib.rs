@@ -55,6 +55,7 @@ pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, L
 pub use image::schemas::{
     DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, split_subject, topic_of_subject,
 };
+pub use image::table_state::REJECTED_SUFFIX;
 pub use image::table_usage::{commit_bytes_max, tenant_of_key};
 pub use image::{
     AclRule, Acls, BrokerRegistration, Brokers, COORDINATOR_SHARDS, CommittedOffset, Credentials,

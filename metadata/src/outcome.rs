@@ -168,11 +168,14 @@ pub enum Refusal {
     /// The schema registry is not what the caller saw.
     #[error("the schema registry was changed concurrently")]
     SchemaConflict,
+    /// The state of a table is not what the caller saw, or its name is taken.
+    #[error("the table was changed concurrently")]
+    TableConflict,
 }
 
 impl Refusal {
     /// Every refusal, in the order of its stored number. New ones go to the end (lasting).
-    pub(crate) const ALL: [Self; 48] = [
+    pub(crate) const ALL: [Self; 49] = [
         Self::Malformed,
         Self::StaleIncarnation,
         Self::OutOfOrder,
@@ -221,6 +224,7 @@ impl Refusal {
         Self::BrokerRetired,
         Self::SchemaConflict,
         Self::TenantLimit(Limit::Schemas),
+        Self::TableConflict,
     ];
 
     /// Kafka's code for it.
@@ -257,7 +261,9 @@ impl Refusal {
             Self::LimitExceeded | Self::TenantLimit(_) | Self::TenantDeleted => {
                 ErrorCode::PolicyViolation
             }
-            Self::TenantConflict | Self::SchemaConflict => ErrorCode::InvalidUpdateVersion,
+            Self::TenantConflict | Self::SchemaConflict | Self::TableConflict => {
+                ErrorCode::InvalidUpdateVersion
+            }
             Self::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
             Self::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
             Self::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,

@@ -10,4 +10,5 @@ mod kill;
 mod links;
 mod load;
 mod support;
+mod table_states;
 mod tables;

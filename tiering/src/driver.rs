@@ -53,6 +53,11 @@ pub trait TierHost: Send + Sync {
     /// delete by time.
     fn cluster_time_ms(&self) -> Option<i64>;
 
+    /// Retention deletes nothing at or above this offset.
+    fn retention_limit(&self, _: TopicPartition) -> i64 {
+        i64::MAX
+    }
+
     /// Commits a new log start to the metadata and applies it to the local log.
     ///
     /// # Errors
@@ -666,7 +671,8 @@ impl TierDriver {
     /// Where the log starts after `retention.*`, `None` if everything stays.
     async fn expired(&self, partition: &LedPartition) -> Result<Option<i64>, TierError> {
         let local: Vec<RetainedSegment> = partition.retained().collect();
-        let (tp, limit) = (partition.tp, partition.last_stable_offset);
+        let tp = partition.tp;
+        let limit = partition.last_stable_offset.min(self.host.retention_limit(tp));
         let now = self.host.cluster_time_ms();
         self.tier.start_after_retention(tp, &partition.retention, now, limit, &local).await
     }

@@ -145,13 +145,15 @@ impl<'a> Purge<'a> {
     /// See [`PurgeError`]. What is visible goes first, so a refusal leaves only old versions.
     pub async fn round(&mut self, topics: &HashSet<Uuid>) -> Result<bool, PurgeError> {
         let mut found = 0;
-        for topic_id in topics {
-            found += self.delete_objects(*topic_id).boxed().await?;
+        let prefixes = topics.iter().flat_map(|id| [self.keys.topic(*id), self.keys.table(*id)]);
+        let prefixes: Vec<Path> = prefixes.collect();
+        for prefix in &prefixes {
+            found += self.delete_objects(prefix).boxed().await?;
         }
         let (rewritten, damaged) = self.rewrite_tails(topics).boxed().await?;
-        found += rewritten + self.abort_uploads(topics).boxed().await?;
-        for topic_id in topics {
-            found += self.delete_versions(*topic_id).boxed().await?;
+        found += rewritten + self.abort_uploads(topics, &prefixes).boxed().await?;
+        for prefix in &prefixes {
+            found += self.delete_versions(prefix).boxed().await?;
         }
         found += self.delete_old_tails(topics).boxed().await?;
         match (damaged, self.soft_deleted.take()) {
@@ -167,9 +169,9 @@ impl<'a> Purge<'a> {
         }
     }
 
-    async fn delete_objects(&self, topic_id: Uuid) -> Result<usize, PurgeError> {
-        let (store, prefix) = (self.backup.store().as_ref(), self.keys.topic(topic_id));
-        let listed = store.list(Some(&prefix)).map_err(|error| classify("list", &prefix, error));
+    async fn delete_objects(&self, prefix: &Path) -> Result<usize, PurgeError> {
+        let store = self.backup.store().as_ref();
+        let listed = store.list(Some(prefix)).map_err(|error| classify("list", prefix, error));
         let mut listed = listed.chunks(1_000);
         let mut found = 0;
         while let Some(objects) = listed.next().await {
@@ -244,11 +246,15 @@ impl<'a> Purge<'a> {
     }
 
     /// Unfinished uploads have records too, and no listing of objects shows them.
-    async fn abort_uploads(&mut self, topics: &HashSet<Uuid>) -> Result<usize, PurgeError> {
+    async fn abort_uploads(
+        &mut self,
+        topics: &HashSet<Uuid>,
+        prefixes: &[Path],
+    ) -> Result<usize, PurgeError> {
         let mut found = 0;
         if let Some(dir) = &self.dir {
-            for topic_id in topics {
-                let folder = dir.join(self.keys.topic(*topic_id).as_ref());
+            for prefix in prefixes {
+                let folder = dir.join(prefix.as_ref());
                 found += on_files(folder, |of| std::fs::remove_dir_all(of).map(|()| 1)).await?;
             }
             for file in std::mem::take(&mut self.staged) {
@@ -261,9 +267,11 @@ impl<'a> Purge<'a> {
         let cluster = format!("{}/", self.keys.cluster());
         for upload in versions.uploads().await? {
             let folder = upload.key.strip_prefix(&cluster).and_then(|rest| rest.split_once('/'));
-            // Only the copy of a move uploads tails in parts, and none is running.
+            // Only the copy of a move uploads tails and tables in parts, and none is running.
             if folder.is_some_and(|(folder, name)| {
-                name.ends_with(".tail") || folder.parse().is_ok_and(|id| topics.contains(&id))
+                name.ends_with(".tail")
+                    || folder == "tables"
+                    || folder.parse().is_ok_and(|id| topics.contains(&id))
             }) {
                 versions.abort(&upload).await?;
                 found += 1;
@@ -272,11 +280,11 @@ impl<'a> Purge<'a> {
         Ok(found)
     }
 
-    async fn delete_versions(&mut self, topic_id: Uuid) -> Result<usize, PurgeError> {
+    async fn delete_versions(&mut self, prefix: &Path) -> Result<usize, PurgeError> {
         let Some(versions) = self.versions.clone() else {
             return Ok(0);
         };
-        let (prefix, mut found) = (format!("{}/", self.keys.topic(topic_id)), 0);
+        let (prefix, mut found) = (format!("{prefix}/"), 0);
         // The markers go last: without its marker, a locked version would be visible again.
         for are_markers in [false, true] {
             let (mut next, mut has_markers) = (Some(Position::default()), false);

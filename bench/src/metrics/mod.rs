@@ -18,6 +18,7 @@ pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod schemas;
 pub(crate) mod start;
+pub(crate) mod tables;
 pub(crate) mod tenants;
 pub(crate) mod tls;
 pub(crate) mod transactions;

@@ -55,6 +55,10 @@ impl AdminPort {
         self.login.as_deref()
     }
 
+    pub(super) fn url(&self) -> String {
+        self.http.url()
+    }
+
     pub(super) async fn is_ready(&self) -> bool {
         self.http.page("/readyz").await.is_ok()
     }

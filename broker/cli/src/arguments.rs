@@ -22,6 +22,7 @@ mod operation;
 mod replay;
 mod restore;
 mod schema;
+mod table;
 mod tenant;
 mod tenant_restore;
 mod tier;
@@ -42,6 +43,7 @@ pub(super) use self::operation::{Operation, OperationCommand};
 pub(super) use self::replay::{Position, Replay};
 pub(super) use self::restore::Restore;
 pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
+pub(super) use self::table::{Engine, Table, TableCommand};
 pub(super) use self::tenant::{Plan, PlanCommand, Tenant, TenantCommand};
 pub(super) use self::tenant_restore::TenantRestore;
 pub(super) use self::tier::{Approval, Bucket, Tier, TierCommand, TierRecover, TierSetup};
@@ -108,6 +110,8 @@ pub(super) enum Command {
     Link(Link),
     /// Copy topics and committed offsets from another cluster once, then make the topics writable
     Import(Import),
+    /// Inspect the Iceberg tables of topics, and connect query engines to them
+    Table(Table),
     /// Inspect and manage the object store
     Tier(Tier),
     /// List, watch and cancel long-running work, such as a move or a verification

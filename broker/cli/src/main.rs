@@ -55,6 +55,7 @@ mod server;
 mod service;
 mod slow_read;
 mod status;
+mod table;
 mod tenant;
 mod tenant_restore;
 mod tenant_usage;
@@ -145,6 +146,7 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Link(link) => client(link::run(link)),
         Command::Import(import) => client(link::import(import)),
         Command::Tier(tier) => client(tier::run(tier)),
+        Command::Table(table) => client(table::run(table)),
         Command::Erasure(erasure) => client(erasure::run(erasure)),
         Command::Operation(operation) => client(operation::run(operation)),
         Command::Status(status) => client(status::run(status)),

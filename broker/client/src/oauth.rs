@@ -47,8 +47,17 @@ impl ClientCredentials {
         Self { endpoint, id, secret, scope, confinement, current: Mutex::default() }
     }
 
+    /// A client that may reach any address.
+    #[must_use]
+    pub fn unconfined(endpoint: Url, (id, secret): (&str, &str), scope: Option<String>) -> Self {
+        Self::new(endpoint, id.to_owned(), Secret::new(secret), scope, None)
+    }
+
     /// A token with at least a fifth of its lifetime left. Connections share it.
-    pub(crate) async fn token(&self) -> Result<Secret> {
+    ///
+    /// # Errors
+    /// If the provider does not give one.
+    pub async fn token(&self) -> Result<Secret> {
         let mut current = self.current.lock().await;
         let now = Instant::now();
         if let Some((token, _)) = current.as_ref().filter(|(_, until)| now < *until) {
@@ -61,8 +70,8 @@ impl ClientCredentials {
         Ok(token)
     }
 
-    /// Drops a token that a broker has refused.
-    pub(crate) async fn forget(&self) {
+    /// Drops a token that was refused.
+    pub async fn forget(&self) {
         *self.current.lock().await = None;
     }
 

@@ -32,6 +32,7 @@ pub(crate) const SECTIONS: &[Section] = &[
         is_offered: |cx| cx.may(Operation::Describe, Resource::CLUSTER),
     },
     Section { name: "Schemas", path: "/console/schemas", is_offered: |_| true },
+    Section { name: "Tables", path: "/console/tables", is_offered: |_| true },
     Section {
         name: "Users",
         path: "/console/users",

@@ -9,6 +9,7 @@ use strandline_backup::{Drills, SUPERSEDED, StoredTopics};
 use strandline_log::{DiskLevel, Journal, LogError, Purge, PurgeError};
 use strandline_metadata::Topology;
 use strandline_replica::Partitions;
+use strandline_tables::Tables;
 use strandline_tiering::Tier;
 use strandline_tiering::cache::remove_directory;
 
@@ -28,13 +29,19 @@ pub struct DataDirectory {
     pub tier: Option<Arc<Tier>>,
     /// Has a scratch directory.
     pub drills: Option<Arc<Drills>>,
+    /// Has a writer, which holds records and uploads them.
+    pub tables: Option<Tables>,
     /// Has a scratch directory, unless it is empty.
     pub stored_topics: Arc<OnceLock<StoredTopics>>,
 }
 
 impl DataDirectory {
-    /// Waits until the logs of the topics that `topology` no longer has are deleted.
+    /// Waits until the logs of the topics that `topology` no longer has are deleted, and the
+    /// table writer has let go of those that are erased.
     pub(crate) async fn delete_logs(&self, topology: &Topology) -> Result<(), String> {
+        if let Some(tables) = &self.tables {
+            tables.erased(topology).await;
+        }
         self.partitions.applied(topology.index).await;
         while self.partitions.applied_index() < topology.index {
             if self.journal.space() == DiskLevel::Critical {

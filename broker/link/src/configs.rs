@@ -27,7 +27,7 @@ const EFFECTIVE: [&str; 11] = [
 ];
 
 /// Prefixes of the configs that say where a cluster stores records. They are copied once.
-const STORAGE: [&str; 3] = ["local.", "remote.", "tier."];
+const STORAGE: [&str; 4] = ["local.", "remote.", "table.", "tier."];
 
 const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 

@@ -123,7 +123,7 @@ impl Catalog {
         parse(format, text, self.needed(context, references)?)
     }
 
-    fn needed(
+    pub(crate) fn needed(
         &self,
         context: &str,
         references: &[Reference],

@@ -13,6 +13,7 @@
 //! | `rest` | the API, without I/O |
 //! | `catalog`, `config`, `associations` | read the state; parse schemas, with a cache |
 //! | `records` | checks and decodes records within the broker |
+//! | `sources` | gives the table writer the texts of schemas |
 //! | [`copy`] | reads another registry, for imports and links |
 //! | [`client`] | the API for the command line, `apply` and the console |
 
@@ -29,6 +30,7 @@ mod records;
 mod references;
 mod rest;
 mod service;
+mod sources;
 mod subject;
 
 pub use document::{Document, Reference};
@@ -36,3 +38,4 @@ pub use error::{Code, Error, Result};
 pub use records::{Decoder, InvalidRecords};
 pub use rest::{Access, Caller};
 pub use service::{Answer, Registry};
+pub use sources::{Sources, Wanted};

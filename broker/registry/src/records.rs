@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use strandline_metadata::DEFAULT_CONTEXT;
 use strandline_metadata::records::SchemaRecord;
 use strandline_protocol::Uuid;
 use strandline_protocol::panics::contain;
@@ -15,7 +14,7 @@ use crate::associations::subject_of_topic;
 use crate::catalog::Catalog;
 use crate::config::dealiased;
 use crate::document::guid_text;
-use crate::rest::{Caller, Scope, find_readable};
+use crate::rest::Caller;
 use crate::subject::{context_name, context_of, join};
 use crate::{Registry, Result};
 
@@ -214,12 +213,8 @@ impl Decoder {
     }
 
     fn find(&self, id: SchemaId, part: Part) -> Result<(i32, Arc<Schema>)> {
-        let subject = subject_of_topic(self.catalog.schemas(), &self.context, &self.topic, part);
-        let scope = match context_of(&subject) {
-            DEFAULT_CONTEXT => Scope::DefaultFirst,
-            context => Scope::Context(context),
-        };
-        let record = find_readable(&self.catalog, &self.caller, id, (scope, &subject))?;
+        let record =
+            self.catalog.of_record(&self.caller, (&self.context, &self.topic), part, id)?;
         Ok((record.id, self.catalog.parsed(record)?))
     }
 }

@@ -56,6 +56,7 @@ pub mod replica;
 mod replication;
 mod request;
 pub mod rules;
+mod table_hold;
 mod throttle;
 pub mod tier;
 mod topic;

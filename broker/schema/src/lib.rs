@@ -1,7 +1,8 @@
 //! Avro, Protobuf and JSON Schema: parsing, canonical text, compatibility, and the conversion of
 //! records to and from JSON. This crate does no I/O, so a schema can never read a file or a URL.
 //!
-//! The entry point is [`Schema`]. [`Framed`] finds the id of the schema in a record.
+//! The entry point is [`Schema`]. [`Framed`] finds the id of the schema in a record, and
+//! [`rows`] reads records as typed rows.
 //!
 //! Schemas and records are untrusted. [`limits`] bounds the time, memory and stack that any of them
 //! can take.
@@ -15,6 +16,7 @@ mod json_schema;
 pub mod limits;
 mod ordered_json;
 mod protobuf;
+pub mod rows;
 mod schema;
 mod text;
 mod wire;

@@ -38,7 +38,7 @@ pub struct Schema {
 }
 
 #[derive(Debug)]
-enum Parsed {
+pub(crate) enum Parsed {
     Avro(Avro),
     Json(JsonSchema),
     Protobuf(Protobuf),
@@ -128,6 +128,22 @@ impl Schema {
     /// The first violation.
     pub fn check_new(&self) -> Result<()> {
         if let Parsed::Avro(avro) = &self.parsed { avro.check_names() } else { Ok(()) }
+    }
+
+    pub(crate) fn parsed(&self) -> &Parsed {
+        &self.parsed
+    }
+
+    /// The indexes of a record's Protobuf message, which are empty for the other formats, and what
+    /// follows them.
+    ///
+    /// # Errors
+    /// If the indexes are malformed.
+    pub fn payload<'a>(&self, record: &Framed<'a>) -> Result<(Vec<usize>, &'a [u8])> {
+        match self.parsed {
+            Parsed::Protobuf(_) => record.indexes(),
+            _ => Ok((Vec::new(), record.body)),
+        }
     }
 
     pub fn format(&self) -> Format {

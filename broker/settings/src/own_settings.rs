@@ -499,6 +499,51 @@ settings! {
          uses a directory in its data directory." {
             validator: TIER_URL_RULE,
         };
+    TABLE_RETENTION_WAIT: Duration = BrokerStatic "table.retention.wait",
+        "How long retention keeps records for an Iceberg table that is behind. After that they are \
+         deleted, and the table counts the gap." {
+            default: Fallback::Text("86400000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1_000),
+        };
+    TABLE_WRITER_THREADS: usize = BrokerStatic "table.writer.threads",
+        "The number of tables whose files a broker's table writer encodes at a time. Each takes up \
+         to 400 MiB, in addition to `memory`." {
+            default: Fallback::Text("2"),
+            validator: Validator::Between(1, 64),
+        };
+    TABLE_WRITER_RATE: u64 = BrokerStatic "table.writer.rate",
+        "The bytes per second that a broker's table writer may read, from topics and from the files \
+         that it rewrites." {
+            default: Fallback::Text("67108864"),
+            unit: Unit::Bytes,
+            validator: Validator::AtLeast(1 << 20),
+        };
+    TABLE_CATALOG_URL: Option<String> = BrokerStatic "table.catalog.url",
+        "An Iceberg REST catalog that owns the tables, instead of the built-in one." {
+            validator: HTTP_URL,
+        };
+    TABLE_CATALOG_WAREHOUSE: Option<String> = BrokerStatic "table.catalog.warehouse",
+        "The warehouse in that catalog, if it has several." {
+            validator: Validator::NonEmpty,
+        };
+    TABLE_CATALOG_TOKEN: Option<Secret> = BrokerStatic "table.catalog.token",
+        "A bearer token for that catalog." {
+            sensitive: true,
+        };
+    TABLE_CATALOG_CREDENTIAL: Option<Secret> = BrokerStatic "table.catalog.credential",
+        "CLIENT_ID:SECRET, with which tokens for that catalog are requested by OAuth's client \
+         credentials grant." {
+            sensitive: true,
+        };
+    TABLE_CATALOG_OAUTH_URL: Option<String> = BrokerStatic "table.catalog.oauth.url",
+        "The token endpoint for table.catalog.credential. If not set: that of the catalog." {
+            validator: HTTP_URL,
+        };
+    TABLE_CATALOG_OAUTH_SCOPE: String = BrokerStatic "table.catalog.oauth.scope",
+        "The scope of those tokens." {
+            default: Fallback::Text("catalog"),
+        };
     TIME_RESET: bool = BrokerStatic "time.reset",
         "Confirms that this machine's clock is correct even though the metadata log has later \
          timestamps or the last write was long ago. Set it once after a standalone broker ran \

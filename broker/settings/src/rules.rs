@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::own_settings::TIER_URL;
 use super::registry::{nearest, topic_setting};
 use super::setting::{Key, Setting, Typed};
 use super::settings::Settings;
+use super::table_config::{PartitionField, TableMode};
 use super::topic_config::inherited;
 use super::topic_settings as topic;
 
@@ -35,6 +37,7 @@ pub fn check_topic(
     let values = Values { settings, overrides: after };
     compaction(&values)?;
     tiering(&values)?;
+    table(&values)?;
     if let Some(before) = before {
         disabling(&Values { settings, overrides: before }, &values)?;
     }
@@ -98,6 +101,36 @@ fn compaction(values: &Values<'_>) -> Result<(), Refused> {
             topic::MIN_COMPACTION_LAG_MS.name,
             topic::MAX_COMPACTION_LAG_MS.name
         ));
+    }
+    Ok(())
+}
+
+fn table(values: &Values<'_>) -> Result<(), Refused> {
+    let config = values.settings.topic(values.overrides);
+    let Some(mode) = config.table.mode else { return Ok(()) };
+    if values.settings.get(&TIER_URL).is_none_or(|url| matches!(url.trim(), "memory" | "memory:")) {
+        return refuse("table.mode needs an object store: set tier.url on the brokers");
+    }
+    if config.table.is_upsert {
+        if !config.cleanup_compact {
+            return refuse("table.upsert needs a topic with cleanup.policy=compact");
+        }
+        let partitioning = values.overrides.get(topic::TABLE_PARTITION_BY.name);
+        if partitioning.is_some_and(|by| by != "none") || config.table.retention.is_some() {
+            return refuse(
+                "table.upsert does not support table.partition.by and table.retention.ms",
+            );
+        }
+    }
+    let is_raw_column =
+        |of: &PartitionField| ["timestamp", "partition", "offset", "key"].contains(&&*of.column);
+    if mode == TableMode::Raw
+        && (config.table.decodes_keys || !config.table.partition_by.iter().all(is_raw_column))
+    {
+        return refuse(
+            "table.mode=raw decodes nothing: it does not support table.key.decode, and can be \
+             partitioned only by timestamp, partition, offset and key",
+        );
     }
     Ok(())
 }
@@ -202,6 +235,8 @@ mod tests {
                 &[("retention.mss", "1")],
                 "Unknown topic config name: retention.mss (did you mean retention.ms?)",
             ),
+            (&[("table.mode", "raw")], "table.mode needs an object store"),
+            (&[("table.name", "Orders")], "lower-case letters"),
             (&[("link.name", "old")], "link.name is read-only"),
             (&[("confluent.tier.enable", "1")], "Unknown topic config name: confluent.tier.enable"),
             (

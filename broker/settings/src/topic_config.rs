@@ -7,6 +7,7 @@ use super::registry::broker_setting;
 use super::schema_validation::SchemaValidation;
 use super::setting::{Key, Setting, Typed, Unit};
 use super::settings::{ConfigSource, Settings};
+use super::table_config::TableConfig;
 use super::throttled_replicas::ThrottledReplicas;
 use super::topic_settings as topic;
 use super::value::Value;
@@ -101,6 +102,8 @@ pub struct TopicConfig {
     pub compaction_lag_max: Option<Duration>,
     /// What produced records must match in the schema registry.
     pub schemas: SchemaValidation,
+    /// Its Iceberg table.
+    pub table: TableConfig,
 }
 
 impl TopicConfig {
@@ -152,6 +155,7 @@ impl TopicConfig {
             compaction_lag_min: duration(values.get(&topic::MIN_COMPACTION_LAG_MS)),
             compaction_lag_max: bound(values.get(&topic::MAX_COMPACTION_LAG_MS)),
             schemas: SchemaValidation::new(&values),
+            table: TableConfig::new(settings, &values),
         }
     }
 }

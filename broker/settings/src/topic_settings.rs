@@ -1,7 +1,10 @@
 //! The settings of a topic: Kafka's 37, and our own.
 
+use std::time::Duration;
+
 use super::schema_validation::NameStrategy;
 use super::setting::{Acting, Fallback, Unit, settings};
+use super::table_config;
 use super::validator::Validator;
 use super::value::Value;
 
@@ -12,6 +15,8 @@ pub(super) const DECOMPRESSED_MESSAGE_BYTES_MAX: i64 = 2_147_483_639;
 pub(super) const UNCHANGED: &str = "stored data is not affected.";
 
 const NOT_CHECKED: &str = "stored records are not checked again.";
+
+const NEW_ROWS_ONLY: &str = "rows that are in the table stay as they are.";
 
 const NAME_STRATEGY: Validator =
     Validator::Rule("TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy", |value| {
@@ -424,5 +429,70 @@ settings! {
             default: Fallback::Text("default"),
             validator: Validator::NonEmpty,
             stored_data: NOT_CHECKED,
+        };
+    TABLE_MODE: String = Topic "table.mode",
+        "Whether the topic is also written to an Iceberg table. With `raw`, keys and values are bytes. \
+         With `schema`, the columns come from the schema whose id each value has. With `latest`, \
+         values have no id and are decoded with the latest schema of table.subject." {
+            default: Fallback::Text("none"),
+            validator: Validator::OneOf(&["none", "raw", "schema", "latest"]),
+            stored_data: "a new table gets all records that the topic still has. With `none`, the table \
+                 stays readable until `strandline table drop`.",
+        };
+    TABLE_NAME: Option<String> = Topic "table.name",
+        "The name of the table. If not set: the topic's name in lower case, with _ for dots and hyphens." {
+            validator: table_config::TABLE_NAME,
+            stored_data: "the table is renamed.",
+        };
+    TABLE_COMMIT_INTERVAL: Duration = Topic "table.commit.interval",
+        "How often new records are committed to the table." {
+            default: Fallback::Text("60000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(1_000, 3_600_000),
+            stored_data: UNCHANGED,
+        };
+    TABLE_PARTITION_BY: String = Topic "table.partition.by",
+        "How the table is partitioned. `timestamp`, `partition`, `offset` and `key` are those of the \
+         record; a column of the value with such a name is `value.NAME`." {
+            default: Fallback::Text("day(timestamp)"),
+            validator: table_config::PARTITION_BY,
+            stored_data: "existing files keep their partitioning.",
+        };
+    TABLE_UPSERT: bool = Topic "table.upsert",
+        "Whether the table of a compacted topic has only the latest row of each key. A tombstone \
+         deletes the row." {
+            default: Fallback::Text("false"),
+            stored_data: "an existing table is blocked until it is dropped, or the change is undone.",
+        };
+    TABLE_KEY_DECODE: bool = Topic "table.key.decode",
+        "Whether keys have a schema id, and are decoded into the column kafka_decoded_key." {
+            default: Fallback::Text("false"),
+            stored_data: NEW_ROWS_ONLY,
+        };
+    TABLE_SUBJECT: Option<String> = Topic "table.subject",
+        "The subject for table.mode=latest. If not set: TOPIC-value." {
+            validator: Validator::NonEmpty,
+            stored_data: NEW_ROWS_ONLY,
+        };
+    TABLE_MESSAGE: Option<String> = Topic "table.message",
+        "The Protobuf message for table.mode=latest. If not set: the first one of the schema." {
+            validator: Validator::NonEmpty,
+            stored_data: NEW_ROWS_ONLY,
+        };
+    TABLE_RETENTION_MS: i64 = Topic "table.retention.ms",
+        "The age at which rows are deleted from the table, by the timestamps of their records. -1 \
+         keeps them forever, whatever retention.ms is." {
+            default: Fallback::Text("-1"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(-1),
+            stored_data: "older rows are deleted from the table.",
+        };
+    TABLE_SNAPSHOT_RETENTION_MS: Duration = Topic "table.snapshot.retention.ms",
+        "How long a snapshot of the table stays readable after the next one, for running queries and \
+         time travel. At most 500 snapshots are kept." {
+            default: Fallback::Text("3600000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1_000),
+            stored_data: "older snapshots expire, and the files that only they need are deleted.",
         };
 }

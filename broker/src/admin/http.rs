@@ -6,8 +6,9 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
-use axum::routing::get;
+use axum::routing::{get, post};
 use axum::{Json, Router, middleware};
+use strandline_admin_api::types::ICEBERG_PATH;
 use strandline_admin_api::{REGISTRY_PATH, openapi};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -15,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::guard::Guard;
 use super::listener::{AdminListener, Peer};
 use super::state::AdminState;
-use super::{console, pages, probes, registry, v1};
+use super::{console, iceberg, pages, probes, registry, v1};
 
 /// Serves the admin port on a bound socket until `shutdown`. It is bound before the broker is ready,
 /// so that `/readyz` can report it.
@@ -34,13 +35,18 @@ pub fn serve_admin_port(
         .route("/version", get(|| async { concat!(env!("CARGO_PKG_VERSION"), "\n") }))
         .route("/v1/openapi.json", get(|| async { Json(openapi()) }))
         .with_state(Arc::clone(state));
-    let mut guarded = plain.merge(v1::routes()).merge(pages::routes(state.node_id));
+    let mut guarded =
+        plain.merge(v1::routes()).merge(pages::routes(state.node_id)).merge(iceberg::routes());
     for rest in ["", "/", "/{*path}"] {
         guarded =
             guarded.route(&format!("{REGISTRY_PATH}{rest}"), registry::service(REGISTRY_PATH));
     }
     let checking = middleware::from_fn_with_state((guard.clone(), Arc::clone(state)), Guard::check);
-    let router = console::routes(state, &guard, address.port()).merge(guarded.layer(checking));
+    // The login is in the body of this request.
+    let tokens = post(Guard::issue_token).with_state(guard.clone());
+    let router = console::routes(state, &guard, address.port())
+        .route(&format!("{ICEBERG_PATH}/v1/oauth/tokens"), tokens)
+        .merge(guarded.layer(checking));
     serve(AdminListener::new(listener, guard), router, shutdown);
 }
 

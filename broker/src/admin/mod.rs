@@ -14,6 +14,7 @@ mod console;
 mod guard;
 mod handlers;
 mod http;
+mod iceberg;
 mod listener;
 mod operations;
 mod pages;

@@ -16,6 +16,7 @@ use strandline_replica::BrokerLoads;
 use strandline_replica::tier::TierInventory;
 use strandline_security::TenantTurns;
 use strandline_settings::Settings;
+use strandline_tables::Tables;
 
 use super::guard::Access;
 use super::operations::Operations;
@@ -89,6 +90,8 @@ pub struct AdminState {
     /// These are empty until the broker serves clients.
     pub forwarding: OnceLock<Forwarding>,
     pub links: Arc<OnceLock<Links>>,
+    /// Stays empty without a tier, and on a read-only replica.
+    pub tables: Arc<OnceLock<Tables>>,
     pub usage_history: Arc<OnceLock<History>>,
     /// Stays empty on a read-only replica.
     pub usage_counters: Arc<OnceLock<Arc<Counters>>>,

@@ -140,6 +140,7 @@ impl Parts {
             lineage: services.lineage,
             forwarding: OnceLock::new(),
             links: services.links,
+            tables: services.tables,
             usage_history: services.usage_history,
             usage_counters: services.usage_counters,
             console: self.settings.get(&CONSOLE_ENABLE).then_some(services.console),

@@ -19,6 +19,7 @@ impl Node {
             partitions: Arc::clone(&broker.partitions),
             tier: broker.tier.clone(),
             drills: self.services.drills.get().cloned(),
+            tables: self.services.tables.get().cloned(),
             stored_topics: Arc::clone(&self.services.stored_topics),
         };
         let local = LocalEraser::new(metadata(), directory, settings);

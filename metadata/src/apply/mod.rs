@@ -38,6 +38,7 @@
 //! | `CompleteTransaction` | the transaction was decided by that entry |
 //! | `AddAcls`, `SetQuotas` | number and length |
 //! | `SetLinkStates` | link and version of each state; an open topic stays open |
+//! | `SetTableState` | the version that the caller saw; no other table of the tenant has the name |
 //! | `PutTenant`, `PutPlan` | the version that the caller saw; a tenant's plan exists; a deleted tenant is erased |
 //! | `ChangeSchemas` | the revision that the caller saw; each version has its schema; number and size |
 //! | `AlterPartition` | leader, leader epoch and partition epoch; every member is alive and the one that the leader knows |
@@ -68,6 +69,7 @@ mod proposers;
 mod replicas;
 pub(crate) mod schemas;
 mod share_groups;
+mod table_states;
 mod tenant_limits;
 pub(crate) mod tenant_links;
 mod tenant_restore;
@@ -246,6 +248,7 @@ impl Image {
             Command::ReportUsage(c) => self.report_usage(&c),
             Command::ForgetUsage(c) => self.forget_usage(&c),
             Command::SetLinkStates(c) => self.set_link_states(&c),
+            Command::SetTableState(c) => self.set_table_state(&c),
             Command::PutTenant(c) => self.put_tenant(&c),
             Command::PutPlan(c) => self.put_plan(&c),
             Command::ChangeSchemas(c) => self.change_schemas(&c),

@@ -58,6 +58,7 @@ impl Image {
             created_index: index,
             origins: Arc::default(),
             stored_link_state: None,
+            table: None,
         };
         self.topology.topics.insert(command.topic_id, Arc::new(topic));
         self.topology_changed = true;

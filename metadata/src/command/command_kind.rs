@@ -143,6 +143,8 @@ commands! {
     SetQuotas,
     /// Changes the states of linked topics.
     SetLinkStates,
+    /// Changes the state of an Iceberg table.
+    SetTableState,
     /// Raises figures of the usage of tenants.
     ReportUsage,
     /// Drops an hour of usage that is in the object store.

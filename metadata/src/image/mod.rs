@@ -15,6 +15,7 @@ pub(crate) mod reassignment;
 pub(crate) mod schemas;
 pub(crate) mod sharded;
 mod slots;
+pub(crate) mod table_state;
 pub(crate) mod table_usage;
 pub(crate) mod tables;
 pub(crate) mod tenant_counts;

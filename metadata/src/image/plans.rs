@@ -232,6 +232,8 @@ fn built_in(name: &str, size: u64) -> Arc<Plan> {
         "local.retention.ms",
         "tier.local.copy",
         "tier.seal.max.age",
+        // Tables are not metered, and reading them takes access to the bucket.
+        "table.mode",
     ];
     let at_least = |min| TopicRule { min: Some(min), ..TopicRule::default() };
     let at_most = |max| TopicRule { max: Some(max), ..TopicRule::default() };

@@ -16,6 +16,7 @@ use super::reassignment::Reassignment;
 use super::sharded::{ShardKey, ShardedMap, stable_hash};
 use super::tenant_counts::TenantCounts;
 use super::tenants::TenantEntry;
+use crate::records::TableStateRecord;
 use crate::{level, resource_type};
 
 /// Coordinator shards: groups, later transactional ids and share partitions, hash into them.
@@ -143,6 +144,8 @@ pub struct Topic {
     pub origins: Arc<[Uuid]>,
     /// Read through [`Self::link_state`].
     pub(crate) stored_link_state: Option<Arc<LinkState>>,
+    /// The state of its Iceberg table, if it ever had one.
+    pub table: Option<Arc<TableStateRecord>>,
 }
 
 /// The replicas and leader of a partition. Replica lists are shared between partitions that have

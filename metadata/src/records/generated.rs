@@ -3961,6 +3961,276 @@ impl SetLinkStates {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct SetTableState {
+    pub topic_id: Uuid,
+    pub state: TableStateRecord,
+}
+
+impl SetTableState {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.state = TableStateRecord::read(r, v)?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        s.state.write(w, v)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SetTableState {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.state = TableStateRecord::sample(g, v);
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for SetTableState {
+    const NAME: &'static str = "SetTableState";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl SetTableState {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 81;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TableStateRecord {
+    pub version: i64,
+    pub name: StrBytes,
+    pub generation: i32,
+    pub following_since_ms: i64,
+    pub complete_ms: i64,
+    pub problem: StrBytes,
+    pub is_blocked: bool,
+    pub progress: TableProgress,
+}
+
+impl TableStateRecord {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.version = r.i64()?;
+        s.name = r.string(f, "name")?;
+        s.generation = r.i32()?;
+        s.following_since_ms = r.i64()?;
+        s.complete_ms = r.i64()?;
+        s.problem = r.string(f, "problem")?;
+        s.is_blocked = r.bool()?;
+        s.progress = TableProgress::read(r, v)?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.version);
+        w.string(f, &s.name)?;
+        w.i32(s.generation);
+        w.i64(s.following_since_ms);
+        w.i64(s.complete_ms);
+        w.string(f, &s.problem)?;
+        w.bool(s.is_blocked);
+        s.progress.write(w, v)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl TableStateRecord {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.version = g.i64();
+        s.name = g.string();
+        s.generation = g.i32();
+        s.following_since_ms = g.i64();
+        s.complete_ms = g.i64();
+        s.problem = g.string();
+        s.is_blocked = g.bool();
+        s.progress = TableProgress::sample(g, v);
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TableProgress {
+    pub commit: i64,
+    pub committed_ms: i64,
+    pub store_id: Uuid,
+    pub location: StrBytes,
+    pub catalog: StrBytes,
+    pub catalog_name: StrBytes,
+    pub is_upsert: bool,
+    pub ends: Vec<i64>,
+    pub skipped: i64,
+    pub notes: Vec<StrBytes>,
+    pub rows: TableContents,
+    pub rejected: TableContents,
+}
+
+impl TableProgress {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.commit = r.i64()?;
+        s.committed_ms = r.i64()?;
+        s.store_id = r.uuid()?;
+        s.location = r.string(f, "location")?;
+        s.catalog = r.string(f, "catalog")?;
+        s.catalog_name = r.string(f, "catalog_name")?;
+        s.is_upsert = r.bool()?;
+        s.ends = r.array(f, "ends", |r| Ok(r.i64()?))?;
+        s.skipped = r.i64()?;
+        s.notes = r.array(f, "notes", |r| Ok(r.string(f, "notes")?))?;
+        s.rows = TableContents::read(r, v)?;
+        s.rejected = TableContents::read(r, v)?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.commit);
+        w.i64(s.committed_ms);
+        w.uuid(s.store_id);
+        w.string(f, &s.location)?;
+        w.string(f, &s.catalog)?;
+        w.string(f, &s.catalog_name)?;
+        w.bool(s.is_upsert);
+        w.array(f, &s.ends, |w, x| { w.i64(*x); Ok(()) })?;
+        w.i64(s.skipped);
+        w.array(f, &s.notes, |w, x| { w.string(f, x)?; Ok(()) })?;
+        s.rows.write(w, v)?;
+        s.rejected.write(w, v)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl TableProgress {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.commit = g.i64();
+        s.committed_ms = g.i64();
+        s.store_id = g.uuid();
+        s.location = g.string();
+        s.catalog = g.string();
+        s.catalog_name = g.string();
+        s.is_upsert = g.bool();
+        s.ends = (0..g.count()).map(|_| g.i64()).collect();
+        s.skipped = g.i64();
+        s.notes = (0..g.count()).map(|_| g.string()).collect();
+        s.rows = TableContents::sample(g, v);
+        s.rejected = TableContents::sample(g, v);
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TableContents {
+    pub metadata: StrBytes,
+    pub rows: i64,
+    pub bytes: i64,
+    pub files: i64,
+}
+
+impl TableContents {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.metadata = r.string(f, "metadata")?;
+        s.rows = r.i64()?;
+        s.bytes = r.i64()?;
+        s.files = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.metadata)?;
+        w.i64(s.rows);
+        w.i64(s.bytes);
+        w.i64(s.files);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl TableContents {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.metadata = g.string();
+        s.rows = g.i64();
+        s.bytes = g.i64();
+        s.files = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for TableStateRecord {
+    const NAME: &'static str = "TableStateRecord";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl TableStateRecord {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 82;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct RotatePassword {
     pub user: StrBytes,
     pub until_ms: i64,
@@ -6529,6 +6799,7 @@ pub struct SnapshotTopic {
     pub partitions: Vec<SnapshotPartition>,
     pub origins: Vec<Uuid>,
     pub link_state: LinkStateRecord,
+    pub table_state: TableStateRecord,
 }
 
 impl SnapshotTopic {
@@ -6548,6 +6819,7 @@ impl SnapshotTopic {
                 match tag {
                     0 => s.origins = r.array(f, "origins", |r| Ok(r.uuid()?))?,
                     15 => s.link_state = LinkStateRecord::read(r, v)?,
+                    16 => s.table_state = TableStateRecord::read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -6568,9 +6840,10 @@ impl SnapshotTopic {
         w.array(f, &s.incarnations, |w, x| { w.uuid(*x); Ok(()) })?;
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(s.link_state != LinkStateRecord::default()));
+            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(s.link_state != LinkStateRecord::default()) + u32::from(s.table_state != TableStateRecord::default()));
             if !s.origins.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.origins, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
             if s.link_state != LinkStateRecord::default() { w.tagged_field(15, |w| { s.link_state.write(w, v)?; Ok(()) })?; }
+            if s.table_state != TableStateRecord::default() { w.tagged_field(16, |w| { s.table_state.write(w, v)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -6590,6 +6863,7 @@ impl SnapshotTopic {
         s.partitions = (0..g.count()).map(|_| SnapshotPartition::sample(g, v)).collect();
         s.origins = (0..g.count()).map(|_| g.uuid()).collect();
         s.link_state = LinkStateRecord::sample(g, v);
+        s.table_state = TableStateRecord::sample(g, v);
         let _ = (g, v);
         s
     }

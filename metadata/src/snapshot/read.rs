@@ -383,6 +383,7 @@ impl Builder {
             created_index: unsigned(record.created_index),
             origins: Arc::from(record.origins),
             stored_link_state: crate::LinkState::of(&record.link_state).map(Arc::new),
+            table: (record.table_state.version > 0).then(|| Arc::new(record.table_state)),
         };
         topology.clones.extend(topic.origins.iter().map(|origin| (*origin, topic.id)));
         topology.topics.insert(record.topic_id, Arc::new(topic));

@@ -324,6 +324,7 @@ fn topic_record(topic: &Topic) -> SnapshotTopic {
         partitions,
         origins: topic.origins.to_vec(),
         link_state: topic.stored_link_state.as_ref().map(|s| s.record()).unwrap_or_default(),
+        table_state: topic.table.as_deref().cloned().unwrap_or_default(),
     }
 }
 

@@ -33,6 +33,8 @@ pub enum Need {
     Go,
     /// The serializers of a schema registry in Python, Node and Go, and Apache Avro.
     Serializers,
+    /// PyIceberg and DuckDB.
+    Tables,
     /// Apache Kafka's broker and tools.
     Kafka,
     /// Kafka Streams.
@@ -97,6 +99,7 @@ impl Need {
             Self::Node => tools::node_client().map(drop),
             Self::Go => tools::go_client("franz-go").map(drop),
             Self::Serializers => tools::install_serializers(),
+            Self::Tables => tools::table_program("check", "pyiceberg").map(drop),
             Self::Kafka => tools::kafka_jars().map(drop),
             Self::Streams => tools::framework_classes().map(drop),
             Self::MirrorMaker => tools::mirror_maker_jars().map(drop),

@@ -29,6 +29,7 @@ pub(crate) const SUITE: Suite = Suite {
     when: When::Changed(&[
         "broker/console",
         "broker/admin",
+        "broker/activity",
         "tests/console",
         "tests/src/suites/console.rs",
     ]),
@@ -42,7 +43,7 @@ pub(crate) const SUITE: Suite = Suite {
 const PASSWORD: &str = "sesame";
 
 /// The parts that are the same with and without security.
-const PARTS: [&str; 4] = ["topics", "groups", "schemas", "operations"];
+const PARTS: [&str; 5] = ["topics", "groups", "schemas", "tables", "operations"];
 
 /// Clients log in, and `admin` can from the start.
 const SASL: [(&str, &str); 2] = [

@@ -51,7 +51,12 @@ fn run(run: &mut Run) -> Result<()> {
         let check =
             Cmd::new(python).args(["-m", "ruff", "check", "--no-cache", "--select", "E4,E7,E9,F"]);
         check
-            .args(["tests/clients/python", "tests/clients/registry", "tests/containers"])
+            .args([
+                "tests/clients/python",
+                "tests/clients/registry",
+                "tests/clients/tables",
+                "tests/containers",
+            ])
             .dir(root())
             .output()
     });

@@ -46,6 +46,7 @@ mod share;
 mod stall;
 mod stores;
 mod streams;
+mod tables;
 mod telemetry;
 mod tenants;
 mod tidy;
@@ -74,6 +75,7 @@ pub(crate) const SUITES: &[Suite] = &[
     admin::SUITE,
     admin::APPLY_SUITE,
     registry::SUITE,
+    tables::SUITE,
     tenants::SUITE,
     tenants::PLANS_SUITE,
     cluster::SUITE,

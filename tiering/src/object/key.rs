@@ -5,6 +5,7 @@
 //! CLUSTER/TOPIC/PARTITION/BASE-EPOCH-UUID.segment                 batches and footer
 //! CLUSTER/TOPIC/PARTITION/manifest/VERSION-EPOCH-LEVEL-UUID.page  manifest page
 //! CLUSTER/TOPIC/PARTITION/trash/DUE-EPOCH-UUID.trash              what may be deleted from DUE on
+//! CLUSTER/tables/TOPIC/...                                        the topic's Iceberg tables
 //! CLUSTER/backup/...                                              see [`crate::backup`]
 //! ```
 //!
@@ -121,6 +122,16 @@ impl Keys {
     /// Prefix of everything of a topic.
     pub fn topic(&self, topic_id: Uuid) -> Path {
         Path::from_iter([self.cluster_id.to_string(), topic_id.to_string()])
+    }
+
+    /// Prefix of all Iceberg tables.
+    pub fn tables(&self) -> Path {
+        Path::from_iter([&*self.cluster_id.to_string(), "tables"])
+    }
+
+    /// Prefix of the Iceberg tables of a topic.
+    pub fn table(&self, topic_id: Uuid) -> Path {
+        Path::from_iter([&*self.cluster_id.to_string(), "tables", &*topic_id.to_string()])
     }
 
     /// Reads a key of any partition of a topic, and which one; `None` for anything that we did not

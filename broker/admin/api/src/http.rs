@@ -92,6 +92,10 @@ impl Http {
         Ok(Self { address, security, client, local: OnceCell::new() })
     }
 
+    pub fn url(&self) -> String {
+        format!("{}://{self}", if self.security.tls.is_some() { "https" } else { "http" })
+    }
+
     /// A page that the broker renders, such as `/status`. Brokers of every version have these.
     pub async fn page(&self, path: &str) -> Result<String> {
         let request = self.request("GET", path).await?.timeout(PAGE_TIMEOUT);
@@ -103,8 +107,7 @@ impl Http {
 
     async fn request(&self, method: &str, path: &str) -> Result<RequestBuilder> {
         let method: reqwest::Method = method.parse().map_err(|e| Code::Invalid.because(e))?;
-        let scheme = if self.security.tls.is_some() { "https" } else { "http" };
-        let request = self.client.request(method.clone(), format!("{scheme}://{self}{path}"));
+        let request = self.client.request(method.clone(), self.url() + path);
         Ok(match &self.security.login {
             Some(Login::Password { user, password, .. }) => {
                 request.basic_auth(user, Some(password.reveal()))

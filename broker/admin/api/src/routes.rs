@@ -62,6 +62,16 @@ routes! {
         ListClients: Get "/v1/clients" => 200 Page<ConnectedClient>,
             needs [Describe Namespace], audit [], errors [NotFound];
     }
+    "Tables" {
+        ListTables: Get "/v1/tables" => 200 Page<Table>,
+            needs [Describe AnyTopic], audit [], errors [NoStore];
+        GetTable: Get "/v1/tables/{topic}" => 200 TableDetails,
+            needs [Describe Topic(topic)], audit [topic], errors [NotFound, NoStore];
+        DropTable: Delete "/v1/tables/{topic}" => 204 (),
+            needs [Delete Topic(topic)], audit [topic], errors [NotFound, NoStore];
+        GetTableCatalog: Get "/v1/table-catalog" => 200 TableCatalog,
+            needs [Describe AnyTopic], audit [], errors [Conflict, NoStore];
+    }
     "Access" {
         ListUsers: Get "/v1/users" => 200 Page<User>,
             needs [Describe Namespace], audit [];

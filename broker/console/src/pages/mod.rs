@@ -24,6 +24,7 @@ mod reset;
 mod rules;
 mod schemas;
 mod settings;
+mod tables;
 mod tenant;
 mod tenant_usage;
 mod tenants;
@@ -104,6 +105,8 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/links/new" => return links::new(cx),
         "/console/links/delete" => return links::delete_form(cx),
         "/console/links/open" => return links::open_form(cx),
+        "/console/tables" => tables::list(cx).boxed(),
+        "/console/table" => tables::describe(cx).boxed(),
         "/console/erasures" => erasures::list(cx).boxed(),
         "/console/audit" => audit::page(cx).boxed(),
         _ => return Err(Error::not_found("There is no such page.")),

@@ -67,7 +67,9 @@ impl Compactor {
             high_watermark,
             now_ms: self.clock.unix_millis(),
             delete_retention_ms: ms(partition.topic().config().delete_retention),
-            deletes_below: self.journal_deletes_below(partition),
+            deletes_below: self
+                .journal_deletes_below(partition)
+                .min(crate::table_hold::tombstone_limit(&self.metadata, partition)),
             key_bytes_max: self.key_bytes(),
         }
     }

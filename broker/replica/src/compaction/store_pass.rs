@@ -56,6 +56,8 @@ impl Compactor {
         // left the journal meanwhile.
         let clean_end = self.dirtiness(partition).clean_end_offset;
         let clean_end = self.settled_end(partition, Place::Journal, clean_end);
+        let clean_end =
+            clean_end.min(crate::table_hold::tombstone_limit(&self.metadata, partition));
         let options = TierCompactionOptions {
             now_ms: self.clock.unix_millis(),
             delete_retention_ms: ms(config.delete_retention),

@@ -18,7 +18,7 @@ use strandline_tiering::{
 
 use super::local_restore::LocalRestore;
 use super::stored_tails::StoredTails;
-use crate::{Partition, Partitions};
+use crate::{Partition, Partitions, table_hold};
 
 /// [`TierHost`] over this broker's partitions.
 #[derive(Debug, Clone)]
@@ -290,6 +290,10 @@ impl TierHost for BrokerTier {
 
     fn cluster_time_ms(&self) -> Option<i64> {
         self.time_ms()
+    }
+
+    fn retention_limit(&self, tp: TopicPartition) -> i64 {
+        self.partitions.get(&tp).map_or(0, |of| table_hold::retention_limit(&self.metadata, &of))
     }
 
     async fn advance_log_start(

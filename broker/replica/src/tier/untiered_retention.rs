@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::LOG_RETENTION_CHECK_INTERVAL_MS;
-use strandline_tiering::{RetainedSegment, RetentionScan, start_after_retention};
+use strandline_tiering::{RetainedSegment, RetentionScan, TierHost as _, start_after_retention};
 use tokio_util::sync::CancellationToken;
 
 use super::host::{BrokerTier, retained, retention};
@@ -101,7 +101,7 @@ impl UntieredRetention {
             &retention(&config),
             segments.iter().map(|segment| segment.size_bytes).sum(),
             self.host.time_ms(),
-            partition.high_watermark(),
+            partition.high_watermark().min(self.host.retention_limit(partition.topic_partition())),
         );
         start_after_retention(scan, segments)
     }

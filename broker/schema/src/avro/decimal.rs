@@ -2,10 +2,14 @@
 //! complement.
 
 /// `None` for a number that has no or more than 16 bytes.
-pub(super) fn to_text(bytes: &[u8], scale: u32) -> Option<String> {
+pub(super) fn unscaled(bytes: &[u8]) -> Option<i128> {
     let mut wide = [if *bytes.first()? >= 0x80 { 0xff } else { 0 }; 16];
     wide[16_usize.checked_sub(bytes.len())?..].copy_from_slice(bytes);
-    let (unscaled, scale) = (i128::from_be_bytes(wide), scale as usize);
+    Some(i128::from_be_bytes(wide))
+}
+
+pub(super) fn to_text(bytes: &[u8], scale: u32) -> Option<String> {
+    let (unscaled, scale) = (unscaled(bytes)?, scale as usize);
     let digits = format!("{:0>width$}", unscaled.unsigned_abs(), width = scale + 1);
     let (whole, fraction) = digits.split_at(digits.len() - scale);
     let (sign, point) = (if unscaled < 0 { "-" } else { "" }, if scale > 0 { "." } else { "" });

@@ -15,9 +15,9 @@ use crate::wire::{read_zigzag, take, utf8};
 const VALUES_BASE: usize = 256;
 const VALUES_PER_BYTE: usize = 16;
 
-struct Decoder<'a> {
+pub(super) struct Decoder<'a> {
     schema: &'a Avro,
-    rest: &'a [u8],
+    pub(super) rest: &'a [u8],
     values: Budget,
     /// `None` while the record is only checked.
     out: Option<String>,
@@ -33,8 +33,7 @@ impl Avro {
     }
 
     fn walk(&self, body: &[u8], out: Option<String>) -> Result<Option<String>> {
-        let values = Budget(VALUES_BASE + VALUES_PER_BYTE * body.len());
-        let mut decoder = Decoder { schema: self, rest: body, values, out };
+        let mut decoder = Decoder::new(self, body, out);
         match &self.types[self.root] {
             // Serializers write such a record without a length.
             of_type @ Type { kind: Kind::Bytes, .. } => {
@@ -43,29 +42,65 @@ impl Avro {
             }
             _ => decoder.value(self.root, 0)?,
         }
-        if !decoder.rest.is_empty() {
-            refuse!("{} bytes follow the end of the record", decoder.rest.len());
-        }
-        Ok(decoder.out)
+        decoder.check_end().map(|()| decoder.out)
     }
 }
 
 impl<'a> Decoder<'a> {
-    fn value(&mut self, at: usize, depth: usize) -> Result<()> {
+    pub(super) fn new(schema: &'a Avro, body: &'a [u8], out: Option<String>) -> Self {
+        Self { schema, rest: body, values: Budget(VALUES_BASE + VALUES_PER_BYTE * body.len()), out }
+    }
+
+    pub(super) fn check_end(&self) -> Result<()> {
+        if !self.rest.is_empty() {
+            refuse!("{} bytes follow the end of the record", self.rest.len());
+        }
+        Ok(())
+    }
+
+    #[inline]
+    pub(super) fn count_value(&mut self) -> Result<()> {
         if !self.values.spend(1) {
             refuse!("the record has more than {VALUES_PER_BYTE} values for each of its bytes");
         }
+        Ok(())
+    }
+
+    /// The next value, which has the type `at`, as JSON.
+    pub(super) fn json(&mut self, at: usize) -> Result<String> {
+        self.out = Some(String::new());
+        self.value(at, 0).map(|()| self.out.take().unwrap_or_default())
+    }
+
+    pub(super) fn boolean(&mut self) -> Result<bool> {
+        match take(&mut self.rest, 1)?[0] {
+            byte @ (0 | 1) => Ok(byte == 1),
+            byte => refuse!("{byte} is not a boolean"),
+        }
+    }
+
+    pub(super) fn int(&mut self) -> Result<i32> {
+        let number = i32::try_from(read_zigzag(&mut self.rest)?);
+        number.or_else(|_| refuse!("the number is too large for an int"))
+    }
+
+    /// The number of items in the next block of an array or a map; 0 after the last one.
+    pub(super) fn block(&mut self) -> Result<u64> {
+        let count = read_zigzag(&mut self.rest)?;
+        if count < 0 {
+            // The size of the block in bytes.
+            read_zigzag(&mut self.rest)?;
+        }
+        Ok(count.unsigned_abs())
+    }
+
+    fn value(&mut self, at: usize, depth: usize) -> Result<()> {
+        self.count_value()?;
         let of_type = &self.schema.types[at];
         match &of_type.kind {
             Kind::Null => self.print("null"),
-            Kind::Boolean => match take(&mut self.rest, 1)?[0] {
-                byte @ (0 | 1) => self.print(byte == 1),
-                byte => refuse!("{byte} is not a boolean"),
-            },
-            Kind::Int => match i32::try_from(read_zigzag(&mut self.rest)?) {
-                Ok(number) => self.print(number),
-                Err(_) => refuse!("the number is too large for an int"),
-            },
+            Kind::Boolean => self.boolean().and_then(|value| self.print(value)),
+            Kind::Int => self.int().and_then(|number| self.print(number)),
             Kind::Long => read_zigzag(&mut self.rest).and_then(|number| self.print(number)),
             Kind::Float => {
                 let number = f32::from_le_bytes(self.array()?);
@@ -119,15 +154,8 @@ impl<'a> Decoder<'a> {
     fn blocks(&mut self, items: usize, is_map: bool, depth: usize) -> Result<()> {
         self.print(if is_map { '{' } else { '[' })?;
         let mut separator = "";
-        loop {
-            let count = read_zigzag(&mut self.rest)?;
-            match count {
-                0 => return self.print(if is_map { '}' } else { ']' }),
-                // The size of the block in bytes follows.
-                ..0 => _ = read_zigzag(&mut self.rest)?,
-                _ => {}
-            }
-            for _ in 0..count.unsigned_abs() {
+        while let count @ 1.. = self.block()? {
+            for _ in 0..count {
                 self.print(std::mem::replace(&mut separator, ","))?;
                 if is_map {
                     self.string()?;
@@ -136,19 +164,20 @@ impl<'a> Decoder<'a> {
                 self.value(items, depth)?;
             }
         }
+        self.print(if is_map { '}' } else { ']' })
     }
 
-    fn choice<'b, T>(&mut self, choices: &'b [T], what: &str) -> Result<&'b T> {
+    pub(super) fn choice<'b, T>(&mut self, choices: &'b [T], what: &str) -> Result<&'b T> {
         let index = read_zigzag(&mut self.rest)?;
         let found = usize::try_from(index).ok().and_then(|index| choices.get(index));
         found.map_or_else(|| refuse!("there is no {what} with the index {index}"), Ok)
     }
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
+    pub(super) fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
         Ok(take(&mut self.rest, N)?.try_into().expect("N bytes were taken"))
     }
 
-    fn sized(&mut self) -> Result<&'a [u8]> {
+    pub(super) fn sized(&mut self) -> Result<&'a [u8]> {
         let length = read_zigzag(&mut self.rest)?;
         take(&mut self.rest, length)
     }

@@ -7,6 +7,7 @@ mod decoder;
 mod encoder;
 mod parser;
 mod printer;
+mod rows;
 
 use crate::ordered_json::Json;
 use crate::wire::read_zigzag;

@@ -4,7 +4,9 @@ mod compatibility;
 mod containers;
 mod graph;
 mod metered;
+mod rows;
 mod scalars;
+mod shape;
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -17,6 +19,7 @@ use serde_json::Value;
 
 use self::graph::Graph;
 use self::metered::{Metered, MeteredNode};
+pub(crate) use self::rows::read_row;
 use crate::error::refuse;
 use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, check_memory, deeper};
 use crate::ordered_json::Json;

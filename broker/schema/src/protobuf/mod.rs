@@ -4,6 +4,7 @@ mod built_in;
 mod compatibility;
 mod compiler;
 mod printer;
+mod rows;
 mod walker;
 
 use std::io;
@@ -12,9 +13,11 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
 use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor, SerializeOptions};
 
+pub(crate) use self::rows::{read_row, shape};
 use crate::error::refuse;
 use crate::json_schema::read_document;
 use crate::limits::{JSON_BYTES_MAX, check_memory};
+use crate::rows::MessageChoice;
 use crate::schema::json_too_large;
 use crate::wire::write_indexes;
 use crate::{Error, Framed, Result};
@@ -49,13 +52,7 @@ impl Protobuf {
     pub(crate) fn decode(&self, record: &Framed<'_>) -> Result<String> {
         let (message, payload) = self.message_of(record)?;
         check_memory(walker::walk(&message, payload, true)?)?;
-        let decoded = DynamicMessage::decode(message, payload).map_err(Error::new)?;
-        let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
-        let mut serializer = serde_json::Serializer::new(Bounded(Vec::new()));
-        decoded
-            .serialize_with_options(&mut serializer, &options)
-            .map_err(|error| if error.is_io() { json_too_large() } else { Error::new(error) })?;
-        String::from_utf8(serializer.into_inner().0).map_err(Error::new)
+        to_json(&DynamicMessage::decode(message, payload).map_err(Error::new)?)
     }
 
     pub(crate) fn encode(&self, name: Option<&str>, json: &[u8], out: &mut Vec<u8>) -> Result<()> {
@@ -72,14 +69,25 @@ impl Protobuf {
 
     fn message_of<'a>(&self, record: &Framed<'a>) -> Result<(MessageDescriptor, &'a [u8])> {
         let (indexes, payload) = record.indexes()?;
+        Ok((self.message_at(&indexes)?, payload))
+    }
+
+    pub(crate) fn message(&self, choice: MessageChoice<'_>) -> Result<MessageDescriptor> {
+        match choice {
+            MessageChoice::Indexes(indexes) => self.message_at(indexes),
+            MessageChoice::Named(name) => self.message_named(name),
+        }
+    }
+
+    fn message_at(&self, indexes: &[usize]) -> Result<MessageDescriptor> {
         let nested = |outer: MessageDescriptor, index: &usize| {
             // Serializers that work from the text of a schema do not count the entries of maps.
             let found = outer.child_messages().nth(*index).filter(|of| !of.is_map_entry());
             found.or_else(|| outer.child_messages().filter(|of| !of.is_map_entry()).nth(*index))
         };
-        let outermost = self.file.messages().nth(indexes[0]);
+        let outermost = indexes.first().and_then(|first| self.file.messages().nth(*first));
         match outermost.and_then(|outermost| indexes[1..].iter().try_fold(outermost, nested)) {
-            Some(message) => Ok((message, payload)),
+            Some(message) => Ok(message),
             None => refuse!("the schema has no message with the indexes {indexes:?}"),
         }
     }
@@ -106,6 +114,15 @@ impl Protobuf {
             Ok,
         )
     }
+}
+
+fn to_json(message: &DynamicMessage) -> Result<String> {
+    let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
+    let mut serializer = serde_json::Serializer::new(Bounded(Vec::new()));
+    message
+        .serialize_with_options(&mut serializer, &options)
+        .map_err(|error| if error.is_io() { json_too_large() } else { Error::new(error) })?;
+    String::from_utf8(serializer.into_inner().0).map_err(Error::new)
 }
 
 /// Output that fails above [`JSON_BYTES_MAX`].

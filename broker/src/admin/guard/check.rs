@@ -8,6 +8,7 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use strandline_admin_api::types::ICEBERG_PATH;
 use strandline_admin_api::{Code, Problem, REGISTRY_PATH, Result};
 use strandline_security::{AdminEvent, Operation, Resource};
 
@@ -15,16 +16,16 @@ use super::{Guard, Visitor};
 use crate::admin::listener::Peer;
 use crate::admin::session::Session;
 use crate::admin::state::AdminState;
-use crate::admin::{pages, registry, v1};
+use crate::admin::{iceberg, pages, registry, v1};
 
 /// Pages without a login.
 const OPEN: [&str; 5] = ["/healthz", "/readyz", "/readyz/synced", "/version", "/v1/openapi.json"];
 
 /// Maximum size of a body, for admitted visitors and for all others.
 const BODY_BYTES_MAX: usize = 2 << 20;
-const REFUSED_BODY_BYTES_MAX: usize = 16 << 10;
+pub(super) const REFUSED_BODY_BYTES_MAX: usize = 16 << 10;
 
-const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Guard {
     /// Gives a request a [`Client`](strandline_admin_api::Client) that acts as its sender.
@@ -45,6 +46,7 @@ impl Guard {
         let failure = match path {
             _ if path.starts_with("/v1/") => v1::failure,
             _ if path.starts_with(REGISTRY_PATH) => registry::failure,
+            _ if path.starts_with(ICEBERG_PATH) => iceberg::failure,
             _ => pages::failure,
         };
         guard.pass(state, &peer, (request, next), failure).await
@@ -97,7 +99,8 @@ async fn serve(session: Session, request: Request, next: Next) -> Result<Respons
     let bytes_max = if visitor.is_admitted() { BODY_BYTES_MAX } else { REFUSED_BODY_BYTES_MAX };
     let response = match tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, bytes_max)).await {
         Ok(Ok(body)) => {
-            head.extensions.insert(session.client());
+            head.extensions.insert(session.clone().client());
+            head.extensions.insert(session);
             Ok(next.run(Request::from_parts(head, body.into())).await)
         }
         _ => Err(Code::TooLarge

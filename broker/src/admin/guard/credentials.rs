@@ -5,6 +5,9 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use strandline_auth::{PlainMessage, SaslError, Secret};
 use strandline_security::{Authenticator, Principal, Users};
 
+/// What the tokens of `oauth.rs` begin with. The rest is as in HTTP Basic.
+pub(super) const PASSWORD_TOKEN: &str = "password.";
+
 /// What a request logs in with.
 pub(super) enum Credentials {
     Password(PlainMessage),
@@ -17,6 +20,10 @@ impl Credentials {
     pub(super) fn read(headers: &HeaderMap) -> Option<Self> {
         let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
         let (scheme, value) = value.split_once(' ')?;
+        let (scheme, value) = value
+            .trim()
+            .strip_prefix(PASSWORD_TOKEN)
+            .map_or((scheme, value), |rest| ("basic", rest));
         match &*scheme.to_ascii_lowercase() {
             "bearer" => Some(Self::Token(Secret::new(value.trim()))),
             "local" => Some(Self::Local(Secret::new(value.trim()))),

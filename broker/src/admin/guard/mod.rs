@@ -11,6 +11,7 @@
 mod check;
 mod credentials;
 mod local_token;
+mod oauth;
 mod origin;
 mod visitor;
 

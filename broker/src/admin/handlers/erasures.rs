@@ -124,7 +124,7 @@ pub(super) fn problems(cx: &Session) -> Vec<String> {
 }
 
 /// The tenant and the name of a topic. Only the operator can name a tenant.
-fn split<'a>(cx: &'a Session, text: &'a str) -> Result<(&'a str, &'a str)> {
+pub(super) fn split<'a>(cx: &'a Session, text: &'a str) -> Result<(&'a str, &'a str)> {
     let own = cx.visitor.tenant();
     let (tenant, name) = match text.split_once('/') {
         Some((tenant, name)) if own.is_none() && Tenant::is_valid(tenant) => (tenant, name),

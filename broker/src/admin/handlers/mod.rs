@@ -21,6 +21,7 @@ mod plans;
 mod status;
 mod stop_check;
 mod stored_topics;
+mod tables;
 mod tenant_lists;
 mod tenant_restore;
 mod tenants;
@@ -70,6 +71,10 @@ handlers! {
     ExplainGroup => explanation::explain,
     ListTopicTraffic => activity::traffic,
     ListClients => activity::clients,
+    ListTables => tables::list,
+    GetTable => tables::get,
+    DropTable => tables::drop,
+    GetTableCatalog => tables::catalog,
     ListUsers => access::users,
     SetUser => access::set_user,
     RotatePassword => access::rotate_password,

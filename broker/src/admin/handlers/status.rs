@@ -4,7 +4,7 @@ use strandline_admin_api::Result;
 use strandline_admin_api::types::{ApiTime, BrokerStatus, GetStatus, TopicSize};
 use strandline_replica::tier::TierInventory;
 
-use super::{clocks, count, erasures};
+use super::{clocks, count, erasures, tables};
 use crate::admin::session::Session;
 
 /// Number of APIs in the list of the slowest.
@@ -48,6 +48,7 @@ pub(super) async fn get(cx: &Session, request: GetStatus) -> Result<BrokerStatus
         bucket_problems: state.bucket.get().map_or_else(Vec::new, |bucket| bucket.problems()),
         clock_problems: state.metadata.get().map_or_else(Vec::new, clocks::lines),
         erasure_problems: erasures::problems(cx),
+        table_problems: tables::problems(cx),
         connections: whole("connections"),
         refused_connections: metrics.refused(),
         resident_bytes: whole("process_resident_bytes"),

@@ -29,6 +29,7 @@ pub(super) fn page(status: &BrokerStatus) -> String {
     lines.extend(status.bucket_problems.iter().map(|line| format!("bucket      {line}")));
     lines.extend(status.clock_problems.iter().map(|line| format!("time        {line}")));
     lines.extend(status.erasure_problems.iter().map(|line| format!("erasure     {line}")));
+    lines.extend(status.table_problems.iter().map(|line| format!("table       {line}")));
     lines.push(format!(
         "clients     {} connected, {} refused since start",
         status.connections.unwrap_or(0),
@@ -66,6 +67,7 @@ pub(super) fn json(status: &BrokerStatus) -> Value {
         "bucket_problems": status.bucket_problems,
         "clocks": status.clock_problems,
         "erasures": status.erasure_problems,
+        "tables": status.table_problems,
         "warnings": status.warnings.as_deref().unwrap_or_default(),
         "disk_free_bytes": number(status.disk_free_bytes),
         "journal_live_bytes": number(status.journal_live_bytes),

@@ -19,6 +19,7 @@ mod operations;
 mod previous;
 mod scripts;
 mod serializers;
+mod tables;
 mod versions;
 
 pub use containers::{compose, containers, control_plane, helm, kubernetes, runc, shellcheck};
@@ -40,6 +41,7 @@ pub use scripts::{
 };
 pub(crate) use serializers::install_serializers;
 pub use serializers::{SERIALIZERS, avro_oracle, serializer};
+pub use tables::{duckdb_shell, iceberg_sink_worker, table_program};
 pub use versions::{Versions, versions};
 
 use std::path::PathBuf;

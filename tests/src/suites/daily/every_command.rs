@@ -87,6 +87,12 @@ const TIER: &str = "
     tier snapshots
     tier drill
     tier home orders
+    topic alter orders --config table.mode=raw
+    table describe orders --wait
+    table list
+    table connect --for trino
+    topic alter orders --config table.mode=none
+    table drop orders --yes
     topic clone orders twin
     topic delete twin --dry-run
     topic delete twin

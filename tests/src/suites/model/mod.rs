@@ -37,7 +37,7 @@ pub(crate) const SUITE: Suite = Suite {
     when: When::Always,
     class: Class::Waiting,
     budget_seconds: 300,
-    needs: &[Need::Kafka, Need::Faketime, Need::Minio],
+    needs: &[Need::Kafka, Need::Faketime, Need::Minio, Need::Tables],
     inputs: &[],
     run,
 };

@@ -45,6 +45,8 @@ objects! {
         clock_problems: Vec<String>,
         /// The erasures that are blocked, overdue, or wait for a broker that is down.
         erasure_problems: Vec<String> = default,
+        /// The Iceberg tables that are blocked or behind.
+        table_problems: Vec<String> = default,
         /// The number of connected clients.
         connections: Option<u64>,
         /// The number of connections that it has refused since the start.

@@ -49,6 +49,7 @@ mod snapshot;
 mod store_lost;
 mod store_outage;
 mod suspend;
+mod table;
 mod tenant;
 mod transact;
 mod undelete;
@@ -96,6 +97,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     apply::OPERATION,
     rolling_restart::OPERATION,
     schema::OPERATION,
+    table::OPERATION,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,
@@ -110,6 +112,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     follow::OPERATION,
     inspect::OPERATION,
     compare::OPERATION,
+    table::EVERY_TABLE,
     every_path::OPERATION,
     every_point::OPERATION,
     empty::OPERATION,

@@ -138,6 +138,14 @@ impl Log {
         self.entries.values().map(|(record, _)| &record.id)
     }
 
+    /// Whether the record with `id` can be a committed one that is no longer at `offset`.
+    pub(crate) fn may_have_had(&self, offset: i64, id: &str) -> bool {
+        match self.entries.get(&offset) {
+            Some((record, outcome)) => record.id == id && outcome.is_visible(),
+            None => self.unanswered.iter().any(|record| record.id == id),
+        }
+    }
+
     pub(crate) fn has_record_after(&self, time: i64) -> bool {
         self.entries.values().any(|(record, _)| record.timestamp > time)
     }

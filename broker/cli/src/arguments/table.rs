@@ -1,0 +1,56 @@
+//! `strandline table`.
+
+use clap::{Args, Subcommand, ValueEnum};
+
+use super::{CommandConfig, Output};
+
+#[derive(Debug, Args)]
+pub(crate) struct Table {
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT", global = true)]
+    pub(crate) admin: Option<String>,
+    #[command(flatten)]
+    pub(crate) config: CommandConfig,
+    #[command(flatten)]
+    pub(crate) output: Output,
+    #[command(subcommand)]
+    pub(crate) command: TableCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TableCommand {
+    /// List the tables with their states and sizes
+    #[command(visible_alias = "ls")]
+    List,
+    /// Show the state, the lag and the columns of a topic's table
+    Describe {
+        /// The topic
+        topic: String,
+        /// Wait until the table has all records that are committed now (exit status 0), or cannot
+        /// get them (exit status 1)
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Print the lines that connect a query engine to the tables
+    Connect {
+        /// The engine
+        #[arg(long = "for", value_name = "ENGINE", ignore_case = true)]
+        engine: Engine,
+    },
+    /// Drop a topic's table. Unless table.mode is none, it is built again from the topic
+    Drop {
+        /// The topic
+        topic: String,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum Engine {
+    Duckdb,
+    Spark,
+    Trino,
+    Pyiceberg,
+}

@@ -1,0 +1,31 @@
+//! What retention and compaction keep because a topic's Iceberg table has not read it.
+
+use strandline_metadata::Metadata;
+
+use crate::Partition;
+
+/// Retention deletes nothing at or above this offset, until the table has been behind for
+/// `table.retention.wait`.
+pub(crate) fn retention_limit(metadata: &Metadata, partition: &Partition) -> i64 {
+    let (tp, topology) = (partition.topic_partition(), metadata.topology());
+    let Some(topic) = topology.topic(&tp.topic_id).filter(|topic| topic.wants_table()) else {
+        return i64::MAX;
+    };
+    let wait = partition.topic().config().table.retention_wait;
+    let table = topic.table.as_ref().filter(|table| table.following_since_ms > 0);
+    let has_waited = table.zip(metadata.deletion_time_ms()).is_some_and(|(table, now_ms)| {
+        u128::try_from(now_ms - table.current_at_ms()).is_ok_and(|ms| ms > wait.as_millis())
+    });
+    if has_waited { i64::MAX } else { topic.table_end(tp.partition) }
+}
+
+/// Compaction keeps the tombstones at or above this offset. There is no time limit, because an
+/// upsert table that missed one would keep the row forever.
+pub(crate) fn tombstone_limit(metadata: &Metadata, partition: &Partition) -> i64 {
+    let (tp, topology) = (partition.topic_partition(), metadata.topology());
+    let topic = topology.topic(&tp.topic_id).filter(|topic| {
+        (topic.wants_table() && partition.topic().config().table.is_upsert)
+            || topic.table.as_ref().is_some_and(|table| table.exists() && table.progress.is_upsert)
+    });
+    topic.map_or(i64::MAX, |topic| topic.table_end(tp.partition))
+}

@@ -1,0 +1,183 @@
+//! The calls of the writer, and their results.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// Raise it with every change of this file.
+pub const PROTOCOL: u32 = 1;
+
+/// The answer to a call. An error is expected to pass.
+pub type Answer = Result<serde_json::Value, String>;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Call {
+    /// Returns [`Setup`].
+    Setup,
+    /// Returns all [`Assignment`]s: at once the first time, and then when they change.
+    Assignments,
+    /// The body is a Kafka request with its header, and that of the answer is the response.
+    Kafka { tenant: String, broker: Option<i32> },
+    /// Returns [`Time`].
+    Time,
+    /// Returns a [`FoundSchema`].
+    Schema { topic_id: String, selector: Selector },
+    /// Returns [`Stored`].
+    Load(Box<Assignment>),
+    /// Returns nothing. It fails if the assignment is outdated.
+    Report(Box<Assignment>, Box<Report>),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Setup {
+    pub protocol: u32,
+    pub threads: usize,
+    pub bytes_per_second: u64,
+    pub catalog: Option<ExternalCatalog>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct ExternalCatalog {
+    pub url: String,
+    pub warehouse: Option<String>,
+    pub token: Option<String>,
+    /// `CLIENT_ID:SECRET`.
+    pub credential: Option<String>,
+    pub oauth_url: Option<String>,
+    pub oauth_scope: String,
+}
+
+impl fmt::Debug for ExternalCatalog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ExternalCatalog").field("url", &self.url).finish_non_exhaustive()
+    }
+}
+
+/// A table that this broker's writer maintains. Any change restarts the work on it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Assignment {
+    pub cluster_id: String,
+    pub topic_id: String,
+    pub tenant: String,
+    pub topic: String,
+    pub partitions: usize,
+    /// Changes whenever offsets may have been given to other records than before.
+    pub history: String,
+    /// The number of times that the table was dropped.
+    pub generation: i32,
+    pub namespace: String,
+    pub name: String,
+    pub rejected_name: String,
+    /// As in `tier.url`.
+    pub store: String,
+    /// The directory of the topic's tables: its key in the store, and its URL for engines.
+    pub prefix: String,
+    pub location: String,
+    /// `None` for a table that is off, and only has to be found again after a restore or a move.
+    pub definition: Option<Definition>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Definition {
+    pub mode: Mode,
+    pub is_upsert: bool,
+    pub decodes_keys: bool,
+    /// Transforms as Iceberg writes them, each with its column.
+    pub partition_by: Vec<(String, String)>,
+    pub commit_interval: Duration,
+    pub retention: Option<Duration>,
+    pub snapshot_retention: Duration,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Mode {
+    Raw,
+    Schema,
+    Latest { subject: Option<String>, message: Option<String> },
+}
+
+/// The cluster's clock, in milliseconds since 1970.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Time {
+    pub now_ms: i64,
+    /// `None` while nothing may be deleted.
+    pub deletion_ms: Option<i64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Selector {
+    Id { is_key: bool, id: i32 },
+    Guid { is_key: bool, guid: [u8; 16] },
+    Latest(Option<String>),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum FoundSchema {
+    /// `references` has names and texts.
+    Found { id: i32, format: String, text: String, references: Vec<(String, String)> },
+    /// The reason.
+    Missing(String),
+    /// It is missing, but a link may still copy it.
+    Awaited(String),
+}
+
+/// What the metadata says about a table.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Stored {
+    /// The number of the last commit.
+    pub commit: i64,
+    pub start: Start,
+    /// The external catalog that owns the table, and the table's name there; empty for none.
+    pub catalog: String,
+    pub catalog_name: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Start {
+    /// The table was dropped.
+    Create,
+    /// The URL of its metadata file.
+    At(String),
+    /// The store may have a newer table than the metadata knows, because the cluster was restored or
+    /// the topic undeleted.
+    Search { has_existed: bool },
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Report {
+    pub commit: Option<Commit>,
+    /// The table has all records that were committed before this time.
+    pub complete_ms: Option<i64>,
+    pub problem: Option<Problem>,
+}
+
+/// A new state of both tables of a topic.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Commit {
+    /// The number of the commit that it follows.
+    pub base: i64,
+    pub number: i64,
+    pub is_upsert: bool,
+    pub ends: Vec<i64>,
+    pub skipped: i64,
+    pub notes: Vec<String>,
+    pub rows: Contents,
+    pub rejected: Contents,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Contents {
+    /// The URL of the metadata file.
+    pub metadata: String,
+    pub rows: u64,
+    pub bytes: u64,
+    pub files: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    pub text: String,
+    /// Whether it lasts until somebody acts.
+    pub is_blocked: bool,
+}

@@ -1,0 +1,84 @@
+//! What the writer of a broker has to work on.
+
+use strandline_metadata::{EPOCHS_PER_LIFE, REJECTED_SUFFIX, Topic, Topology};
+use strandline_protocol::Uuid;
+use strandline_settings::{TableConfig, TableMode};
+use strandline_table_protocol::{Assignment, Definition, Mode};
+
+use crate::Tables;
+use crate::location::Location;
+use crate::tables::{is_store_moving, namespace};
+
+/// The end offsets of a table have to fit into one entry of the metadata log.
+pub(crate) const PARTITIONS_MAX: usize = 10_000;
+
+impl Tables {
+    pub(crate) fn assignments(&self, topology: &Topology) -> Vec<Assignment> {
+        let mut topics = self.owned(topology).peekable();
+        let Some(Ok(location)) = topics.peek().map(|_| self.location()) else { return Vec::new() };
+        topics.filter_map(|topic| self.assignment(topology, &location, topic)).collect()
+    }
+
+    pub(crate) fn config(&self, topic: &Topic) -> TableConfig {
+        self.parts.settings.topic(&topic.configs).table
+    }
+
+    /// `None` if there is nothing to do for the topic, or it cannot be done now.
+    pub(crate) fn assignment(
+        &self,
+        topology: &Topology,
+        location: &Location,
+        topic: &Topic,
+    ) -> Option<Assignment> {
+        let (table, config) = (topic.table.as_ref()?, self.config(topic));
+        let name = config.name_for(&topic.name);
+        let definition = definition(config).filter(|_| table.following_since_ms > 0);
+        let is_renamed =
+            !table.progress.catalog.is_empty() && *table.progress.catalog_name != *name;
+        let has_work = definition.is_some()
+            || (table.exists() && (is_renamed || !location.has(topology, topic)));
+        let can_work = *table.name == *name
+            && topic.partitions.len() <= PARTITIONS_MAX
+            && topology.tier_store_id != Uuid::ZERO
+            && !is_store_moving(topology);
+        (has_work && can_work).then(|| Assignment {
+            cluster_id: topology.cluster_id.to_string(),
+            topic_id: topic.id.to_string(),
+            tenant: topic.tenant.to_string(),
+            topic: topic.name.to_string(),
+            partitions: topic.partitions.len(),
+            history: history(topology, topic),
+            generation: table.generation,
+            namespace: namespace("", &topic.tenant),
+            rejected_name: format!("{name}{REJECTED_SUFFIX}"),
+            name,
+            store: location.store.clone(),
+            prefix: location.prefix(topic),
+            location: location.url(topic),
+            definition,
+        })
+    }
+}
+
+/// Changes with every restore, undelete and unclean election.
+fn history(topology: &Topology, topic: &Topic) -> String {
+    let life = topic.partitions.iter().map(|of| of.leader_epoch / EPOCHS_PER_LIFE).max();
+    let unclean: i64 = topic.partitions.iter().map(|of| i64::from(of.unclean_epoch) + 1).sum();
+    format!("{}/{}/{}/{unclean}", topology.tier_store_id, life.unwrap_or(0), topic.created_index)
+}
+
+fn definition(config: TableConfig) -> Option<Definition> {
+    Some(Definition {
+        mode: match config.mode? {
+            TableMode::Raw => Mode::Raw,
+            TableMode::Schema => Mode::Schema,
+            TableMode::Latest => Mode::Latest { subject: config.subject, message: config.message },
+        },
+        is_upsert: config.is_upsert,
+        decodes_keys: config.decodes_keys,
+        partition_by: config.partition_by.into_iter().map(|of| (of.transform, of.column)).collect(),
+        commit_interval: config.commit_interval,
+        retention: config.retention,
+        snapshot_retention: config.snapshot_retention,
+    })
+}

@@ -1,0 +1,148 @@
+//! Answers the calls of the writer.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::FutureExt as _;
+use serde_json::{Value, json};
+use strandline_admin_api::{Code, Result};
+use strandline_registry::Wanted;
+use strandline_schema::{Part, SchemaId};
+use strandline_settings::own_settings::{
+    TABLE_CATALOG_CREDENTIAL, TABLE_CATALOG_OAUTH_SCOPE, TABLE_CATALOG_OAUTH_URL,
+    TABLE_CATALOG_TOKEN, TABLE_CATALOG_WAREHOUSE, TABLE_WRITER_RATE, TABLE_WRITER_THREADS,
+};
+use strandline_table_protocol::{
+    Answer, Assignment, Call, ExternalCatalog, FoundSchema, Frame, PROTOCOL, Selector, Setup,
+    Start, Stored, Time,
+};
+use tokio::io::BufReader;
+use tokio::net::UnixStream;
+use tokio::sync::{Mutex, watch};
+use tokio::task::JoinSet;
+
+use crate::Tables;
+
+type Assignments = Arc<Mutex<watch::Receiver<Vec<Assignment>>>>;
+
+impl Tables {
+    /// Serves a writer until its socket fails.
+    pub(crate) async fn serve(
+        self,
+        socket: UnixStream,
+        mut assignments: watch::Receiver<Vec<Assignment>>,
+    ) -> io::Result<()> {
+        assignments.mark_changed();
+        let (incoming, outgoing) = socket.into_split();
+        let (mut incoming, outgoing) = (BufReader::new(incoming), Arc::new(Mutex::new(outgoing)));
+        let (assignments, mut calls) = (Arc::new(Mutex::new(assignments)), JoinSet::new());
+        loop {
+            let Frame { id, head, body } = Frame::<Call>::read(&mut incoming).await?;
+            while calls.try_join_next().is_some() {}
+            let (tables, assignments, outgoing) =
+                (self.clone(), Arc::clone(&assignments), Arc::clone(&outgoing));
+            calls.spawn(async move {
+                let (head, body): (Answer, _) =
+                    match tables.answer(head, body, &assignments).boxed().await {
+                        Ok((value, body)) => (Ok(value), body),
+                        Err(problem) => (Err(problem.detail), Bytes::new()),
+                    };
+                Frame { id, head, body }.write(&mut *outgoing.lock().await).await
+            });
+        }
+    }
+
+    async fn answer(
+        &self,
+        call: Call,
+        body: Bytes,
+        assignments: &Assignments,
+    ) -> Result<(Value, Bytes)> {
+        let value = match call {
+            Call::Setup => json!(self.setup()),
+            Call::Assignments => {
+                let mut assignments = assignments.lock().await;
+                assignments.changed().await.map_err(|error| Code::Unavailable.because(error))?;
+                json!(*assignments.borrow_and_update())
+            }
+            Call::Kafka { tenant, broker } => {
+                let response = (self.parts.forwarders)(&tenant).forward(broker, body).await;
+                return Ok((
+                    Value::Null,
+                    response.map_err(|error| Code::Unavailable.because(error))?,
+                ));
+            }
+            Call::Time => json!(Time {
+                now_ms: self.parts.metadata.cluster_now_ms(),
+                deletion_ms: self
+                    .parts
+                    .metadata
+                    .deletion_time_ms()
+                    .filter(|_| self.parts.tier.may_delete()),
+            }),
+            Call::Schema { topic_id, selector } => json!(self.schema(&topic_id, &selector).await?),
+            Call::Load(assignment) => json!(self.load(&assignment).await?),
+            Call::Report(assignment, report) => json!(self.report(&assignment, &report).await?),
+        };
+        Ok((value, Bytes::new()))
+    }
+
+    fn setup(&self) -> Setup {
+        let settings = &self.parts.settings;
+        let catalog = self.external_catalog().map(|url| ExternalCatalog {
+            url,
+            warehouse: settings.get(&TABLE_CATALOG_WAREHOUSE),
+            token: settings.get(&TABLE_CATALOG_TOKEN).map(|of| of.reveal().to_owned()),
+            credential: settings.get(&TABLE_CATALOG_CREDENTIAL).map(|of| of.reveal().to_owned()),
+            oauth_url: settings.get(&TABLE_CATALOG_OAUTH_URL),
+            oauth_scope: settings.get(&TABLE_CATALOG_OAUTH_SCOPE),
+        });
+        Setup {
+            protocol: PROTOCOL,
+            threads: settings.get(&TABLE_WRITER_THREADS),
+            bytes_per_second: settings.get(&TABLE_WRITER_RATE),
+            catalog,
+        }
+    }
+
+    async fn load(&self, assignment: &Assignment) -> Result<Stored> {
+        self.confirm().await?;
+        let topology = self.parts.metadata.topology();
+        let table = self.assigned(&topology, assignment)?.table.clone().unwrap_or_default();
+        let progress = &table.progress;
+        let start = match (progress.store_id == topology.tier_store_id, table.exists()) {
+            (true, true) => Start::At(progress.rows.metadata.to_string()),
+            (true, false) => Start::Create,
+            (false, has_existed) => Start::Search { has_existed },
+        };
+        let (catalog, catalog_name) =
+            (progress.catalog.to_string(), progress.catalog_name.to_string());
+        Ok(Stored { commit: progress.commit, start, catalog, catalog_name })
+    }
+
+    async fn schema(&self, topic_id: &str, selector: &Selector) -> Result<FoundSchema> {
+        let topology = self.parts.metadata.topology();
+        let topic = topic_id.parse().ok().and_then(|id| topology.topic(&id));
+        let topic = topic.ok_or_else(|| Code::NotFound.because("the topic was deleted"))?;
+        let part = |is_key: &bool| if *is_key { Part::Key } else { Part::Value };
+        let wanted = match selector {
+            Selector::Id { is_key, id } => Wanted::Id(part(is_key), SchemaId::Number(*id)),
+            Selector::Guid { is_key, guid } => Wanted::Id(part(is_key), SchemaId::Guid(*guid)),
+            Selector::Latest(subject) => Wanted::Latest(subject.as_deref()),
+        };
+        // A record is rejected for good, so only the current registry may say that an id is unknown.
+        self.catch_up().await?;
+        let context = self.parts.settings.topic(&topic.configs).schemas.context;
+        Ok(match self.parts.registry.sources((&topic.tenant, &topic.name), &context, wanted) {
+            Ok(found) => FoundSchema::Found {
+                id: found.id,
+                format: found.format.name().to_owned(),
+                text: found.text,
+                references: found.references.into_iter().map(|of| (of.name, of.text)).collect(),
+            },
+            Err(error) if topic.active_link().is_some() => FoundSchema::Awaited(error.to_string()),
+            Err(error) => FoundSchema::Missing(error.to_string()),
+        })
+    }
+}

@@ -1,0 +1,64 @@
+//! What the writer keeps in the properties of a table, so that it is committed with the rows.
+//! `docs/formats/tables.md` describes it.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use iceberg::spec::TableMetadata;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::columns::Source;
+use crate::layout::Layout;
+use crate::position::Position;
+use crate::task::Blocked;
+
+/// The property with a [`Checkpoint`] in the table of rows, and with the end offsets in that of
+/// rejected records.
+pub(crate) const CHECKPOINT: &str = "strandline.checkpoint";
+
+const NOTES_MAX: usize = 10;
+const NOTE_BYTES_MAX: usize = 400;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Checkpoint {
+    pub(crate) layout: Layout,
+    pub(crate) is_upsert: bool,
+    /// The history of the topic that the positions were last compared with.
+    pub(crate) history: String,
+    /// By partition.
+    pub(crate) positions: Vec<Position>,
+    pub(crate) skipped: i64,
+    /// By field id.
+    pub(crate) sources: BTreeMap<i32, Source>,
+    pub(crate) notes: Vec<String>,
+    /// The metadata file of the table of rejected records.
+    pub(crate) rejected: String,
+}
+
+impl Checkpoint {
+    pub(crate) fn ends(&self) -> Vec<i64> {
+        self.positions.iter().map(|position| position.end).collect()
+    }
+
+    /// Keeps the latest notes, each once.
+    pub(crate) fn note(&mut self, mut text: String) {
+        text.truncate(text.floor_char_boundary(NOTE_BYTES_MAX));
+        if !self.notes.contains(&text) {
+            self.notes.push(text);
+            self.notes.drain(..self.notes.len().saturating_sub(NOTES_MAX));
+        }
+    }
+}
+
+/// The JSON in a property; `None` if the table does not have it.
+pub(crate) fn property<T: DeserializeOwned>(
+    metadata: &TableMetadata,
+    name: &str,
+) -> Result<Option<T>> {
+    let parsed = metadata.properties().get(name).map(|text| serde_json::from_str(text));
+    let damaged = |error| {
+        Blocked::until_dropped(format_args!("the table's property {name} was altered: {error}"))
+    };
+    parsed.transpose().map_err(damaged)
+}

@@ -1,0 +1,241 @@
+//! Finds the two tables of a topic, or creates them.
+
+use anyhow::{Result, bail};
+use iceberg::spec::TableMetadata;
+use strandline_table_protocol::{Assignment, Definition, Mode, Start, Stored, commit_of_file};
+
+use crate::catalog::{CLUSTER, Catalog, TOPIC};
+use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
+use crate::directory::{Directory, METADATA_SUFFIX};
+use crate::layout::Layout;
+use crate::position::Position;
+use crate::rest_catalog::RestCatalog;
+use crate::table::{Seal, Table};
+use crate::task::{Blocked, Shared};
+
+#[derive(Debug)]
+pub(crate) struct Opened {
+    pub(crate) rows: Table,
+    pub(crate) rejected: Table,
+    pub(crate) checkpoint: Checkpoint,
+    /// The highest number of a commit that was ever made or attempted, as far as it matters.
+    pub(crate) last_commit: i64,
+}
+
+struct Opening<'a> {
+    catalog: Catalog<'a>,
+    assignment: &'a Assignment,
+    stored: &'a Stored,
+    rows: Directory,
+    rejected: Directory,
+}
+
+pub(crate) async fn open(
+    shared: &Shared,
+    assignment: &Assignment,
+    stored: &Stored,
+) -> Result<Opened> {
+    let store = shared.store(&assignment.store).await?;
+    let directory = |name| Directory::new(store.clone(), assignment, name);
+    let catalog = Catalog { external: shared.catalog.as_ref(), assignment };
+    let opening = Opening {
+        catalog,
+        assignment,
+        stored,
+        rows: directory("rows"),
+        rejected: directory("rejected"),
+    };
+    let has_existed = matches!(stored.start, Start::At(_) | Start::Search { has_existed: true });
+    if has_existed && stored.catalog != catalog.external.map_or("", |of| &of.options.url) {
+        let owner =
+            if stored.catalog.is_empty() { "the built-in catalog" } else { &stored.catalog };
+        return Err(Blocked::until_dropped(format_args!(
+            "the table belongs to {owner}; set table.catalog.url as it was"
+        )));
+    }
+    // A new table's files must not be taken for those of a former one in the same directory.
+    let files = if matches!(stored.start, Start::At(_)) {
+        Vec::new()
+    } else {
+        opening.metadata_files().await?
+    };
+    let found = match (catalog.external, &stored.start) {
+        (Some(external), _) => opening.find_external(external).await?,
+        (None, Start::At(url)) => Some(opening.read(url).await?),
+        (None, Start::Search { .. }) => opening.newest_complete(&files).await?,
+        (None, Start::Create) => None,
+    };
+    let mut opened = match (found, &assignment.definition) {
+        (Some(opened), _) => opened,
+        (None, Some(definition)) if !matches!(stored.start, Start::At(_)) => {
+            opening.create(definition, has_existed).await?
+        }
+        (None, _) => {
+            return Err(Blocked::until_dropped(
+                "somebody has dropped the table, or the store has lost it",
+            ));
+        }
+    };
+    let commits = [stored.commit, opened.rows.commit, opened.rejected.commit];
+    opened.last_commit =
+        commits.into_iter().chain(files.last().map(|(commit, _)| *commit)).max().unwrap_or(0);
+    if let Some(definition) = &assignment.definition {
+        check_definition(&opened.checkpoint, definition)?;
+    }
+    Ok(opened)
+}
+
+impl Opening<'_> {
+    /// The commit numbers and URLs of the files in the folder `metadata`, oldest first.
+    async fn metadata_files(&self) -> Result<Vec<(i64, String)>> {
+        let keys = self.rows.list("metadata").await?;
+        let numbered = keys
+            .iter()
+            .filter_map(|key| Some((commit_of_file(key.filename()?)?, self.rows.url_of(key))));
+        let mut files: Vec<_> = numbered.collect();
+        files.sort_unstable();
+        Ok(files)
+    }
+
+    /// A store that was copied while the table was written may lack files of its latest commits.
+    async fn newest_complete(&self, files: &[(i64, String)]) -> Result<Option<Opened>> {
+        let mut first_error = None;
+        for (_, url) in files.iter().rev().filter(|(_, url)| url.ends_with(METADATA_SUFFIX)) {
+            match self.read(url).await {
+                Err(error) if error.is::<Blocked>() => _ = first_error.get_or_insert(error),
+                read => return read.map(Some),
+            }
+        }
+        first_error.map_or(Ok(None), Err)
+    }
+
+    /// The tables of the built-in catalog whose rows have the metadata file `url`.
+    async fn read(&self, url: &str) -> Result<Opened> {
+        let load = async |directory: &Directory, name: &str, url: &str| {
+            let metadata: TableMetadata = serde_json::from_slice(&directory.get(url).await?)
+                .map_err(|error| {
+                    Blocked::until_dropped(format_args!("{url} is damaged: {error}"))
+                })?;
+            Table::load(directory.clone(), name, Some(url.to_owned()), metadata).await
+        };
+        let rows = load(&self.rows, &self.assignment.name, url).await?;
+        let checkpoint = checkpoint(&rows)?;
+        let rejected =
+            load(&self.rejected, &self.assignment.rejected_name, &checkpoint.rejected).await?;
+        Ok(Opened { rows, rejected, checkpoint, last_commit: 0 })
+    }
+
+    async fn find_external(&self, external: &RestCatalog) -> Result<Option<Opened>> {
+        let Assignment { name, rejected_name, .. } = self.assignment;
+        let Some(rows) = self.own_table(external, &self.rows, name).await? else { return Ok(None) };
+        let rejected = self.own_table(external, &self.rejected, rejected_name).await?;
+        let dropped = || {
+            Blocked::until_dropped(format_args!("somebody has dropped the table {rejected_name}"))
+        };
+        Ok(Some(Opened {
+            checkpoint: checkpoint(&rows)?,
+            rows,
+            rejected: rejected.ok_or_else(dropped)?,
+            last_commit: 0,
+        }))
+    }
+
+    /// This topic's table in an external catalog, which is renamed if `table.name` has changed.
+    async fn own_table(
+        &self,
+        external: &RestCatalog,
+        directory: &Directory,
+        name: &str,
+    ) -> Result<Option<Table>> {
+        let Assignment { namespace, topic_id, .. } = self.assignment;
+        let is_own = |metadata: &TableMetadata| metadata.properties().get(TOPIC) == Some(topic_id);
+        let former = format!("{}{}", self.stored.catalog_name, &name[self.assignment.name.len()..]);
+        if !self.stored.catalog_name.is_empty()
+            && former != name
+            && external
+                .load(namespace, &former)
+                .await?
+                .is_some_and(|(_, metadata)| is_own(&metadata))
+        {
+            self.free_name(external, name).await?;
+            external.rename(namespace, &former, name).await?;
+        }
+        match external.load(namespace, name).await? {
+            Some((url, metadata))
+                if self.stored.start != Start::Create
+                    && is_own(&metadata)
+                    && Seal::of(&metadata)?.is_some() =>
+            {
+                Table::load(directory.clone(), name, Some(url), metadata).await.map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Removes what a deleted topic or a dropped table of this cluster has left under a name.
+    async fn free_name(&self, external: &RestCatalog, name: &str) -> Result<()> {
+        let Assignment { namespace, cluster_id, .. } = self.assignment;
+        match external.load(namespace, name).await? {
+            Some((_, metadata)) if metadata.properties().get(CLUSTER) == Some(cluster_id) => {
+                external.drop_table(namespace, name).await
+            }
+            Some(_) => bail!(Blocked(format!(
+                "the catalog has somebody else's table {namespace}.{name}; set table.name to a free name"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    async fn create(&self, definition: &Definition, was_lost: bool) -> Result<Opened> {
+        let (Assignment { name, rejected_name, .. }, layout) =
+            (self.assignment, layout(definition));
+        if let Some(external) = self.catalog.external {
+            self.free_name(external, name).await?;
+            self.free_name(external, rejected_name).await?;
+        }
+        let lost = "the table was not found after a restore, and was built again from the topic";
+        Ok(Opened {
+            rejected: self
+                .catalog
+                .create(self.rejected.clone(), rejected_name, &Layout::Rejected.schema())
+                .await?,
+            rows: self.catalog.create(self.rows.clone(), name, &layout.schema()).await?,
+            checkpoint: Checkpoint {
+                layout,
+                is_upsert: definition.is_upsert,
+                history: self.assignment.history.clone(),
+                positions: vec![Position::default(); self.assignment.partitions],
+                skipped: 0,
+                sources: Default::default(),
+                notes: was_lost.then(|| lost.to_owned()).into_iter().collect(),
+                rejected: String::new(),
+            },
+            last_commit: 0,
+        })
+    }
+}
+
+fn checkpoint(rows: &Table) -> Result<Checkpoint> {
+    let missing = || {
+        Blocked::until_dropped(format_args!(
+            "somebody has removed the table's property {CHECKPOINT}"
+        ))
+    };
+    property(&rows.metadata, CHECKPOINT)?.ok_or_else(missing)
+}
+
+fn layout(definition: &Definition) -> Layout {
+    if definition.mode == Mode::Raw { Layout::Raw } else { Layout::Decoded }
+}
+
+fn check_definition(checkpoint: &Checkpoint, definition: &Definition) -> Result<()> {
+    let former = match checkpoint.layout {
+        _ if checkpoint.is_upsert != definition.is_upsert => {
+            format!("table.upsert={}", checkpoint.is_upsert)
+        }
+        own if own == layout(definition) => return Ok(()),
+        Layout::Decoded => "table.mode=schema or latest".to_owned(),
+        Layout::Raw | Layout::Rejected => "table.mode=raw".to_owned(),
+    };
+    Err(Blocked::until_dropped(format_args!("the table was created with {former}; set that again")))
+}

@@ -1,0 +1,111 @@
+//! How far a table has read a partition, and in which leader epochs. After a restore or an unclean
+//! election, the epochs show from where on the log has other records than the table.
+
+use serde::{Deserialize, Serialize};
+use strandline_tiering::EPOCHS_PER_LIFE;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    /// The first offset that the table does not have.
+    pub(crate) end: i64,
+    /// Whether the table should have had all offsets from `end` on. A new table begins at the log
+    /// start, wherever that is.
+    pub(crate) is_started: bool,
+    spans: Vec<Span>,
+}
+
+/// Offsets that were read from a log without a branch. It ends where the next one starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Span {
+    start: i64,
+    first_epoch: i32,
+    last_epoch: i32,
+    /// The first offset of the transactions that were aborted when this branch began. Another branch
+    /// may have committed them.
+    undecided: i64,
+    /// Whether the log may have branched after it.
+    is_closed: bool,
+}
+
+impl Position {
+    /// At the beginning of a partition that is new, and so has lost nothing yet.
+    pub(crate) fn of_added_partition() -> Self {
+        Self { is_started: true, ..Self::default() }
+    }
+
+    /// Moves to where a fetch has started, and returns the number of offsets that are lost.
+    pub(crate) fn skip_to(&mut self, start: i64) -> i64 {
+        let skipped = if self.is_started { (start - self.end).max(0) } else { 0 };
+        (self.end, self.is_started) = (self.end.max(start), true);
+        skipped
+    }
+
+    /// The offsets from `end` on are about to be read from a batch of `epoch`. `aborted` has the
+    /// first offsets of the aborted transactions around it.
+    pub(crate) fn enter(&mut self, epoch: i32, aborted: impl Iterator<Item = i64>) {
+        match self.spans.last_mut() {
+            Some(last)
+                if !last.is_closed
+                    && last.last_epoch / EPOCHS_PER_LIFE == epoch / EPOCHS_PER_LIFE =>
+            {
+                (last.first_epoch, last.last_epoch) =
+                    (last.first_epoch.min(epoch), last.last_epoch.max(epoch));
+            }
+            _ => self.spans.push(Span {
+                start: self.end,
+                first_epoch: epoch,
+                last_epoch: epoch,
+                undecided: aborted.fold(self.end, i64::min),
+                is_closed: false,
+            }),
+        }
+    }
+
+    /// Whether the table has read `offset` from a batch of this epoch.
+    pub(crate) fn has(&self, offset: i64, epoch: i32) -> bool {
+        let span = self.spans.iter().rfind(|span| span.start <= offset);
+        offset < self.end
+            && span.is_none_or(|span| (span.first_epoch..=span.last_epoch).contains(&epoch))
+    }
+
+    /// Goes back to `offset` or further, because the log has other records from there on.
+    pub(crate) fn rewind(&mut self, offset: i64) {
+        self.end = self.end.min(offset);
+        while let Some(span) = self.spans.pop_if(|span| span.start >= self.end) {
+            self.end = self.end.min(span.undecided);
+        }
+        self.spans.iter_mut().for_each(|span| span.is_closed = true);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(position: &mut Position, epoch: i32, aborted: &[i64], end: i64) {
+        position.enter(epoch, aborted.iter().copied());
+        position.end = end;
+    }
+
+    #[test]
+    fn only_a_started_partition_has_gaps() {
+        let mut position = Position::default();
+        assert_eq!([position.skip_to(50), position.skip_to(50), position.skip_to(70)], [0, 0, 20]);
+        assert_eq!(Position::of_added_partition().skip_to(5), 5);
+    }
+
+    #[test]
+    fn records_of_another_branch_are_told_apart() {
+        let mut position = Position::default();
+        read(&mut position, 1, &[], 10);
+        read(&mut position, 3, &[], 20);
+        // A restore has cut the log at 15, and aborted a transaction that began at 12.
+        position.rewind(15);
+        read(&mut position, EPOCHS_PER_LIFE, &[12], 30);
+        assert!(position.has(14, 3) && position.has(15, EPOCHS_PER_LIFE));
+        // A second restore brings the first branch back, in which that transaction is committed.
+        assert!(!position.has(15, 3) && !position.has(30, EPOCHS_PER_LIFE));
+        position.rewind(15);
+        assert_eq!(position.end, 12);
+    }
+}

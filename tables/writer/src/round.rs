@@ -1,0 +1,291 @@
+//! A round reads what is new in the topic, writes its files, and commits them with the positions.
+
+use std::collections::HashSet;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use futures::FutureExt as _;
+use strandline_protocol::record_batch::{DecodedRecords, RecordBatch, RecordView};
+use strandline_schema::Part;
+use strandline_schema::rows::Datum;
+use strandline_table_protocol::{Definition, Mode, Report};
+use tokio::time::Instant;
+
+use crate::arrays::{self, Envelope, Rows};
+use crate::columns::{Binding, Columns};
+use crate::decoder::{Decoder, Prepared};
+use crate::position::Position;
+use crate::reader::{Chunk, Event, Reader};
+use crate::session::Session;
+use crate::sink::Sink;
+use crate::table::Change;
+use crate::task::{Blocked, problem};
+use crate::upsert::Upserts;
+
+/// A table that is behind commits this often, and lets the others have their turns.
+const DURATION_MAX: Duration = Duration::from_secs(15);
+
+/// A round ends after the batch of rows with which it has so many files.
+const FILES_MAX: usize = 500;
+
+/// The partitions that a table may have by its current spec.
+const TABLE_PARTITIONS_MAX: usize = 50_000;
+
+/// The records of a batch after decompression, in bytes.
+const BATCH_BYTES_MAX: usize = 256 << 20;
+
+/// Why a round ends before the end of the topic.
+enum Stop {
+    Full,
+    Evolved(Box<Columns>),
+    Diverged,
+    /// A record cannot be decided about now. Those before it are committed.
+    Failed(anyhow::Error),
+}
+
+struct Round<'a> {
+    definition: &'a Definition,
+    decoder: Decoder<'a>,
+    positions: Vec<Position>,
+    skipped: i64,
+    rows: Rows,
+    sink: Sink,
+    upserts: Option<Upserts>,
+    rejected_rows: Rows,
+    rejected_sink: Sink,
+    /// Whether a partition could not be read to its end.
+    is_incomplete: bool,
+    failure: Option<anyhow::Error>,
+}
+
+impl<'a> Session<'a> {
+    /// Returns whether there is more to read at once.
+    pub(crate) async fn round(&mut self, definition: &'a Definition) -> Result<bool> {
+        self.check_partitions()?;
+        let turn = self.shared.limits.turn().await;
+        let began_ms = self.time().await?.now_ms;
+        let mut round = Round::new(self, definition)?;
+        let (shared, topic) = (Arc::clone(self.shared), self.assignment.topic.clone());
+        let reader = Reader::start(shared, Arc::clone(&self.client), topic, self.checkpoint.ends());
+        let stop = round.read(reader).boxed().await?;
+        round.hand_on(true).await?;
+        let mut rows = Change::default();
+        if let Some(upserts) = round.upserts {
+            rows.removed = upserts.apply(self.shared, &self.rows, &mut round.sink).boxed().await?;
+        }
+        rows.added = round.sink.finish().await?;
+        let rejected = Change { added: round.rejected_sink.finish().await?, ..Change::default() };
+        drop(turn);
+        let complete_ms = (stop.is_none() && !round.is_incomplete).then_some(began_ms);
+        self.problem = match &stop {
+            Some(Stop::Failed(error)) => Some(problem(error)).filter(|problem| problem.is_blocked),
+            _ => round.failure.as_ref().map(problem),
+        };
+        if round.positions != self.checkpoint.positions {
+            (self.checkpoint.positions, self.checkpoint.skipped) =
+                (round.positions, self.checkpoint.skipped + round.skipped);
+            self.commit(rows, Some(rejected).filter(|change| !change.is_empty()), complete_ms)
+                .await?;
+        } else if stop.is_none() {
+            let report = Report { commit: None, complete_ms, problem: self.problem.clone() };
+            self.shared.report(self.assignment, report).await?;
+        }
+        match stop {
+            None => return Ok(false),
+            Some(Stop::Full) => {}
+            Some(Stop::Evolved(columns)) => self.evolve(*columns).await?,
+            Some(Stop::Diverged) => {
+                self.rewind().await?;
+                return Ok(false);
+            }
+            Some(Stop::Failed(error)) => return Err(error),
+        }
+        Ok(true)
+    }
+
+    fn check_partitions(&self) -> Result<()> {
+        let spec_id = self.rows.metadata.default_partition_spec_id();
+        let files = || self.rows.files().filter(|file| file.spec_id == spec_id);
+        if files().count() > TABLE_PARTITIONS_MAX
+            && files().map(|file| &file.partition).collect::<HashSet<_>>().len()
+                > TABLE_PARTITIONS_MAX
+        {
+            bail!(Blocked(format!(
+                "the table has more than {TABLE_PARTITIONS_MAX} partitions; set table.partition.by to something coarser, such as bucket(16, COLUMN)"
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Round<'a> {
+    fn new(session: &Session<'a>, definition: &'a Definition) -> Result<Self> {
+        let (broker, topic_id) = (&session.shared.broker, &session.assignment.topic_id);
+        Ok(Self {
+            definition,
+            decoder: Decoder::new(broker, topic_id, &definition.mode, session.columns()),
+            positions: session.checkpoint.positions.clone(),
+            skipped: 0,
+            rows: Rows::new(session.rows.metadata.current_schema())?,
+            sink: Sink::new(&session.rows, session.next_commit)?,
+            upserts: definition.is_upsert.then(Upserts::default),
+            rejected_rows: Rows::new(session.rejected.metadata.current_schema())?,
+            rejected_sink: Sink::new(&session.rejected, session.next_commit)?,
+            is_incomplete: false,
+            failure: None,
+        })
+    }
+
+    /// `None` if all partitions were read as far as they can be.
+    async fn read(&mut self, mut reader: Reader) -> Result<Option<Stop>> {
+        let deadline = Instant::now() + DURATION_MAX;
+        loop {
+            match reader.next().await? {
+                Event::Records(chunk) => {
+                    if let ControlFlow::Break(stop) = self.chunk(&chunk).await? {
+                        return Ok(Some(stop));
+                    }
+                    if !chunk.batches.is_empty() && Instant::now() > deadline {
+                        return Ok(Some(Stop::Full));
+                    }
+                }
+                Event::Stalled => self.is_incomplete = true,
+                Event::Failed(error) => (self.is_incomplete, self.failure) = (true, Some(error)),
+                Event::Diverged => return Ok(Some(Stop::Diverged)),
+                Event::End => return Ok(None),
+            }
+        }
+    }
+
+    async fn chunk(&mut self, chunk: &Chunk) -> Result<ControlFlow<Stop>> {
+        let (partition, at) = (chunk.partition, chunk.partition.unsigned_abs() as usize);
+        self.skipped += self.positions[at].skip_to(chunk.start);
+        for (batch, is_aborted) in &chunk.batches {
+            let header = batch.header();
+            if header.end_offset() <= self.positions[at].end {
+                continue;
+            }
+            self.positions[at].enter(header.partition_leader_epoch, chunk.aborted.iter().copied());
+            if !is_aborted && !header.attributes.is_control() {
+                let checked =
+                    |all: DecodedRecords| all.iter().try_for_each(|of| of.map(drop)).map(|()| all);
+                match batch.records(BATCH_BYTES_MAX).and_then(checked) {
+                    Ok(records) => {
+                        for record in records.iter().flatten() {
+                            if record.offset >= self.positions[at].end
+                                && let Some(stop) = self.record(partition, &record).await?
+                            {
+                                return Ok(ControlFlow::Break(stop));
+                            }
+                        }
+                    }
+                    Err(error) => self.reject_batch(partition, batch, &error.to_string()),
+                }
+            }
+            self.positions[at].end = header.end_offset();
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    async fn record(&mut self, partition: i32, record: &RecordView<'_>) -> Result<Option<Stop>> {
+        let (mut key, mut value) = (Prepared::Null, Prepared::Null);
+        let is_raw = self.definition.mode == Mode::Raw;
+        for (part, prepared, is_decoded) in [
+            (Part::Value, &mut value, !is_raw),
+            (Part::Key, &mut key, self.definition.decodes_keys),
+        ] {
+            if is_decoded {
+                *prepared = match self.decoder.prepare(record, part).await {
+                    Ok(Prepared::Evolved(columns)) => return Ok(Some(Stop::Evolved(columns))),
+                    Ok(prepared) => prepared,
+                    Err(error) => return Ok(Some(Stop::Failed(error))),
+                };
+            }
+        }
+        let (offset, timestamp_ms, headers) =
+            (record.offset, record.timestamp, arrays::headers(record.headers()));
+        let envelope = Envelope { partition, offset, timestamp_ms, key: record.key, headers };
+        let (index, is_deletion) =
+            (self.rows.len(), self.upserts.is_some() && record.value.is_none());
+        let appended = match (&self.upserts, record.key) {
+            (Some(_), None) => Err("the record has no key".to_owned()),
+            _ if is_deletion => Ok(()),
+            _ if is_raw => {
+                self.rows.append_scalars(&envelope, &[arrays::bytes(record.value)]);
+                Ok(())
+            }
+            _ => read(&value, "value").and_then(|value| Ok([value, read(&key, "key")?])).map(
+                |parts| {
+                    self.rows.append_decoded(
+                        &envelope,
+                        parts
+                            .each_ref()
+                            .map(|part| part.as_ref().map(|(binding, datum)| (*binding, datum))),
+                    );
+                },
+            ),
+        };
+        // A rejected record deletes its key's row too: the table must not show an outdated value.
+        if let Some((upserts, key)) = self.upserts.as_mut().zip(record.key) {
+            upserts.set(partition, key, (self.rows.len() > index).then_some(index));
+        }
+        if let Err(reason) = appended {
+            self.rejected_rows.append_scalars(
+                &envelope,
+                &[arrays::bytes(record.value), Datum::Text(reason.into())],
+            );
+        }
+        self.positions[partition.unsigned_abs() as usize].end = offset + 1;
+        if self.rows.is_full() || self.rejected_rows.is_full() {
+            Box::pin(self.hand_on(false)).await?;
+        }
+        let is_full = self.sink.file_count() > FILES_MAX
+            || self.upserts.as_ref().is_some_and(Upserts::is_full);
+        Ok(is_full.then_some(Stop::Full))
+    }
+
+    /// Keeps a batch whose records cannot be read as one rejected row.
+    fn reject_batch(&mut self, partition: i32, batch: &RecordBatch, reason: &str) {
+        let (offset, timestamp_ms) = (batch.header().base_offset, batch.header().max_timestamp);
+        let envelope =
+            Envelope { partition, offset, timestamp_ms, key: None, headers: Datum::Null };
+        let reason =
+            Datum::Text(format!("the value is a whole batch that cannot be read: {reason}").into());
+        self.rejected_rows.append_scalars(&envelope, &[arrays::bytes(Some(batch.bytes())), reason]);
+    }
+
+    /// Passes the collected rows on: all, or those that fill a batch.
+    async fn hand_on(&mut self, all: bool) -> Result<()> {
+        if (all || self.rows.is_full())
+            && let Some(batch) = self.rows.finish()?
+        {
+            match &mut self.upserts {
+                Some(upserts) => upserts.push(batch),
+                None => self.sink.write(batch).await?,
+            }
+        }
+        if (all || self.rejected_rows.is_full())
+            && let Some(batch) = self.rejected_rows.finish()?
+        {
+            self.rejected_sink.write(batch).await?;
+        }
+        Ok(())
+    }
+}
+
+/// A key or a value with its binding, or the reason to reject the record.
+fn read<'a>(
+    prepared: &'a Prepared<'_>,
+    part: &str,
+) -> Result<Option<(&'a Binding, Datum<'a>)>, String> {
+    match prepared {
+        Prepared::Payload(plan, payload) => match plan.read(payload) {
+            Ok(datum) => Ok(Some((&plan.binding, datum))),
+            Err(error) => Err(format!("the {part} does not match its schema: {error}")),
+        },
+        Prepared::Rejected(reason) => Err(reason.to_string()),
+        Prepared::Null | Prepared::Evolved(_) => Ok(None),
+    }
+}

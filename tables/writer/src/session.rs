@@ -1,0 +1,208 @@
+//! The two tables of a topic, from their loading until the first failure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
+use iceberg::spec::Schema;
+use strandline_client::Client;
+use strandline_table_protocol::{
+    Assignment, Call, Commit, Definition, Problem, Report, Start, Stored, Time,
+};
+use tokio::time::Instant;
+
+use crate::catalog::Catalog;
+use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
+use crate::columns::Columns;
+use crate::divergence::common_end;
+use crate::opening::{Opened, open};
+use crate::partitioning::wanted_spec;
+use crate::position::Position;
+use crate::rewrite::without_offsets;
+use crate::table::{Change, CommitOptions, Table};
+use crate::task::Shared;
+
+const CONCURRENT_COMPARISONS: usize = 8;
+
+#[derive(Debug)]
+pub(crate) struct Session<'a> {
+    pub(crate) shared: &'a Arc<Shared>,
+    pub(crate) assignment: &'a Assignment,
+    pub(crate) client: Arc<Client>,
+    pub(crate) rows: Table,
+    pub(crate) rejected: Table,
+    /// What the next commit stores.
+    pub(crate) checkpoint: Checkpoint,
+    /// The number of the commit that the broker has, and that of the next one.
+    base: i64,
+    pub(crate) next_commit: i64,
+    /// What the last round has met. Other commits keep reporting it.
+    pub(crate) problem: Option<Problem>,
+    /// When unused files were last deleted, and the number of the next commit then.
+    pub(crate) swept: Option<(Instant, i64)>,
+}
+
+impl<'a> Session<'a> {
+    /// Afterwards the tables have no row that the topic contradicts, and the broker knows them.
+    pub(crate) async fn open(shared: &'a Arc<Shared>, assignment: &'a Assignment) -> Result<Self> {
+        let stored: Stored = shared.broker.call(Call::Load(Box::new(assignment.clone()))).await?;
+        let Opened { rows, rejected, mut checkpoint, last_commit } =
+            open(shared, assignment, &stored).boxed().await?;
+        let count = checkpoint.positions.len().max(assignment.partitions);
+        checkpoint.positions.resize_with(count, Position::of_added_partition);
+        let client = Arc::new(shared.broker.client(&assignment.tenant).await?);
+        let (base, next_commit) = (stored.commit, last_commit + 1);
+        let mut session = Self {
+            shared,
+            assignment,
+            client,
+            rows,
+            rejected,
+            checkpoint,
+            base,
+            next_commit,
+            problem: None,
+            swept: None,
+        };
+        let is_renamed = !stored.catalog_name.is_empty() && stored.catalog_name != assignment.name;
+        let is_known = matches!(stored.start, Start::At(_))
+            && session.rows.commit == base
+            && !session.rows.has_moved();
+        // In an external catalog, the rejected records of a round are committed before its rows.
+        let (ends, rejected_ends) = (
+            session.checkpoint.ends(),
+            property::<Vec<i64>>(&session.rejected.metadata, CHECKPOINT)?,
+        );
+        let is_ahead = rejected_ends.is_some_and(|own| {
+            own.iter().zip(ends.iter().chain(std::iter::repeat(&0))).any(|(own, end)| own > end)
+        });
+        if assignment.definition.is_some() && session.checkpoint.history != assignment.history {
+            session.rewind().await?;
+        } else if is_ahead {
+            let rejected = without_offsets(shared, &session.rejected, &ends, next_commit).await?;
+            session.commit(Change::default(), Some(rejected), None).await?;
+        } else if !is_known || is_renamed {
+            session.commit(Change::default(), None, None).await?;
+        }
+        session.partition().await?;
+        Ok(session)
+    }
+
+    pub(crate) async fn time(&self) -> Result<Time> {
+        self.shared.broker.call(Call::Time).await
+    }
+
+    /// Removes the rows of records that the topic has lost in a restore or an unclean election.
+    pub(crate) async fn rewind(&mut self) -> Result<()> {
+        let (client, topic, before) =
+            (&*self.client, &*self.assignment.topic, self.checkpoint.ends());
+        let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
+        let searches: Vec<_> = (0..)
+            .zip(positions)
+            .map(|(at, position)| common_end(client, topic, at, position).boxed())
+            .collect();
+        let common: Vec<i64> =
+            futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;
+        for (at, position) in self.checkpoint.positions.iter_mut().enumerate() {
+            position.rewind(common.get(at).copied().unwrap_or(0));
+        }
+        let lost: i64 =
+            before.iter().zip(self.checkpoint.ends()).map(|(before, end)| before - end).sum();
+        let (mut rows, cause) =
+            (Change::default(), "the topic was restored or had an unclean election");
+        let _turn = self.shared.limits.turn().await;
+        if lost > 0 && self.checkpoint.is_upsert {
+            // The rows that those records have replaced are only in the topic.
+            self.checkpoint.positions.fill(Position::default());
+            rows.removed = self.rows.files().map(|file| file.url.clone()).collect();
+            self.checkpoint.note(format!("{cause}, so the table was built again"));
+        } else if lost > 0 {
+            rows =
+                without_offsets(self.shared, &self.rows, &self.checkpoint.ends(), self.next_commit)
+                    .await?;
+            self.checkpoint.note(format!("{cause}, so the table went back by {lost} offsets"));
+        }
+        let rejected =
+            without_offsets(self.shared, &self.rejected, &self.checkpoint.ends(), self.next_commit)
+                .await?;
+        self.checkpoint.positions.truncate(self.assignment.partitions);
+        self.checkpoint.history.clone_from(&self.assignment.history);
+        self.commit(rows, Some(rejected), None).await
+    }
+
+    pub(crate) fn columns(&self) -> Columns {
+        let metadata = &self.rows.metadata;
+        Columns::new(
+            metadata.current_schema(),
+            metadata.last_column_id(),
+            self.checkpoint.sources.clone(),
+        )
+    }
+
+    pub(crate) async fn evolve(&mut self, columns: Columns) -> Result<()> {
+        let schema = Schema::builder().with_fields(columns.fields).build()?;
+        let is_new = schema.as_struct() != self.rows.metadata.current_schema().as_struct();
+        self.checkpoint.sources = columns.sources;
+        columns.notes.into_iter().for_each(|note| self.checkpoint.note(note));
+        self.commit(Change { schema: is_new.then_some(schema), ..Change::default() }, None, None)
+            .await?;
+        self.partition().await
+    }
+
+    /// Gives the table the spec of its definition, as far as it has the columns.
+    async fn partition(&mut self) -> Result<()> {
+        let Some(Definition { partition_by, .. }) = &self.assignment.definition else {
+            return Ok(());
+        };
+        match wanted_spec(&self.rows.metadata, partition_by)?.0 {
+            None => Ok(()),
+            spec => self.commit(Change { spec, ..Change::default() }, None, None).await,
+        }
+    }
+
+    /// Commits to both tables, and then to the broker. Without a change, the table of rejected
+    /// records gets a commit only if it needs one.
+    pub(crate) async fn commit(
+        &mut self,
+        rows: Change,
+        rejected: Option<Change>,
+        complete_ms: Option<i64>,
+    ) -> Result<()> {
+        let definition = self.assignment.definition.as_ref();
+        let options = CommitOptions {
+            catalog: Catalog {
+                external: self.shared.catalog.as_ref(),
+                assignment: self.assignment,
+            },
+            number: self.next_commit,
+            time: self.time().await?,
+            snapshot_retention: definition.map_or(Duration::MAX, |of| of.snapshot_retention),
+        };
+        let ends = self.checkpoint.ends();
+        if rejected.is_some() || self.rejected.commit == 0 || self.rejected.has_moved() {
+            let ends = serde_json::to_string(&ends)?;
+            self.rejected.commit(rejected.unwrap_or_default(), ends, options).boxed().await?;
+            self.checkpoint.rejected = self.rejected.url.clone().unwrap_or_default();
+        }
+        self.rows.commit(rows, serde_json::to_string(&self.checkpoint)?, options).boxed().await?;
+        let mut notes = self.checkpoint.notes.clone();
+        if let Some(definition) = definition.filter(|_| self.rows.files().next().is_some()) {
+            notes.extend(wanted_spec(&self.rows.metadata, &definition.partition_by)?.1);
+        }
+        let commit = Commit {
+            base: self.base,
+            number: self.next_commit,
+            is_upsert: self.checkpoint.is_upsert,
+            ends,
+            skipped: self.checkpoint.skipped,
+            notes,
+            rows: self.rows.contents(),
+            rejected: self.rejected.contents(),
+        };
+        let report = Report { commit: Some(commit), complete_ms, problem: self.problem.clone() };
+        self.shared.report(self.assignment, report).await?;
+        (self.base, self.next_commit) = (self.next_commit, self.next_commit + 1);
+        Ok(())
+    }
+}

@@ -1,0 +1,53 @@
+//! Deletes the files that no snapshot needs: those of expired snapshots, of failed commits, and of a
+//! dropped table.
+
+use std::collections::HashSet;
+
+use anyhow::Result;
+use strandline_table_protocol::commit_of_file;
+
+use crate::directory::METADATA_SUFFIX;
+use crate::manifests::{parse_entries, parse_list};
+use crate::table::Table;
+
+/// Deletes only files that were written for commits up to `commit`, which is one that was made. No
+/// writer can bring those back, so this is safe even if another one has taken over.
+pub(crate) async fn sweep(table: &Table, commit: i64) -> Result<()> {
+    let (directory, metadata) = (&table.directory, &table.metadata);
+    let mut needed: HashSet<String> = table.files().map(|file| file.url.clone()).collect();
+    needed.extend(table.manifests.iter().map(|listed| listed.manifest.manifest_path.clone()));
+    needed.extend(
+        metadata
+            .metadata_log()
+            .iter()
+            .map(|log| log.metadata_file.clone())
+            .chain(table.url.clone()),
+    );
+    for snapshot in metadata.snapshots() {
+        needed.insert(snapshot.manifest_list().to_owned());
+        // An old snapshot that has lost a file must not keep everything else from being deleted.
+        let Some(list) = directory.find(snapshot.manifest_list()).await? else { continue };
+        for manifest in parse_list(&list)? {
+            if needed.insert(manifest.manifest_path.clone())
+                && let Some(content) = directory.find(&manifest.manifest_path).await?
+            {
+                needed.extend(
+                    parse_entries(&content, &manifest)?
+                        .iter()
+                        .map(|entry| entry.file_path().to_owned()),
+                );
+            }
+        }
+    }
+    let needed: HashSet<_> = needed.iter().filter_map(|url| directory.key(url).ok()).collect();
+    let mut unused = directory.list("").await?;
+    table.check_files(&unused)?;
+    unused.retain(|key| {
+        !needed.contains(key)
+            && key.filename().and_then(commit_of_file).is_some_and(|own| own <= commit)
+    });
+    // After a restore the newest metadata file is taken for the table, so none may outlive its data.
+    let (first, rest) = unused.into_iter().partition(|key| key.as_ref().ends_with(METADATA_SUFFIX));
+    directory.delete(first).await?;
+    directory.delete(rest).await
+}

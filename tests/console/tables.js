@@ -1,0 +1,29 @@
+// The Iceberg tables of topics.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { paste, strandline } = require("./shell.js");
+
+module.exports = {
+  async "a table shows its state, its columns and its rejected records"(person) {
+    await person.open("/console/tables");
+    await person.sees("No tables");
+    const list = await person.command();
+    strandline("topic create notes --partitions 1 --set table.mode=schema --set table.commit.interval=1s");
+    for (const [Value, subject] of [["plain", ""], ['{"item": "tea", "count": 2}', "sales-value"]]) {
+      await person.open("/console/topic/produce?topic=notes");
+      await person.submit("Produce", { Value, "Schema of the value": subject });
+    }
+    paste(list.replace("table list", "table describe notes --wait"));
+    await person.open("/console/tables");
+    const [row] = await person.rows("Tables");
+    assert.deepEqual([row[0], row[4], row[6]], ["topics.notes", "1", "1"]);
+    await person.inspect("tables");
+    await person.follow("topics.notes");
+    assert.deepEqual((await person.rows("Columns")).slice(-2), [["item", "string"], ["count", "int"]]);
+    assert.match(paste(await person.command()), /following/);
+    await person.inspect("table");
+    await person.sees(/topics\.notes_rejected/);
+    strandline("topic delete notes");
+  },
+};

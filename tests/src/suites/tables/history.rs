@@ -1,0 +1,112 @@
+//! Tables whose topics or stores go back in time, or elsewhere.
+
+use anyhow::{Result, ensure};
+use strandline_harness::broker::Broker;
+use strandline_harness::wait::wait_until;
+
+use super::Setting;
+use super::site::{Site, TIMEOUT, files, options};
+use crate::suites::model::now;
+
+pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    site.create("events", 2, "table.mode=raw table.snapshot.retention.ms=1000")?;
+    site.create("state", 1, "table.mode=raw table.upsert=true cleanup.policy=compact")?;
+    site.produce("events", "a:deleted\nb:deleted too")?;
+    site.caught_up("events")?;
+    // From now on, only the table has them.
+    site.run("topic empty events --yes")?;
+    let write = |site: &Site, lines| {
+        ["events", "state"].iter().try_for_each(|topic| site.produce(topic, lines))?;
+        ["events", "state"].iter().try_for_each(|topic| site.caught_up(topic).map(drop))
+    };
+    write(&site, "a:early\nb:kept")?;
+    site.run("tier snapshot")?;
+    let (point, store) = (now(), setting.dir.join("store"));
+    let pointed_at = files(&store, "/rows/metadata/");
+    write(&site, "a:lost\nc:lost too")?;
+    wait_until("files that the restore point's table needs are deleted", TIMEOUT, || {
+        site.produce("events", "d:lost")?;
+        Ok(pointed_at.iter().any(|file| !file.exists()))
+    })?;
+    broker.kill()?;
+
+    let data = setting.dir.join("restored");
+    let restore = Broker::command_line()?.args([
+        "cluster",
+        "restore",
+        "--yes",
+        "--at",
+        &point.to_string(),
+        "--from",
+    ]);
+    restore.arg(&store).args(["--set", &format!("data.dir={}", data.display())]).output()?;
+    std::fs::remove_dir_all(setting.dir.join("data"))?;
+    std::fs::rename(data, setting.dir.join("data"))?;
+    let mut broker = options(setting.dir).allow_warnings().start()?;
+    let site = Site::of(&broker);
+    write(&site, "e:new")?;
+    site.has_values("events", &["deleted", "deleted too", "early", "kept", "new"])?;
+    site.has_values("state", &["early", "kept", "new"])?;
+    let table = site.table("events")?;
+    ensure!(table["notes"].to_string().contains("went back"), "{table}");
+    broker.stop()
+}
+
+pub(super) fn topics(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let (site, store) = (Site::of(&broker), setting.dir.join("store"));
+    site.create("orders", 1, "table.mode=raw table.name=sales")?;
+    site.produce("orders", "a:first")?;
+    site.caught_up("orders")?;
+    site.run("topic clone orders copy")?;
+    site.wait_until_blocked("copy", "set table.name")?;
+    site.set("copy", "table.name=sales_copy")?;
+    site.produce("copy", "a:only in the copy")?;
+    site.has_values("copy", &["first", "only in the copy"])?;
+
+    site.run("tier snapshot")?;
+    site.run("topic delete orders")?;
+    site.run("topic undelete orders")?;
+    site.produce("orders", "a:second")?;
+    site.has_values("orders", &["first", "second"])?;
+    site.run("topic delete orders")?;
+    site.create("orders", 1, "table.mode=raw table.name=sales")?;
+    site.produce("orders", "a:of the new topic")?;
+    site.has_values("orders", &["of the new topic"])?;
+
+    ensure!(!files(&store, "/tables/").is_empty(), "the store has no tables");
+    site.run("topic delete orders --erase --yes --wait")?;
+    let left = files(&store, "/tables/");
+    ensure!(left.is_empty(), "the erasure has left {left:?}");
+    broker.stop()
+}
+
+pub(super) fn tier_move(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).allow("tier.url").start()?;
+    let (site, target) = (Site::of(&broker), setting.dir.join("new store"));
+    for topic in ["on", "off"] {
+        site.create(topic, 1, "table.mode=raw")?;
+        site.produce(topic, "a:before")?;
+        site.caught_up(topic)?;
+    }
+    site.set("off", "table.mode=none")?;
+    std::fs::create_dir(&target)?;
+    site.command("tier move")?.arg(&target).output()?;
+    std::fs::remove_dir_all(setting.dir.join("store"))?;
+    site.produce("on", "a:after")?;
+    site.has_values("on", &["before", "after"])?;
+    site.wait_for("off", |table| table["state"] == "off")?;
+    site.has_values("off", &["before"])?;
+    let before = files(&target, "/tables/").len();
+    site.run("table drop off --yes")?;
+    wait_until("the dropped table's files are deleted", TIMEOUT, || {
+        Ok(files(&target, "/rows/data/").len() == 2)
+    })?;
+    ensure!(
+        files(&target, "/tables/").len() < before && site.table("off").is_err(),
+        "the table is still there"
+    );
+    broker.stop()
+}

@@ -1,0 +1,80 @@
+//! Iceberg tables: other projects' engines read them through the catalog, and find exactly the
+//! committed records of their topics.
+
+mod bad_days;
+mod external;
+mod history;
+mod kills;
+mod manual;
+mod rights;
+mod site;
+mod upkeep;
+
+use std::path::Path;
+
+use anyhow::Result;
+use strandline_harness::parallel;
+
+pub(super) use self::site::rows_of;
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "tables",
+    about: "Iceberg tables equal their topics under kills and schema changes; bad days, rights, the manual",
+    when: When::Always,
+    class: Class::Waiting,
+    budget_seconds: 150,
+    needs: &[Need::Tables, Need::Minio],
+    inputs: &["docs/operations/tables.md"],
+    run,
+};
+
+/// Runs only the checks whose names contain this text.
+const PARTS: &str = "STRANDLINE_TEST_PARTS";
+
+/// Checks mostly wait for commit intervals.
+const THREADS: usize = 4;
+
+/// What a check gets.
+#[derive(Debug, Clone, Copy)]
+struct Setting<'a> {
+    dir: &'a Path,
+    seed: u64,
+    /// The names that `strandline table connect` has for them.
+    engines: &'a [&'a str],
+}
+
+type Check = fn(Setting<'_>) -> Result<()>;
+
+const CHECKS: [(&str, Check); 14] = [
+    ("three brokers on MinIO, killed with their writers", kills::on_minio),
+    ("one broker on a directory, killed with its writer", kills::on_directory),
+    ("an external catalog", external::run),
+    ("a restore to before the table's end", history::restore),
+    ("a topic is cloned, deleted, recreated and erased", history::topics),
+    ("the store moves", history::tier_move),
+    ("500 columns and a record of 20 MB", bad_days::odd_records),
+    ("wrong configs and a lost file", bad_days::blocked),
+    ("retention waits for a missing writer, and then counts the gap", bad_days::retention),
+    ("tombstones wait for an upsert table", bad_days::tombstones),
+    ("100 quiet partitions make few files", upkeep::small_files),
+    ("partitioning changes, and old rows expire", upkeep::old_rows),
+    ("rights and tenants", rights::run),
+    ("the manual", manual::run),
+];
+
+fn run(run: &mut Run) -> Result<()> {
+    let engines = run.amount(&["pyiceberg"][..], &["pyiceberg", "duckdb", "spark"]);
+    let part = std::env::var(PARTS).unwrap_or_default();
+    let checks: Vec<_> = (0..).zip(CHECKS).filter(|(_, (name, _))| name.contains(&part)).collect();
+    let (dir, seed) = (run.dir().to_owned(), run.seed());
+    let results = parallel::map(&checks, THREADS, |(number, (_, check))| {
+        let dir = dir.join(format!("check-{number:02}"));
+        std::fs::create_dir_all(&dir)?;
+        check(Setting { dir: &dir, seed, engines })
+    });
+    for ((_, (name, _)), result) in checks.iter().zip(results) {
+        run.check(name, result);
+    }
+    Ok(())
+}

@@ -1,0 +1,62 @@
+//! Merging, expiry and retention.
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use strandline_harness::wait::wait_until;
+
+use super::Setting;
+use super::site::{Site, TIMEOUT, files, options};
+use crate::suites::model::now;
+
+const COMMITS: usize = 20;
+const DAY_MS: i64 = 86_400_000;
+
+pub(super) fn small_files(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let (site, store) = (Site::of(&broker), setting.dir.join("store"));
+    site.create(
+        "quiet",
+        100,
+        "table.mode=raw table.snapshot.retention.ms=1000 table.partition.by=none",
+    )?;
+    let values: Vec<String> = (0..10 * COMMITS).map(|number| number.to_string()).collect();
+    for (commit, values) in values.chunks(10).enumerate() {
+        site.produce(
+            "quiet",
+            &values.iter().map(|value| format!("{value}:{value}\n")).collect::<String>(),
+        )?;
+        let table = site.caught_up("quiet")?;
+        ensure!(table["files"].as_u64() <= Some(8), "after {commit} commits: {table}");
+        if commit == 0 {
+            // What a writer leaves that dies between its files and its commit.
+            let written = &files(&store, "/rows/data/")[0];
+            std::fs::copy(written, written.with_file_name("0000000005-orphan.parquet"))?;
+        }
+    }
+    wait_until("only the files of the table are left", TIMEOUT, || {
+        Ok(site.table("quiet")?["files"] == files(&store, "/rows/data/").len())
+    })?;
+    let left = files(&store, "/rows/metadata/");
+    ensure!(left.len() < 2 * COMMITS, "the store has {left:?}");
+    site.has_values("quiet", &values.iter().map(String::as_str).collect::<Vec<_>>())?;
+    broker.stop()
+}
+
+pub(super) fn old_rows(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    site.create("aged", 1, "table.mode=raw retention.ms=-1")?;
+    // The first spec puts each day in a file of its own, the second all days in one.
+    for (spec, suffix) in [("day(timestamp)", ""), ("bucket(2,key)", " too")] {
+        site.set("aged", &format!("table.partition.by={spec}"))?;
+        let record = |(days, value): (i64, &str)| json!({"key": "k", "value": format!("{value}{suffix}"), "timestamp": now() - days * DAY_MS});
+        let lines = [(40, "old"), (1, "new")].map(|of| format!("{}\n", record(of))).concat();
+        site.command("produce aged --input json")?.input(lines).output()?;
+        site.caught_up("aged")?;
+    }
+    site.has_values("aged", &["old", "old too", "new", "new too"])?;
+    site.set("aged", &format!("table.retention.ms={}", 30 * DAY_MS))?;
+    site.wait_for("aged", |table| table["rows"] == 2)?;
+    site.has_values("aged", &["new", "new too"])?;
+    broker.stop()
+}
