@@ -24,6 +24,7 @@ pub(crate) fn wanted_spec(
     rules: &[(String, String)],
 ) -> Result<(Option<UnboundPartitionSpec>, Vec<String>)> {
     let (mut fields, mut left_out) = (Vec::<UnboundPartitionField>::new(), Vec::new());
+    let mut last_id = metadata.last_partition_id();
     for (word, path) in rules {
         let transform: Transform = word.parse()?;
         let is_same = |of: &UnboundPartitionField, id| {
@@ -41,9 +42,14 @@ pub(crate) fn wanted_spec(
                 // Manifests are Avro files, whose names are ASCII.
                 let word: String = word.chars().filter(char::is_ascii_alphanumeric).collect();
                 let name = format!("{FIELD_PREFIX}{word}_{}", column.id);
+                // Some catalogs require the id. A field of an earlier spec keeps its own.
+                let mut earlier = metadata.partition_specs_iter().flat_map(|spec| spec.fields());
+                let earlier =
+                    earlier.find(|of| of.source_id == column.id && of.transform == transform);
+                last_id += i32::from(earlier.is_none());
                 fields.push(UnboundPartitionField {
                     source_id: column.id,
-                    field_id: None,
+                    field_id: Some(earlier.map_or(last_id, |of| of.field_id)),
                     name,
                     transform,
                 });

@@ -123,7 +123,10 @@ class Handler(BaseHTTPRequestHandler):
         return answer(self.command, self.path.removeprefix(PREFIX).split("?")[0].split("/"), json.loads(body or "{}"))
 
     def serve(self):
-        status, body = self.route(self.rfile.read(int(self.headers.get("Content-Length", 0))))
+        try:
+            status, body = self.route(self.rfile.read(int(self.headers.get("Content-Length", 0))))
+        except ValueError as error:
+            status, body = failure(400, str(error))
         content = json.dumps(body).encode()
         self.send_response(status)
         self.send_header("Content-Type", "application/json")

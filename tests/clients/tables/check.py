@@ -9,7 +9,7 @@ import sys
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 
-from engines import ENGINES, plain, rows
+from engines import ENGINES, PyIceberg, plain, rows
 
 
 def committed(bootstrap, topic):
@@ -60,9 +60,24 @@ def check(bootstrap, engine, topic):
         current = [message for message in latest.values() if message.value() is not None]
     expected = [as_row(message, prefix) for message in current if id(message) not in rejected]
     assert expected, f"{topic} has no records"
-    compare(table, rows(engine, table), expected, prefix)
+    found = rows(engine, table)
+    if isinstance(engine, PyIceberg):
+        # It reads a null list of structs as an empty one. The other engines check the difference.
+        for row in found + expected:
+            row.setdefault("places", [])
+            row.setdefault("items", [])
+    compare(table, found, expected, prefix)
     found = rows(engine, table + "_rejected")
     assert all(row.pop("reason") for row in found)
+    if "upsert" in topic:
+        # The row of a rejected record stays when compaction removes the record.
+        kept = {(message.partition(), message.offset()) for message in messages}
+        found = [
+            row
+            for row in found
+            if (row["partition"], row["offset"]) in kept
+            or row["offset"] > latest[row["partition"], bytes.fromhex(row["key"])].offset()
+        ]
     compare(table + "_rejected", found, [as_row(message, "") for message in messages if id(message) in rejected], "")
     # With a filter, engines skip files by their statistics and partitions.
     for column in [prefix + "offset", "id", "title"]:

@@ -30,7 +30,7 @@ class Sql:
         return self.query(f"SELECT * FROM strandline.{table}")
 
     def count(self, table, column, value):
-        return self.query(f"SELECT 1 FROM strandline.{table} WHERE {column} = {value!r}").num_rows
+        return self.query(f"SELECT 1 FROM strandline.{table} t WHERE t.{column} = {value!r}").num_rows
 
 
 class DuckDb(Sql):

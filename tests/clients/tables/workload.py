@@ -43,7 +43,7 @@ def text():
     return rng.choice(["", "ä€😀", "it's", "z" * 100]) + str(rng.randrange(1000))
 
 
-def record(name, **fields):
+def record(name, /, **fields):
     listed = [{"name": key, **(of if isinstance(of, Field) else {"type": of})} for key, of in fields.items()]
     return {"type": "record", "name": name, "fields": listed}
 

@@ -49,7 +49,10 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     );
 
     site.create("raw", 1, "table.mode=raw")?;
-    let mut values = Vec::new();
+    // A rollback needs a snapshot before the current one.
+    site.caught_up("raw")?;
+    site.produce("raw", "key:first")?;
+    let mut values = vec!["first"];
     for (how, problem) in [
         ("roll-back", "rolled it back"),
         ("rename-column", "changed its columns"),

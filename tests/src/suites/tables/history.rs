@@ -16,7 +16,7 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
     site.produce("events", "a:deleted\nb:deleted too")?;
     site.caught_up("events")?;
     // From now on, only the table has them.
-    site.run("topic empty events --yes")?;
+    site.run("topic empty events")?;
     let write = |site: &Site, lines| {
         ["events", "state"].iter().try_for_each(|topic| site.produce(topic, lines))?;
         ["events", "state"].iter().try_for_each(|topic| site.caught_up(topic).map(drop))

@@ -9,6 +9,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rustix::process::{Pid, Signal, kill_process};
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::minio::Minio;
+use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
 
@@ -58,7 +59,8 @@ pub(super) fn on_minio(setting: Setting<'_>) -> Result<()> {
 }
 
 pub(super) fn on_directory(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).allow_warnings().start()?;
+    let admin = format!("127.0.0.1:{}", free_port()?);
+    let mut broker = options(setting.dir).set("admin.listener", admin).allow_warnings().start()?;
     let site = Site::of(&broker);
     play(setting, &site, |_, _| broker.kill().and_then(|()| broker.start_again()))?;
     let last = writers(setting.dir)?;

@@ -11,7 +11,6 @@ use crate::suites::admin::Api;
 
 const PASSWORD: &str = "correct horse";
 const TABLES: &str = "/iceberg/v1/namespaces/topics/tables";
-const NULL: Value = Value::Null;
 
 pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     let mut broker = options(setting.dir)
@@ -46,17 +45,6 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
             Ok(user.send(&format!("GET {TABLES}/{name}"), "")?.status == 200)
         })?;
     }
-    let names = |user: &Api, path: &str| {
-        let listed = user.get(path)?["identifiers"].take();
-        anyhow::Ok(
-            listed
-                .as_array()
-                .into_iter()
-                .flatten()
-                .map(|of| of["name"].clone())
-                .collect::<Vec<_>>(),
-        )
-    };
     ensure!(names(&ann, TABLES)? == ["listed", "listed_rejected", "open", "open_rejected"]);
     ensure!(names(&acme, TABLES)? == ["secret", "secret_rejected"]);
     ensure!(
@@ -75,7 +63,9 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
         (&ann, 404, "GET /iceberg/v1/namespaces/tenant_acme/tables/secret".to_owned()),
         (&owner, 403, format!("DELETE {TABLES}/open")),
     ] {
-        ensure!(user.expect(status, &line, &NULL)?["error"]["code"] == status, "{line}");
+        let answer = user.send(&line, "")?;
+        let body: Value = serde_json::from_str(&answer.body)?;
+        ensure!(answer.status == status && body["error"]["code"] == status, "{line}: {answer:?}");
     }
     let form = "grant_type=client_credentials&client_id=ann&client_secret=wrong";
     ensure!(
@@ -85,8 +75,14 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     engines_log_in(setting, &Site::of(&broker))?;
 
     acme.expect(202, "POST /v1/topics/secret/erase", &json!({}))?;
-    acme.expect(404, &format!("GET {TABLES}/secret"), &NULL)?;
+    let erased = acme.send(&format!("GET {TABLES}/secret"), "")?;
+    ensure!(erased.status == 404, "{erased:?}");
     broker.stop()
+}
+
+fn names(user: &Api, path: &str) -> Result<Vec<Value>> {
+    let listed = user.get(path)?["identifiers"].take();
+    Ok(listed.as_array().into_iter().flatten().map(|of| of["name"].clone()).collect())
 }
 
 fn engines_log_in(setting: Setting<'_>, site: &Site) -> Result<()> {
@@ -99,7 +95,8 @@ fn engines_log_in(setting: Setting<'_>, site: &Site) -> Result<()> {
     std::fs::write(&properties, text)?;
     for engine in setting.engines {
         let lines = site
-            .command(&format!("table connect --for {engine} --command-config"))?
+            .command(&format!("table connect --for {engine}"))?
+            .arg("--command-config")
             .arg(&properties)
             .output()?;
         ensure!(!lines.contains(PASSWORD), "{lines}");
