@@ -44,12 +44,7 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
         // An older broker would accept every record, or delete records that a table has not read.
-        _ if sets_config(command, |name, value| {
-            validates(name, value) || makes_table(name, value)
-        }) =>
-        {
-            FOURTH
-        }
+        _ if sets_config(command, validates) || sets_config(command, makes_table) => FOURTH,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)

@@ -40,7 +40,9 @@ impl Location {
                             set("s3.endpoint", endpoint);
                             set("s3.path-style-access", "true");
                         }
-                        if let Some(region) = region.as_deref().or(endpoint.map(|_| "us-east-1")) {
+                        if let Some(region) =
+                            region.as_deref().or_else(|| endpoint.map(|_| "us-east-1"))
+                        {
                             set("s3.region", region);
                             set("client.region", region);
                         }

@@ -41,6 +41,17 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
     }
 }
 
+/// Warns before a command makes `topic` anew, which starts its table again.
+pub(super) async fn warn_of_rebuild(admin: &AdminPort, topic: &str) {
+    if let Ok(details) = admin.call(GetTable { topic: topic.to_owned() }).await {
+        note(format!(
+            "The table of {topic} has {} rows, and is built again. Rows whose records the topic no \
+             longer has are lost: copy them with a query engine first.",
+            details.table.rows
+        ));
+    }
+}
+
 async fn list(admin: &AdminPort, format: DataFormat) -> Result<()> {
     let tables = admin.all(ListTables::default()).await?;
     if format == DataFormat::Json {
@@ -75,7 +86,7 @@ async fn caught_up(admin: &AdminPort, details: &mut TableDetails) -> Result<()> 
         let table = &details.table;
         let lacks = goals.iter_mut().zip(&details.partitions).map(|(goal, of)| {
             // A restore can make the topic shorter.
-            *goal = [*goal, of.topic_end].into_iter().flatten().min();
+            *goal = [*goal, of.topic_end.map(|end| end + of.unstable)].into_iter().flatten().min();
             goal.map(|goal: i64| (goal - of.table_end).max(0))
         });
         let lacking: Option<i64> = lacks.collect::<Vec<_>>().into_iter().sum();
@@ -90,8 +101,7 @@ async fn caught_up(admin: &AdminPort, details: &mut TableDetails) -> Result<()> 
             _ => unblocked = Instant::now(),
         }
         if shown.elapsed() >= PROGRESS_INTERVAL {
-            let left = lacking.map(|offsets| format!("; {offsets} offsets are left"));
-            note(printable(&format!("{table}{}", left.unwrap_or_default())));
+            note(printable(&format!("{table}; lag: {}", details.freshness(duration))));
             shown = Instant::now();
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -168,6 +178,8 @@ async fn connect(admin: &AdminPort, engine: Engine, format: DataFormat) -> Resul
         note("The tables are in an external catalog: add its login, if it has one.");
     } else if user.is_some() {
         note("Set STRANDLINE_PASSWORD to the user's password.");
+    } else {
+        note("If the admin port has logins, add --command-config to get lines that log in.");
     }
     Ok(())
 }

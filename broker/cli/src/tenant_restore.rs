@@ -8,6 +8,7 @@ use super::admin::AdminPort;
 use super::arguments::{self, DataFormat};
 use super::operation::{Interrupt, follow};
 use super::output::{self, changed, line, note, table};
+use super::table::warn_of_rebuild;
 
 pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) -> Result<()> {
     let arguments::TenantRestore { name: tenant, at: at_ms, keep, dry_run, output } = arguments;
@@ -15,7 +16,12 @@ pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) 
         note(format!("If the restore is interrupted, repeat it with --at {at_ms}."));
     }
     let started = admin.call(RestoreTenant { tenant, at_ms, keep, dry_run }).await?;
-    restored(&follow(admin, started, Interrupt::Cancels).await?, output.output)
+    let ended = follow(admin, started, Interrupt::Cancels).await?;
+    restored(&ended, output.output)?;
+    for topic in ended.tenant_restore.iter().filter(|_| dry_run).flat_map(|report| &report.topics) {
+        warn_of_rebuild(admin, &format!("{}/{}", ended.subject, topic.name)).await;
+    }
+    Ok(())
 }
 
 /// Prints the plan of a restore that has ended, and fails unless it has succeeded.

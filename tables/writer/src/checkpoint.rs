@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::columns::Source;
 use crate::layout::Layout;
 use crate::position::Position;
+use crate::renames::Renames;
 use crate::task::Blocked;
 
 /// The property with a [`Checkpoint`] in the table of rows, and with the end offsets in that of
@@ -31,6 +32,7 @@ pub(crate) struct Checkpoint {
     pub(crate) skipped: i64,
     /// By field id.
     pub(crate) sources: BTreeMap<i32, Source>,
+    pub(crate) renames: Renames,
     pub(crate) notes: Vec<String>,
     /// The metadata file of the table of rejected records.
     pub(crate) rejected: String,

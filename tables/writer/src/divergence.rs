@@ -15,16 +15,22 @@ struct Log<'a> {
 }
 
 /// The offset up to which the table's rows of a partition are right. It is `position.end` if all are.
+/// `known` is the latest commit that the metadata has.
 pub(crate) async fn common_end(
     client: &Client,
     topic: &str,
     partition: i32,
     position: &Position,
+    known: i64,
 ) -> Result<i64> {
     let log = Log { client, topic, partition };
     let (log_start, log_end) = (log.offset(EARLIEST).await?, log.offset(LATEST).await?);
-    // The table has the offsets below `low`, and none from `high` on. Those below the log start
-    // cannot be compared any more.
+    // Offsets below the log start cannot be compared any more. They were deleted before the restore
+    // point, so a branch that the table has met there afterwards belongs to another history.
+    if let Some(branch) = position.branched_after(known).filter(|branch| *branch < log_start) {
+        return Ok(branch);
+    }
+    // The table has the offsets below `low`, and none from `high` on.
     let mut high = position.end.min(log_end);
     let mut low = log_start.min(high);
     let mut probe = high - 1;

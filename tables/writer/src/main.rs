@@ -32,6 +32,7 @@ mod opening;
 mod partitioning;
 mod position;
 mod reader;
+mod renames;
 mod rest_catalog;
 mod rewrite;
 mod round;

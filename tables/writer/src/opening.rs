@@ -207,6 +207,7 @@ impl Opening<'_> {
                 positions: vec![Position::default(); self.assignment.partitions],
                 skipped: 0,
                 sources: Default::default(),
+                renames: Default::default(),
                 notes: was_lost.then(|| lost.to_owned()).into_iter().collect(),
                 rejected: String::new(),
             },

@@ -18,6 +18,8 @@ pub(crate) struct Position {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Span {
     start: i64,
+    /// The number of the commit that has begun it.
+    commit: i64,
     first_epoch: i32,
     last_epoch: i32,
     /// The first offset of the transactions that were aborted when this branch began. Another branch
@@ -40,9 +42,9 @@ impl Position {
         skipped
     }
 
-    /// The offsets from `end` on are about to be read from a batch of `epoch`. `aborted` has the
-    /// first offsets of the aborted transactions around it.
-    pub(crate) fn enter(&mut self, epoch: i32, aborted: impl Iterator<Item = i64>) {
+    /// The offsets from `end` on are about to be read for `commit` from a batch of `epoch`. `aborted`
+    /// has the first offsets of the aborted transactions around it.
+    pub(crate) fn enter(&mut self, commit: i64, epoch: i32, aborted: impl Iterator<Item = i64>) {
         match self.spans.last_mut() {
             Some(last)
                 if !last.is_closed
@@ -53,6 +55,7 @@ impl Position {
             }
             _ => self.spans.push(Span {
                 start: self.end,
+                commit,
                 first_epoch: epoch,
                 last_epoch: epoch,
                 undecided: aborted.fold(self.end, i64::min),
@@ -66,6 +69,12 @@ impl Position {
         let span = self.spans.iter().rfind(|span| span.start <= offset);
         offset < self.end
             && span.is_none_or(|span| (span.first_epoch..=span.last_epoch).contains(&epoch))
+    }
+
+    /// Where the branches begin that the table has met after `commit`. A restore to the time of that
+    /// commit may have abandoned them.
+    pub(crate) fn branched_after(&self, commit: i64) -> Option<i64> {
+        self.spans.iter().find(|span| span.commit > commit).map(|span| span.start)
     }
 
     /// Goes back to `offset` or further, because the log has other records from there on.
@@ -83,7 +92,7 @@ mod tests {
     use super::*;
 
     fn read(position: &mut Position, epoch: i32, aborted: &[i64], end: i64) {
-        position.enter(epoch, aborted.iter().copied());
+        position.enter(end, epoch, aborted.iter().copied());
         position.end = end;
     }
 
@@ -102,6 +111,7 @@ mod tests {
         // A restore has cut the log at 15, and aborted a transaction that began at 12.
         position.rewind(15);
         read(&mut position, EPOCHS_PER_LIFE, &[12], 30);
+        assert_eq!([position.branched_after(20), position.branched_after(30)], [Some(15), None]);
         assert!(position.has(14, 3) && position.has(15, EPOCHS_PER_LIFE));
         // A second restore brings the first branch back, in which that transaction is committed.
         assert!(!position.has(15, 3) && !position.has(30, EPOCHS_PER_LIFE));

@@ -48,6 +48,7 @@ enum Stop {
 struct Round<'a> {
     definition: &'a Definition,
     decoder: Decoder<'a>,
+    commit: i64,
     positions: Vec<Position>,
     skipped: i64,
     rows: Rows,
@@ -126,6 +127,7 @@ impl<'a> Round<'a> {
         Ok(Self {
             definition,
             decoder: Decoder::new(broker, topic_id, &definition.mode, session.columns()),
+            commit: session.next_commit,
             positions: session.checkpoint.positions.clone(),
             skipped: 0,
             rows: Rows::new(session.rows.metadata.current_schema())?,
@@ -167,7 +169,8 @@ impl<'a> Round<'a> {
             if header.end_offset() <= self.positions[at].end {
                 continue;
             }
-            self.positions[at].enter(header.partition_leader_epoch, chunk.aborted.iter().copied());
+            let aborted = chunk.aborted.iter().copied();
+            self.positions[at].enter(self.commit, header.partition_leader_epoch, aborted);
             if !is_aborted && !header.attributes.is_control() {
                 let checked =
                     |all: DecodedRecords| all.iter().try_for_each(|of| of.map(drop)).map(|()| all);

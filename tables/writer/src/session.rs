@@ -77,13 +77,17 @@ impl<'a> Session<'a> {
         let is_ahead = rejected_ends.is_some_and(|own| {
             own.iter().zip(ends.iter().chain(std::iter::repeat(&0))).any(|(own, end)| own > end)
         });
-        if assignment.definition.is_some() && session.checkpoint.history != assignment.history {
+        if session.checkpoint.history != assignment.history {
             session.rewind().await?;
         } else if is_ahead {
             let rejected = without_offsets(shared, &session.rejected, &ends, next_commit).await?;
             session.commit(Change::default(), Some(rejected), None).await?;
         } else if !is_known || is_renamed {
             session.commit(Change::default(), None, None).await?;
+        }
+        let mut columns = session.columns();
+        if session.checkpoint.renames.undo(&mut columns)? {
+            session.set_columns(columns).await?;
         }
         session.partition().await?;
         Ok(session)
@@ -100,7 +104,7 @@ impl<'a> Session<'a> {
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
             .zip(positions)
-            .map(|(at, position)| common_end(client, topic, at, position).boxed())
+            .map(|(at, position)| common_end(client, topic, at, position, self.base).boxed())
             .collect();
         let common: Vec<i64> =
             futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;
@@ -127,6 +131,7 @@ impl<'a> Session<'a> {
             without_offsets(self.shared, &self.rejected, &self.checkpoint.ends(), self.next_commit)
                 .await?;
         self.checkpoint.positions.truncate(self.assignment.partitions);
+        self.checkpoint.renames.abandon_after(self.base);
         self.checkpoint.history.clone_from(&self.assignment.history);
         self.commit(rows, Some(rejected), None).await
     }
@@ -141,13 +146,20 @@ impl<'a> Session<'a> {
     }
 
     pub(crate) async fn evolve(&mut self, columns: Columns) -> Result<()> {
+        let next = Schema::builder().with_fields(columns.fields.clone()).build()?;
+        let current = (&**self.rows.metadata.current_schema(), &self.checkpoint.sources);
+        self.checkpoint.renames.record(self.next_commit, current, &next);
+        self.set_columns(columns).await?;
+        self.partition().await
+    }
+
+    async fn set_columns(&mut self, columns: Columns) -> Result<()> {
         let schema = Schema::builder().with_fields(columns.fields).build()?;
         let is_new = schema.as_struct() != self.rows.metadata.current_schema().as_struct();
         self.checkpoint.sources = columns.sources;
         columns.notes.into_iter().for_each(|note| self.checkpoint.note(note));
         self.commit(Change { schema: is_new.then_some(schema), ..Change::default() }, None, None)
-            .await?;
-        self.partition().await
+            .await
     }
 
     /// Gives the table the spec of its definition, as far as it has the columns.

@@ -49,13 +49,22 @@ pub(super) async fn get(cx: &Session, request: GetTable) -> Result<TableDetails>
     let (tables, numbers) = (cx.tables()?, (0..).take(topic.partitions.len()));
     let identity = Identity::Broker { tenant: Tenant::new(&topic.tenant) };
     let kafka = serving(&cx.state.forwarding)?.client(identity).await.map_err(failed)?;
-    let asked: Vec<_> =
-        numbers.clone().map(|partition| (&*topic.name, partition, Asked::LastStable)).collect();
-    let ends = lookup(&kafka, asked).await.map_err(failed)?;
-    let partitions = numbers.map(|partition| TablePartition {
-        partition,
-        table_end: topic.table_end(partition),
-        topic_end: ends.get(&(topic.name.to_string(), partition)).copied(),
+    let ask = |asked| {
+        let all = numbers.clone().map(|partition| (&*topic.name, partition, asked));
+        lookup(&kafka, all.collect::<Vec<_>>())
+    };
+    // In this order, records that arrive in between do not look like an open transaction.
+    let ends = ask(Asked::End).await.map_err(failed)?;
+    let stable = ask(Asked::LastStable).await.map_err(failed)?;
+    let partitions = numbers.map(|partition| {
+        let key = (topic.name.to_string(), partition);
+        let offsets = ends.get(&key).zip(stable.get(&key));
+        TablePartition {
+            partition,
+            table_end: topic.table_end(partition),
+            topic_end: offsets.map(|(_, stable)| *stable),
+            unstable: offsets.map_or(0, |(end, stable)| (end - stable).max(0)),
+        }
     });
     let state = topic.table.as_ref().filter(|state| state.exists());
     Ok(TableDetails {

@@ -53,7 +53,7 @@ pub(super) fn blocked(setting: Setting<'_>) -> Result<()> {
     let table = site.caught_up("plain")?;
     ensure!(table["notes"].to_string().contains("not partitioned by regoin"), "{table}");
     let tables = ["topics.plain", "topics.plain_rejected"].map(str::to_owned);
-    let rows = rows_of(&site.run("table connect --for pyiceberg")?, &tables, "")?.concat();
+    let rows = rows_of(&site.run("table connect --for pyiceberg")?, &tables)?.concat();
     let found =
         json!([rows[0]["region"], rows[0]["kafka_decoded_key"], rows[1]["reason"], rows.len()]);
     ensure!(found == json!(["north", "k", "the key has no schema id", 2]), "{rows:?}");

@@ -70,6 +70,7 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     site.produce("raw", "key:last")?;
     values.push("last");
     site.has_values("raw", &values)?;
-    catalog.expect(404, "GET /v1/lake/namespaces/topics/tables/raw", &Value::Null)?;
+    let former = catalog.send("GET /v1/lake/namespaces/topics/tables/raw", "")?;
+    ensure!(former.status == 404, "the former name has {former:?}");
     broker.stop()
 }

@@ -1,11 +1,13 @@
 //! Tables whose topics or stores go back in time, or elsewhere.
 
 use anyhow::{Result, ensure};
+use serde_json::{Value, json};
 use strandline_harness::broker::Broker;
 use strandline_harness::wait::wait_until;
 
 use super::Setting;
-use super::site::{Site, TIMEOUT, files, options};
+use super::site::{Site, TIMEOUT, files, options, rows_of};
+use crate::suites::admin::Api;
 use crate::suites::model::now;
 
 pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
@@ -30,27 +32,78 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
         site.produce("events", "d:lost")?;
         Ok(pointed_at.iter().any(|file| !file.exists()))
     })?;
-    broker.kill()?;
-
-    let data = setting.dir.join("restored");
-    let restore = Broker::command_line()?.args([
-        "cluster",
-        "restore",
-        "--yes",
-        "--at",
-        &point.to_string(),
-        "--from",
-    ]);
-    restore.arg(&store).args(["--set", &format!("data.dir={}", data.display())]).output()?;
-    std::fs::remove_dir_all(setting.dir.join("data"))?;
-    std::fs::rename(data, setting.dir.join("data"))?;
-    let mut broker = options(setting.dir).allow_warnings().start()?;
-    let site = Site::of(&broker);
+    let site = go_back(setting, &mut broker, point)?;
     write(&site, "e:new")?;
     site.has_values("events", &["deleted", "deleted too", "early", "kept", "new"])?;
     site.has_values("state", &["early", "kept", "new"])?;
     let table = site.table("events")?;
     ensure!(table["notes"].to_string().contains("went back"), "{table}");
+    broker.stop()
+}
+
+/// Replaces the broker with one that is restored to `point`.
+fn go_back(setting: Setting<'_>, broker: &mut Broker, point: i64) -> Result<Site> {
+    broker.kill()?;
+    let data = setting.dir.join("restored");
+    Broker::command_line()?
+        .args(["cluster", "restore", "--yes", "--at", &point.to_string(), "--from"])
+        .arg(setting.dir.join("store"))
+        .args(["--set", &format!("data.dir={}", data.display())])
+        .output()?;
+    std::fs::remove_dir_all(setting.dir.join("data"))?;
+    std::fs::rename(data, setting.dir.join("data"))?;
+    *broker = options(setting.dir).allow_warnings().start()?;
+    Ok(Site::of(broker))
+}
+
+/// The topic no longer has the records that would show that the table is of another history.
+pub(super) fn back_and_forth(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    site.create("events", 1, "table.mode=raw")?;
+    let write = |site: &Site, lines| {
+        site.produce("events", lines)?;
+        site.caught_up("events").map(drop)
+    };
+    let snapshot = |site: &Site| site.run("tier snapshot").map(|_| now());
+    write(&site, "a:common")?;
+    let early = snapshot(&site)?;
+    write(&site, "a:one\na:two")?;
+    site.run("topic empty events")?;
+    let late = snapshot(&site)?;
+    write(&go_back(setting, &mut broker, early)?, "a:abandoned")?;
+    let site = go_back(setting, &mut broker, late)?;
+    write(&site, "a:new")?;
+    site.has_values("events", &["common", "new"])?;
+    let table = site.table("events")?;
+    ensure!(table["skipped_offsets"] == 2, "{table}");
+    broker.stop()
+}
+
+pub(super) fn renamed_column(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    site.create("prices", 1, "table.mode=latest")?;
+    // Each record is two Avro numbers or one: the bytes `B` and `D` are 33 and 34.
+    let write = |site: &Site, fields: Value, value: &str| {
+        let schema = json!({"type": "record", "name": "Price", "fields": fields}).to_string();
+        let line = "POST /registry/subjects/prices-value/versions";
+        Api::new(&site.admin).expect(200, line, &json!({ "schema": schema }))?;
+        site.produce("prices", &format!("key:{value}"))?;
+        site.caught_up("prices").map(drop)
+    };
+    let price = json!({"name": "price", "type": "int"});
+    write(&site, json!([price]), "B")?;
+    site.run("tier snapshot")?;
+    let point = now();
+    write(&site, json!([{"name": "cost", "type": "int", "aliases": ["price"]}]), "B")?;
+    let site = go_back(setting, &mut broker, point)?;
+    write(&site, json!([price, {"name": "cost", "type": "int", "default": 0}]), "BD")?;
+    let lines = site.run("table connect --for pyiceberg")?;
+    let mut rows = rows_of(&lines, &["topics.prices".to_owned()])?.concat();
+    rows.sort_by_key(|row| row["kafka_offset"].as_i64());
+    let found: Vec<_> = rows.iter().map(|row| json!([row["price"], row["cost"]])).collect();
+    ensure!(found == [json!([33, null]), json!([33, 34])], "{rows:?}");
     broker.stop()
 }
 

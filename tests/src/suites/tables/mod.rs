@@ -46,11 +46,13 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 14] = [
+const CHECKS: [(&str, Check); 16] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("an external catalog", external::run),
     ("a restore to before the table's end", history::restore),
+    ("a restore to an earlier point, and then to a later one", history::back_and_forth),
+    ("a restore to before a column was renamed", history::renamed_column),
     ("a topic is cloned, deleted, recreated and erased", history::topics),
     ("the store moves", history::tier_move),
     ("500 columns and a record of 20 MB", bad_days::odd_records),

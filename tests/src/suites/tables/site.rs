@@ -39,9 +39,9 @@ pub(super) fn files(dir: &Path, part: &str) -> Vec<PathBuf> {
 }
 
 /// The rows of tables, read by PyIceberg with the `lines` of `strandline table connect`.
-pub(crate) fn rows_of(lines: &str, tables: &[String], password: &str) -> Result<Vec<Vec<Value>>> {
+pub(crate) fn rows_of(lines: &str, tables: &[String]) -> Result<Vec<Vec<Value>>> {
     let dump = table_program("check", "pyiceberg")?.args(["-", "pyiceberg"]).args(tables);
-    Ok(serde_json::from_str(&dump.env("STRANDLINE_PASSWORD", password).input(lines).output()?)?)
+    Ok(serde_json::from_str(&dump.input(lines).output()?)?)
 }
 
 impl Site {
@@ -140,7 +140,7 @@ impl Site {
     pub(super) fn has_values(&self, topic: &str, expected: &[&str]) -> Result<()> {
         let table = self.caught_up(topic)?;
         let name = format!("topics.{}", table["name"].as_str().context("no name")?);
-        let rows = rows_of(&self.run("table connect --for pyiceberg")?, &[name], "")?.concat();
+        let rows = rows_of(&self.run("table connect --for pyiceberg")?, &[name])?.concat();
         let mut found: Vec<_> =
             rows.iter().map(|row| row["value"].as_str().unwrap_or_default()).collect();
         let mut wanted: Vec<String> = expected

@@ -112,6 +112,8 @@ objects! {
         table_end: i64,
         /// The last stable offset; null if the leader does not respond.
         topic_end: Option<i64>,
+        /// The offsets after it, which no reader of committed records gets until a transaction ends.
+        unstable: i64,
     }
 
     /// Where the tables are.
@@ -134,7 +136,9 @@ impl TableDetails {
     pub fn freshness(&self, duration: fn(f64) -> String) -> String {
         let lags = self.partitions.iter().map(|of| Some((of.topic_end? - of.table_end).max(0)));
         let time = self.table.lag_seconds.map(|seconds| format!(", {}", duration(seconds as f64)));
+        let unstable: i64 = self.partitions.iter().map(|of| of.unstable).sum();
         match lags.sum::<Option<i64>>() {
+            Some(0) if unstable > 0 => format!("{unstable} offsets wait for an open transaction"),
             Some(0) => "none".to_owned(),
             Some(offsets) => format!("{offsets} offsets{}", time.unwrap_or_default()),
             None => "unknown, because a partition has no leader that responds".to_owned(),

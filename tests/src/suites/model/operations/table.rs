@@ -69,8 +69,8 @@ fn compare_all(world: &mut World, _: &mut SmallRng) -> Result<Done> {
             .collect::<Result<_>>()?;
         let tables: Vec<_> =
             topics.iter().map(|(name, _)| caught_up(world, name)).collect::<Result<_>>()?;
-        let rows =
-            rows_of(&world.cluster.admin("table connect --for pyiceberg")?.output()?, &tables, "")?;
+        let node = world.cluster.live().next().context("no broker is up")?;
+        let rows = rows_of(&node.table_lines()?, &tables)?;
         topics.iter().zip(logs).zip(rows).try_for_each(|(((name, topic), log), rows)| {
             compare(topic, log, &rows).context(format!("the table of {name}"))
         })

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::{GROUPS, Node, PASSWORD, World, persist};
+use super::{GROUPS, Node, PASSWORD, World, persist, strandline};
 use crate::suites::admin::Api;
 use crate::suites::model::reference::{Mismatch, Reference, Topic, qualified, split};
 
@@ -15,9 +15,22 @@ impl Node {
         if !tenant.is_empty() {
             return Ok(self.api_as(&qualified(tenant, "admin")));
         }
+        Ok(Api::new(&self.ports.admin()).with(&format!("Authorization: Local {}", self.token()?)))
+    }
+
+    fn token(&self) -> Result<String> {
         let file = std::fs::read_to_string(self.dir.join("admin.token"))?;
-        let token = file.lines().nth(1).context("admin.token has no token")?;
-        Ok(Api::new(&self.ports.admin()).with(&format!("Authorization: Local {token}")))
+        Ok(file.lines().nth(1).context("admin.token has no token")?.to_owned())
+    }
+
+    /// The lines that connect `PyIceberg` as the operator, who has no password.
+    pub(crate) fn table_lines(&self) -> Result<String> {
+        let connect = strandline("table connect --for pyiceberg --admin")?.arg(self.ports.admin());
+        let login = format!(
+            r#", auth={{"type": "noop"}}, **{{"header.Authorization": "Local {}"}}, type="#,
+            self.token()?
+        );
+        Ok(connect.output()?.replace(", type=", &login))
     }
 
     fn api_as(&self, user: &str) -> Api {
