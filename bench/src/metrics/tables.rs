@@ -53,7 +53,7 @@ struct Site<'a> {
 }
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
-    let (compared, backfilled) = if run.quick { (1 << 30, 3 << 30) } else { (2 << 30, 10 << 30) };
+    let (compared, backfilled) = (if run.quick { 1 << 30 } else { 2 << 30 }, 10 << 30);
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for round in 0..run.rounds() {
         run.on_empty_directory(&run.strandline, &mut |_, dir| {

@@ -63,8 +63,11 @@ pub fn iceberg_sink_worker() -> Result<Cmd> {
         .map(|name| ("org.apache.iceberg", name, iceberg));
     let of_hadoop = ["hadoop-client-api", "hadoop-client-runtime"]
         .map(|name| ("org.apache.hadoop", name, hadoop));
-    let sink = maven::jars("iceberg-sink", &[&of_iceberg[..], &of_hadoop].concat())?;
-    let classes = format!("{}/*:{}/*", maven::kafka_jars()?.display(), sink.display());
+    let connect = version("connect")?;
+    let of_kafka =
+        ["connect-runtime", "connect-json"].map(|name| ("org.apache.kafka", name, connect));
+    let sink = maven::jars("iceberg-sink", &[&of_kafka[..], &of_iceberg, &of_hadoop].concat())?;
+    let classes = format!("{}/*", sink.display());
     let logging = workspace::root().join("tests/clients/java/log4j2.properties");
     let java =
         Cmd::new(maven::java()?).arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
