@@ -85,6 +85,10 @@ const BANNED: &[(&str, &str)] = &[
     ("async-std", "one runtime: tokio"),
 ];
 
+/// A banned crate, and the only one that may use it. `iceberg` always turns on Parquet's encryption,
+/// which the table writer never calls, and which adds no provider to rustls.
+const EXCEPTION: (&str, &str) = ("ring", "parquet");
+
 /// Crates of which two versions would be two stacks.
 const SINGLE: &[&str] =
     &["rustls", "hyper", "zstd", "zstd-safe", "zstd-sys", "tokio", "bytes", "http", "aws-lc-rs"];
@@ -108,8 +112,14 @@ pub(crate) fn direction() -> Result<Vec<String>> {
 
 pub(crate) fn bans() -> Result<Vec<String>> {
     let versions = metadata::read()?.foreign_versions();
-    let banned = BANNED.iter().filter(|(name, _)| versions.contains_key(name));
-    Ok(banned.map(|(name, why)| format!("`{name}` is built; {why}")).collect())
+    let mut complaints = Vec::new();
+    for (name, why) in BANNED.iter().filter(|(name, _)| versions.contains_key(name)) {
+        let users = metadata::users_of(name)?;
+        if *name != EXCEPTION.0 || users != [EXCEPTION.1] {
+            complaints.push(format!("`{name}` is built for {}; {why}", users.join(", ")));
+        }
+    }
+    Ok(complaints)
 }
 
 pub(crate) fn duplicates() -> Result<Vec<String>> {

@@ -90,6 +90,16 @@ pub(crate) fn read() -> Result<&'static Metadata> {
     Ok(READ.get_or_init(|| metadata))
 }
 
+/// The names of the packages that depend directly on a package that is built.
+pub(crate) fn users_of(name: &str) -> Result<Vec<String>> {
+    let tree = cargo()
+        .args(["tree", "--quiet", "--workspace", "--locked", "--prefix", "none", "--depth", "1"])
+        .args(["--target", PLATFORM, "--edges", "normal,build,dev", "--invert", name])
+        .output()?;
+    let names = tree.lines().filter_map(|line| line.split_whitespace().next());
+    Ok(names.filter(|user| *user != name).map(str::to_owned).collect())
+}
+
 fn read_built() -> Result<BTreeSet<(String, String)>> {
     let tree = cargo()
         .args(["tree", "--quiet", "--workspace", "--locked", "--prefix", "none"])
