@@ -266,6 +266,16 @@ mod tests {
             "confluent.value.schema.validation",
             "confluent.value.subject.name.strategy",
             "confluent.schema.validation.context.name",
+            "table.mode",
+            "table.name",
+            "table.commit.interval",
+            "table.partition.by",
+            "table.upsert",
+            "table.key.decode",
+            "table.subject",
+            "table.message",
+            "table.retention.ms",
+            "table.snapshot.retention.ms",
         ];
         assert_eq!(own, expected);
     }
