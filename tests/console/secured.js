@@ -52,7 +52,7 @@ module.exports = {
     await alice.logIn("alice", "wrong", 403);
     await alice.logIn("alice", PASSWORD);
     assert.deepEqual(await alice.column("Topics", 0), ["orders"]);
-    assert.deepEqual(await sections(alice), ["Overview", "Topics", "Groups", "Schemas"]);
+    assert.deepEqual(await sections(alice), ["Overview", "Topics", "Groups", "Schemas", "Tables"]);
     await alice.follow("Groups");
     await alice.sees("No groups");
     await alice.open("/console/find?q=o");

@@ -9,21 +9,21 @@ module.exports = {
     await person.open("/console/tables");
     await person.sees("No tables");
     const list = await person.command();
-    strandline("topic create notes --partitions 1 --set table.mode=schema --set table.commit.interval=1s");
+    strandline("topic create receipts --partitions 1 --set table.mode=schema --set table.commit.interval=1s");
     for (const [Value, subject] of [["plain", ""], ['{"item": "tea", "count": 2}', "sales-value"]]) {
-      await person.open("/console/topic/produce?topic=notes");
+      await person.open("/console/topic/produce?topic=receipts");
       await person.submit("Produce", { Value, "Schema of the value": subject });
     }
-    paste(list.replace("table list", "table describe notes --wait"));
+    paste(list.replace("table list", "table describe receipts --wait"));
     await person.open("/console/tables");
     const [row] = await person.rows("Tables");
-    assert.deepEqual([row[0], row[4], row[6]], ["topics.notes", "1", "1"]);
+    assert.deepEqual([row[0], row[4], row[6]], ["topics.receipts", "1", "1"]);
     await person.inspect("tables");
-    await person.follow("topics.notes");
+    await person.follow("topics.receipts");
     assert.deepEqual((await person.rows("Columns")).slice(-2), [["item", "string"], ["count", "int"]]);
     assert.match(paste(await person.command()), /following/);
     await person.inspect("table");
-    await person.sees(/topics\.notes_rejected/);
-    strandline("topic delete notes");
+    await person.sees(/topics\.receipts_rejected/);
+    strandline("topic delete receipts");
   },
 };
