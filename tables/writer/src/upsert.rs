@@ -36,12 +36,15 @@ const COMPRESSION: u64 = 3;
 const LABEL_PREFIX: &str = "-keys";
 const DEPTH_MAX: u32 = 32;
 
+/// A record's partition and key.
+type Key = (i32, Box<[u8]>);
+
 /// The changes of one round.
 #[derive(Debug, Default)]
 pub(crate) struct Upserts {
     batches: Vec<RecordBatch>,
     /// By partition and key, the batch and the row that it has now, if any.
-    latest: HashMap<(i32, Box<[u8]>), Option<(usize, usize)>>,
+    latest: HashMap<Key, Option<(usize, usize)>>,
     bytes: usize,
 }
 
