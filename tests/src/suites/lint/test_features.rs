@@ -14,7 +14,8 @@ use strandline_harness::workspace::{self, cargo};
 use crate::suite::Run;
 
 /// Package and feature, and the names through which code can use what the feature adds.
-const TEST_FEATURES: [(&str, &[&str]); 3] = [
+const TEST_FEATURES: [(&str, &[&str]); 4] = [
+    ("simd-adler32 std", &["simd_adler32"]),
     ("strandline-log simulation", &["sim"]),
     ("strandline-protocol arbitrary", &["sample"]),
     ("tokio test-util", &["time::pause", "time::advance", "time::resume", "start_paused"]),
@@ -30,7 +31,8 @@ pub(super) fn check(run: &mut Run) {
 }
 
 fn check_features() -> Result<()> {
-    let shipped = features(&["--package", "strandline", "--edges", "normal"])?;
+    let shipped =
+        features(&["-p", "strandline", "-p", "strandline-table-writer", "--edges", "normal"])?;
     let packages: BTreeSet<_> = shipped.iter().map(|(package, _)| package).collect();
     let tested = features(&["--workspace", "--edges", "normal,dev"])?;
     for (package, feature) in tested.difference(&shipped).filter(|(of, _)| packages.contains(of)) {
