@@ -311,7 +311,7 @@ async fn settings_are_described_in_every_version() {
     assert_eq!(node.ask(4, &some).await.results[0].configs.len(), 1);
     some.resources[0].configuration_keys = Some(Vec::new());
     let all = node.ask(4, &some).await.results.remove(0);
-    assert_eq!(all.configs.len(), 40, "no names stand for all");
+    assert_eq!(all.configs.len(), 50, "no names stand for all");
 
     let cases = [
         (2, "missing", 3),
