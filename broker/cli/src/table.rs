@@ -41,7 +41,7 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
     }
 }
 
-/// Warns before a command makes `topic` anew, which starts its table again.
+/// Warns that recreating `topic` rebuilds its table.
 pub(super) async fn warn_of_rebuild(admin: &AdminPort, topic: &str) {
     if let Ok(details) = admin.call(GetTable { topic: topic.to_owned() }).await {
         note(format!(
