@@ -24,6 +24,8 @@ module.exports = {
     assert.match(paste(await person.command()), /following/);
     await person.inspect("table");
     await person.sees(/topics\.receipts_rejected/);
+    // The table's page refreshes itself, which fails once the topic is gone.
+    await person.open("/console/tables");
     strandline("topic delete receipts");
   },
 };
