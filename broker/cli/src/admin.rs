@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use strandline_admin_api::{Client, Http};
 use strandline_client::{Login, Security};
 
-use super::arguments::{ADMIN, CommandConfig, DataFormat};
+use super::arguments::{ADMIN, AdminTarget, CommandConfig, DataFormat};
 use super::output::text;
 
 /// A client of an admin port.
@@ -39,6 +39,10 @@ impl AdminPort {
             profile.bootstrap
         );
         Self::at(address.unwrap_or_else(|| ADMIN.to_owned()), security)
+    }
+
+    pub(super) fn of(target: &AdminTarget) -> Result<Self> {
+        Self::new(target.admin.clone(), &target.config)
     }
 
     pub(super) fn at(address: String, security: Security) -> Result<Self> {

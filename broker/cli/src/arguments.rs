@@ -203,6 +203,16 @@ pub(super) struct CommandConfig {
     pub(super) command_config: Option<PathBuf>,
 }
 
+/// Where the subcommands of a command find the admin port, and how they log in.
+#[derive(Debug, Args)]
+pub(super) struct AdminTarget {
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT", global = true)]
+    pub(super) admin: Option<String>,
+    #[command(flatten)]
+    pub(super) config: CommandConfig,
+}
+
 /// The format of results.
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct Output {

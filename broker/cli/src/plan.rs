@@ -15,7 +15,7 @@ use super::tenant::show_policy;
 const LISTED: [&str; 4] = ["produce.rate", "consume.rate", "partitions", "stored.bytes"];
 
 pub(super) async fn run(arguments: Plan) -> Result<()> {
-    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let admin = AdminPort::of(&arguments.target)?;
     let format = arguments.output.output;
     match arguments.command {
         PlanCommand::List => list(&admin.all(ListPlans::default()).await?, format),

@@ -18,7 +18,7 @@ use super::output::{self, line, note, table};
 use super::text_file;
 
 pub(super) async fn run(arguments: Schema) -> Result<()> {
-    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let admin = AdminPort::of(&arguments.target)?;
     let (client, format) =
         (&Client::new(&admin, arguments.tenant.as_deref()), arguments.output.output);
     match arguments.command {
@@ -63,7 +63,7 @@ pub(super) async fn run(arguments: Schema) -> Result<()> {
             show(format, &json!({ "subject": subject, "versions": deleted }), &text)
         }
         SchemaCommand::Import(import) => {
-            import::run(client, import, &arguments.config, format).await
+            import::run(client, import, &arguments.target.config, format).await
         }
     }
 }

@@ -26,7 +26,7 @@ const BLOCKED_TIMEOUT: Duration = Duration::from_secs(20);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
-    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let admin = AdminPort::of(&arguments.target)?;
     let format = arguments.output.output;
     match arguments.command {
         TableCommand::List => list(&admin, format).await,
@@ -41,14 +41,17 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
     }
 }
 
-/// Warns that recreating `topic` rebuilds its table.
-pub(super) async fn warn_of_rebuild(admin: &AdminPort, topic: &str) {
-    if let Ok(details) = admin.call(GetTable { topic: topic.to_owned() }).await {
-        note(format!(
-            "The table of {topic} has {} rows, and is built again. Rows whose records the topic no \
-             longer has are lost: copy them with a query engine first.",
-            details.table.rows
-        ));
+/// Warns that deleting or replacing `topic` loses the rows that only its table has.
+pub(super) async fn warn_of_lost_rows(admin: &AdminPort, topic: &str) {
+    match admin.call(GetTable { topic: topic.to_owned() }).await {
+        Ok(TableDetails { table: Table { rows: rows @ 1.., .. }, .. }) => note(format!(
+            "The table of {topic} (rows: {rows}) is deleted with its topic. Only rows whose records \
+             a new topic has come back: copy the others with a query engine first."
+        )),
+        Err(problem) if problem.status >= 500 => {
+            note(format!("Cannot check whether {topic} has a table that loses rows: {problem}"));
+        }
+        _ => {}
     }
 }
 

@@ -2,13 +2,15 @@
 
 use anyhow::Result;
 use serde_json::json;
-use strandline_admin_api::types::{Operation, RestoreTenant, TenantRestore, TopicRestore};
+use strandline_admin_api::types::{
+    Operation, RestoreTenant, TenantRestore, TopicAction, TopicRestore,
+};
 
 use super::admin::AdminPort;
 use super::arguments::{self, DataFormat};
 use super::operation::{Interrupt, follow};
 use super::output::{self, changed, line, note, table};
-use super::table::warn_of_rebuild;
+use super::table::warn_of_lost_rows;
 
 pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) -> Result<()> {
     let arguments::TenantRestore { name: tenant, at: at_ms, keep, dry_run, output } = arguments;
@@ -18,8 +20,9 @@ pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) 
     let started = admin.call(RestoreTenant { tenant, at_ms, keep, dry_run }).await?;
     let ended = follow(admin, started, Interrupt::Cancels).await?;
     restored(&ended, output.output)?;
-    for topic in ended.tenant_restore.iter().filter(|_| dry_run).flat_map(|report| &report.topics) {
-        warn_of_rebuild(admin, &format!("{}/{}", ended.subject, topic.name)).await;
+    let planned = ended.tenant_restore.iter().filter(|_| dry_run).flat_map(|report| &report.topics);
+    for topic in planned.filter(|topic| topic.action != TopicAction::Keep) {
+        warn_of_lost_rows(admin, &format!("{}/{}", ended.subject, topic.name)).await;
     }
     Ok(())
 }

@@ -6,15 +6,12 @@ use clap::{Args, Subcommand};
 use strandline_registry::Reference;
 use strandline_schema::{Format, Level};
 
-use super::{CommandConfig, Output};
+use super::{AdminTarget, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct Schema {
-    /// Admin port of any broker [default: 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", global = true)]
-    pub(crate) admin: Option<String>,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
+    pub(crate) target: AdminTarget,
     /// Use the registry of this tenant; only the operator needs it
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) tenant: Option<String>,

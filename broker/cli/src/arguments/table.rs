@@ -2,15 +2,12 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CommandConfig, Output};
+use super::{AdminTarget, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct Table {
-    /// Admin port of any broker [default: 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", global = true)]
-    pub(crate) admin: Option<String>,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
+    pub(crate) target: AdminTarget,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]

@@ -2,15 +2,12 @@
 
 use clap::{Args, Subcommand};
 
-use super::{CommandConfig, Output};
+use super::{AdminTarget, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct Tenant {
-    /// Admin port of any broker [default: 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", global = true)]
-    pub(crate) admin: Option<String>,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
+    pub(crate) target: AdminTarget,
     #[command(subcommand)]
     pub(crate) command: TenantCommand,
 }
@@ -101,11 +98,8 @@ pub(crate) enum TenantCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct Plan {
-    /// Admin port of any broker [default: 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", global = true)]
-    pub(crate) admin: Option<String>,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
+    pub(crate) target: AdminTarget,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]

@@ -15,7 +15,7 @@ use crate::admin::AdminPort;
 use crate::arguments::{self, Bootstrap, CommandConfig, DataFormat, LinkSource};
 use crate::output::{changed, note, table};
 use crate::patterns::{NameKind, select};
-use crate::table::warn_of_rebuild;
+use crate::table::warn_of_lost_rows;
 
 /// Time between two checks for open transactions.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -107,7 +107,7 @@ impl Work<'_> {
     ) -> Result<Vec<Vec<Value>>> {
         let (can_keep, mut rows) = (Difference::can_keep(differences), Vec::new());
         if !can_keep {
-            warn_of_rebuild(self.admin, self.topic).await;
+            warn_of_lost_rows(self.admin, self.topic).await;
         }
         for difference in differences {
             let (partition, mut missing, mut older) = (difference.partition, 0_u64, 0_u64);
