@@ -65,7 +65,16 @@ pub(crate) async fn open(
         (None, Start::Search { .. }) => opening.newest_complete(&files).await?,
         (None, Start::Create) => None,
     };
-    let mut opened = match (found, &assignment.definition) {
+    let commits = found.iter().flat_map(|found| [found.rows.commit, found.rejected.commit]);
+    let last_commit =
+        commits.chain(files.last().map(|(commit, _)| *commit)).fold(stored.commit, i64::max);
+    let opened = match (found, &assignment.definition) {
+        // A mode that is corrected before the first record needs no `table drop`.
+        (Some(opened), Some(definition))
+            if opened.is_unused() && check_definition(&opened.checkpoint, definition).is_err() =>
+        {
+            opening.create(definition, false).await?
+        }
         (Some(opened), _) => opened,
         (None, Some(definition)) if !matches!(stored.start, Start::At(_)) => {
             opening.create(definition, has_existed).await?
@@ -76,13 +85,17 @@ pub(crate) async fn open(
             ));
         }
     };
-    let commits = [stored.commit, opened.rows.commit, opened.rejected.commit];
-    opened.last_commit =
-        commits.into_iter().chain(files.last().map(|(commit, _)| *commit)).max().unwrap_or(0);
     if let Some(definition) = &assignment.definition {
         check_definition(&opened.checkpoint, definition)?;
     }
-    Ok(opened)
+    Ok(Opened { last_commit, ..opened })
+}
+
+impl Opened {
+    /// Whether the tables have read no record.
+    fn is_unused(&self) -> bool {
+        self.checkpoint.positions.iter().all(|position| position.end == 0)
+    }
 }
 
 impl Opening<'_> {

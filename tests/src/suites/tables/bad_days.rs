@@ -13,6 +13,7 @@ use super::Setting;
 use super::site::{Site, TIMEOUT, files, options, rows_of};
 use crate::suites::admin::Api;
 use crate::suites::registry::Registry;
+use crate::transaction::Transaction;
 
 pub(super) fn odd_records(setting: Setting<'_>) -> Result<()> {
     let mut broker = options(setting.dir).start()?;
@@ -58,9 +59,11 @@ pub(super) fn blocked(setting: Setting<'_>) -> Result<()> {
         json!([rows[0]["region"], rows[0]["kafka_decoded_key"], rows[1]["reason"], rows.len()]);
     ensure!(found == json!(["north", "k", "the key has no schema id", 2]), "{rows:?}");
 
-    site.create("events", 1, "table.mode=raw")?;
-    site.produce("events", "a:1")?;
+    site.create("events", 1, "table.mode=schema")?;
     site.caught_up("events")?;
+    site.set("events", "table.mode=raw")?;
+    site.produce("events", "a:1")?;
+    site.has_values("events", &["1"])?;
     site.set("events", "table.mode=schema")?;
     site.wait_until_blocked("events", "created with table.mode=raw")?;
     files(&setting.dir.join("store"), "/rows/data/").iter().try_for_each(std::fs::remove_file)?;
@@ -68,6 +71,23 @@ pub(super) fn blocked(setting: Setting<'_>) -> Result<()> {
     site.wait_until_blocked("events", "strandline table drop")?;
     site.run("table drop events --yes")?;
     site.has_values("events", &["1"])?;
+    broker.stop()
+}
+
+pub(super) fn open_transaction(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    site.create("events", 1, "table.mode=raw")?;
+    let mut transaction = Transaction::begin(&site.bootstrap, "slow")?;
+    transaction.write("events", 2)?;
+    site.produce("events", "a:committed, but after its start")?;
+    let mut waiting = Process::start("the wait", site.command("table describe events --wait")?)?;
+    waiting.wait_for("it reported progress", TIMEOUT, |_| Some(()))?;
+    let table = site.table("events")?;
+    ensure!(!waiting.has_ended()? && table["rows"] == 0, "{table} {:?}", waiting.lines());
+    transaction.commit()?;
+    let (status, table) = (waiting.wait_end(TIMEOUT)?, site.table("events")?);
+    ensure!(status.success() && table["rows"] == 3, "{table} {:?}", waiting.lines());
     broker.stop()
 }
 

@@ -15,6 +15,7 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
     let site = Site::of(&broker);
     site.create("events", 2, "table.mode=raw table.snapshot.retention.ms=1000")?;
     site.create("state", 1, "table.mode=raw table.upsert=true cleanup.policy=compact")?;
+    site.create("off", 1, "table.mode=raw")?;
     site.produce("events", "a:deleted\nb:deleted too")?;
     site.caught_up("events")?;
     // From now on, only the table has them.
@@ -24,10 +25,16 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
         ["events", "state"].iter().try_for_each(|topic| site.caught_up(topic).map(drop))
     };
     write(&site, "a:early\nb:kept")?;
+    site.produce("off", "a:early")?;
+    site.caught_up("off")?;
+    site.set("off", "table.mode=none")?;
     site.run("tier snapshot")?;
     let (point, store) = (now(), setting.dir.join("store"));
     let pointed_at = files(&store, "/rows/metadata/");
     write(&site, "a:lost\nc:lost too")?;
+    site.set("off", "table.mode=raw")?;
+    site.produce("off", "a:lost")?;
+    site.caught_up("off")?;
     wait_until("files that the restore point's table needs are deleted", TIMEOUT, || {
         site.produce("events", "d:lost")?;
         Ok(pointed_at.iter().any(|file| !file.exists()))
@@ -36,6 +43,8 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
     write(&site, "e:new")?;
     site.has_values("events", &["deleted", "deleted too", "early", "kept", "new"])?;
     site.has_values("state", &["early", "kept", "new"])?;
+    site.wait_for("off", |table| table["state"] == "off")?;
+    site.has_values("off", &["early"])?;
     let table = site.table("events")?;
     ensure!(table["notes"].to_string().contains("went back"), "{table}");
     broker.stop()
@@ -134,6 +143,33 @@ pub(super) fn topics(setting: Setting<'_>) -> Result<()> {
     let left = files(&store, "/tables/");
     ensure!(left.is_empty(), "the erasure has left {left:?}");
     broker.stop()
+}
+
+/// A linked topic takes its table configs along, and a failback replaces the table of the original.
+pub(super) fn failback(setting: Setting<'_>) -> Result<()> {
+    let start = |name| options(&setting.dir.join(name)).allow_warnings().start();
+    let mut brokers = [start("primary")?, start("standby")?];
+    let [primary, standby] = brokers.each_ref().map(Site::of);
+    primary.create("events", 1, "table.mode=raw")?;
+    primary.produce("events", "a:common")?;
+    standby.run(&format!("link create out --from {} --topics events", primary.bootstrap))?;
+    wait_until("the standby's table has the record", TIMEOUT, || {
+        Ok(standby.table("events").is_ok_and(|table| table["rows"] == 1))
+    })?;
+    standby.run("link promote events")?;
+    standby.produce("events", "a:after the failover")?;
+    primary.produce("events", "a:never copied")?;
+    primary.caught_up("events")?;
+    let failback = format!("link failback back --from {} --topics events", standby.bootstrap);
+    let plan = primary.command(&failback)?.finish()?.succeeded()?;
+    ensure!(plan.stderr.contains("The table of events (rows: 2) is deleted"), "{}", plan.all());
+    let saved = setting.dir.join("saved");
+    primary.command(&failback)?.args(["--execute", "--save"]).arg(saved).output()?;
+    primary.wait_for("events", |table| table["rows"] == 2)?;
+    for site in [primary, standby] {
+        site.has_values("events", &["common", "after the failover"])?;
+    }
+    brokers.iter_mut().try_for_each(Broker::stop)
 }
 
 pub(super) fn tier_move(setting: Setting<'_>) -> Result<()> {

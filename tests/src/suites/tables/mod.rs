@@ -46,7 +46,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 16] = [
+const CHECKS: [(&str, Check); 18] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("an external catalog", external::run),
@@ -54,9 +54,11 @@ const CHECKS: [(&str, Check); 16] = [
     ("a restore to an earlier point, and then to a later one", history::back_and_forth),
     ("a restore to before a column was renamed", history::renamed_column),
     ("a topic is cloned, deleted, recreated and erased", history::topics),
+    ("a failover to a linked cluster, and the failback", history::failback),
     ("the store moves", history::tier_move),
     ("500 columns and a record of 20 MB", bad_days::odd_records),
     ("wrong configs and a lost file", bad_days::blocked),
+    ("describe --wait waits for an open transaction", bad_days::open_transaction),
     ("retention waits for a missing writer, and then counts the gap", bad_days::retention),
     ("tombstones wait for an upsert table", bad_days::tombstones),
     ("100 quiet partitions make few files", upkeep::small_files),
