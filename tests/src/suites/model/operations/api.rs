@@ -6,7 +6,7 @@ use rand::Rng as _;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
-use super::configure::CHOICES;
+use super::configure::draw_change;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::{Topic, split};
 use crate::suites::model::world::{GROUPS, World, configs, persist, pick};
@@ -25,8 +25,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         persist(|| api.expect(status, &line, &body))
     };
     if random.random_bool(0.5) {
-        let (config, values) = CHOICES[random.random_range(0..CHOICES.len())];
-        let changes = configs(&[(config, values[random.random_range(0..values.len())])]);
+        let changes = configs(&[draw_change(random, &topic)]);
         send(204, format!("PATCH /v1/topics/{local}/configs"), json!({ "configs": changes }))?;
         topic.configure(&changes);
     } else {

@@ -2,11 +2,10 @@
 //! changes a config of a topic.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
-use super::configure::CHOICES;
+use super::configure::draw_change;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::split;
 use crate::suites::model::world::{World, configs, persist};
@@ -28,8 +27,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let Some((name, mut topic)) = picked.filter(|(name, _)| split(name).0.is_empty()) else {
         return Ok(Done::Yes);
     };
-    let (config, values) = CHOICES[random.random_range(0..CHOICES.len())];
-    let changes = configs(&[(config, values[random.random_range(0..values.len())])]);
+    let changes = configs(&[draw_change(random, &topic)]);
     let file = json!({ "topics": { &name: { "configs": changes } } }).to_string();
     world.note(format_args!("apply {file}"));
     persist(|| world.cluster.admin("apply --file -")?.input(file.as_str()).output())?;

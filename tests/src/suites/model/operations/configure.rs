@@ -4,7 +4,9 @@ use anyhow::Result;
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
+use super::table::is_upsert;
 use super::{Done, Needs, Operation, Role};
+use crate::suites::model::reference::Topic;
 use crate::suites::model::world::{World, configs};
 
 pub(super) const OPERATION: Operation =
@@ -23,11 +25,18 @@ pub(super) const CHOICES: [(&str, &[&str]); 8] = [
 ];
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    let Some((name, _)) = world.pick_topic(random, |_| true) else {
+    let Some((name, topic)) = world.pick_topic(random, |_| true) else {
         return Ok(Done::NotApplicable);
     };
-    let (config, values) = CHOICES[random.random_range(0..CHOICES.len())];
-    let value = values[random.random_range(0..values.len())];
-    world.configure(&name, &configs(&[(config, value)]))?;
+    world.configure(&name, &configs(&[draw_change(random, &topic)]))?;
     Ok(Done::Yes)
+}
+
+/// A config and a value that `topic` accepts.
+pub(super) fn draw_change(random: &mut SmallRng, topic: &Topic) -> (&'static str, &'static str) {
+    let (config, values) = CHOICES[random.random_range(0..CHOICES.len())];
+    match (config, values[random.random_range(0..values.len())]) {
+        ("cleanup.policy", "delete") if is_upsert(topic) => (config, "compact,delete"),
+        change => change,
+    }
 }

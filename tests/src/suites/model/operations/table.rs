@@ -1,7 +1,7 @@
-//! Turns the Iceberg table of a topic on. [`EVERY_TABLE`] compares all tables with their topics,
+//! Turns Iceberg tables on, some with upsert. [`EVERY_TABLE`] compares all tables with their topics,
 //! whatever has happened to those since.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use serde_json::Value;
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Mismatch, Topic};
+use crate::suites::model::reference::{Mismatch, Read, Topic};
 use crate::suites::model::world::{World, configs, persist};
 use crate::suites::tables::rows_of;
 
@@ -33,6 +33,10 @@ fn has_table(topic: &Topic) -> bool {
     topic.configs.contains_key("table.mode")
 }
 
+pub(super) fn is_upsert(topic: &Topic) -> bool {
+    topic.configs.contains_key("table.upsert")
+}
+
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     // The plans of tenants forbid tables.
     let topics = world
@@ -40,15 +44,20 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         .topics
         .iter()
         .filter(|(name, topic)| !name.contains('/') && !has_table(topic));
-    let names: Vec<String> = topics.map(|(name, _)| name.clone()).collect();
-    for name in &names {
-        let spec = ["day(timestamp)", "partition", "none"][random.random_range(0..3)];
-        let table = [
+    let topics: Vec<_> = topics.map(|(name, topic)| (name.clone(), topic.is_linked)).collect();
+    for (name, is_linked) in &topics {
+        let mut table = vec![
             ("table.mode", "raw"),
             ("table.commit.interval", "1000"),
             ("table.snapshot.retention.ms", "10000"),
-            ("table.partition.by", spec),
         ];
+        // The source of a link decides about the cleanup policy.
+        if !is_linked && random.random_bool(0.4) {
+            table.extend([("table.upsert", "true"), ("cleanup.policy", "compact,delete")]);
+        } else {
+            let spec = ["day(timestamp)", "partition", "none"][random.random_range(0..3)];
+            table.push(("table.partition.by", spec));
+        }
         world.configure(name, &configs(&table))?;
     }
     compare_all(world, random)
@@ -71,23 +80,18 @@ fn compare_all(world: &mut World, _: &mut SmallRng) -> Result<Done> {
             topics.iter().map(|(name, _)| caught_up(world, name)).collect::<Result<_>>()?;
         let node = world.cluster.live().next().context("no broker is up")?;
         let rows = rows_of(&node.table_lines()?, &tables)?;
-        topics.iter().zip(logs).zip(rows).try_for_each(|(((name, topic), log), rows)| {
-            compare(topic, log, &rows).context(format!("the table of {name}"))
+        topics.iter().zip(logs).zip(rows).try_for_each(|(((name, topic), logs), rows)| {
+            compare(topic, &logs, &rows).context(format!("the table of {name}"))
         })
     })?;
     Ok(Done::Yes)
 }
 
-/// The ids of the committed records, by partition and offset.
-type Ids = BTreeMap<(usize, i64), String>;
-
-fn committed(world: &World, name: &str, topic: &Topic) -> Result<Ids> {
-    let ((session, local), mut ids) = (world.cluster.address().owner_of(name)?, Ids::new());
-    for partition in 0..topic.logs.len() {
-        let records = session.read_log(local, partition.try_into()?)?.committed.records;
-        ids.extend(records.into_iter().map(|(offset, record)| ((partition, offset), record.id)));
-    }
-    Ok(ids)
+/// The committed records of each partition.
+fn committed(world: &World, name: &str, topic: &Topic) -> Result<Vec<Read>> {
+    let (session, local) = world.cluster.address().owner_of(name)?;
+    let read = |partition: usize| Ok(session.read_log(local, partition.try_into()?)?.committed);
+    (0..topic.logs.len()).map(read).collect()
 }
 
 /// The name of a topic's table, if that claims to have all records.
@@ -102,31 +106,53 @@ fn caught_up(world: &World, name: &str) -> Result<String> {
     Ok(format!("topics.{}", details["table"]["name"].as_str().context("no name")?))
 }
 
-fn compare(topic: &Topic, mut missing: Ids, rows: &[Value]) -> Result<()> {
-    let mut seen = Ids::new();
+/// The ids of the records that must have a row, by partition and offset.
+fn expected(topic: &Topic, logs: &[Read]) -> BTreeMap<(usize, i64), String> {
+    let mut ids = BTreeMap::new();
+    for (partition, log) in logs.iter().enumerate() {
+        let mut later_keys = BTreeSet::new();
+        for (offset, record) in log.records.iter().rev() {
+            if !is_upsert(topic) || (later_keys.insert(&record.key) && record.value.is_some()) {
+                ids.insert((partition, *offset), record.id.clone());
+            }
+        }
+    }
+    ids
+}
+
+fn compare(topic: &Topic, logs: &[Read], rows: &[Value]) -> Result<()> {
+    let (mut missing, mut places, mut keys) =
+        (expected(topic, logs), BTreeSet::new(), BTreeSet::new());
     for row in rows {
-        let place = (
-            row["partition"].as_u64().context("no partition")?.try_into()?,
-            row["offset"].as_i64().context("no offset")?,
-        );
-        let hex = row["headers"][0]["value"].as_str().context("no header")?.as_bytes().chunks(2);
-        let id = hex
-            .map(|digits| anyhow::Ok(char::from(u8::from_str_radix(str::from_utf8(digits)?, 16)?)))
-            .collect::<Result<String>>()?;
-        let is_right = match missing.remove(&place) {
+        let partition: usize = row["partition"].as_u64().context("no partition")?.try_into()?;
+        let offset = row["offset"].as_i64().context("no offset")?;
+        let (id, key) = (text(&row["headers"][0]["value"])?, text(&row["key"])?);
+        let is_right = match missing.remove(&(partition, offset)) {
             Some(own) => own == id,
-            None => topic.logs.get(place.0).is_some_and(|log| log.may_have_had(place.1, &id)),
+            // A row outlives its record, but not a later record of its key that the table could read.
+            None => {
+                topic.logs.get(partition).zip(logs.get(partition)).is_some_and(|(log, read)| {
+                    log.may_have_had(offset, &id)
+                        && !(is_upsert(topic) && log.had_key_from(read.start.max(offset + 1), &key))
+                })
+            }
         };
-        if !is_right || seen.insert(place, id).is_some() {
-            return Err(Mismatch::wrong(
-                "a row is no committed record, or is there twice",
-                row.to_string(),
-            )
-            .into());
+        let is_single = places.insert((partition, offset))
+            && (keys.insert((partition, key)) || !is_upsert(topic));
+        if !is_right || !is_single {
+            let what = "a row is no committed record, is outdated, or is there twice";
+            return Err(Mismatch::wrong(what, row.to_string()).into());
         }
     }
     // Unless retention has deleted them meanwhile.
     missing.first_key_value().map_or(Ok(()), |record| {
         Err(Mismatch::behind("a record has no row", format!("{record:?}")).into())
     })
+}
+
+/// The text in a column of bytes, which is printed as hexadecimal digits.
+fn text(column: &Value) -> Result<String> {
+    let pairs = column.as_str().context("a column is null")?.as_bytes().chunks(2);
+    let bytes = pairs.map(|digits| anyhow::Ok(u8::from_str_radix(str::from_utf8(digits)?, 16)?));
+    Ok(String::from_utf8(bytes.collect::<Result<_>>()?)?)
 }

@@ -146,6 +146,13 @@ impl Log {
         }
     }
 
+    /// Whether a committed record with `key` was written at `offset` or later.
+    pub(crate) fn had_key_from(&self, offset: i64, key: &str) -> bool {
+        self.entries
+            .range(offset..)
+            .any(|(_, (record, outcome))| record.key == key && outcome.is_visible())
+    }
+
     pub(crate) fn has_record_after(&self, time: i64) -> bool {
         self.entries.values().any(|(record, _)| record.timestamp > time)
     }
