@@ -151,7 +151,8 @@ impl<'de> Visitor<'de> for Seed<'_> {
         let declared = &members[..members.len() - usize::from(is_open)];
         let (mut row, mut other) = (vec![Datum::Null; members.len()], String::new());
         while let Some(Key(key)) = json.next_key()? {
-            match declared.binary_search_by(|member| member.name.as_str().cmp(&key)) {
+            // Names are short, so a loop over their bytes is faster than a call of `memcmp`.
+            match declared.binary_search_by(|member| member.name.bytes().cmp(key.bytes())) {
                 Ok(at) => {
                     let Member { shape, name, .. } = &declared[at];
                     row[at] = json.next_value_seed(Seed { shape, name, values: self.values })?;
