@@ -35,8 +35,10 @@ impl Tables {
         let definition = definition(config).filter(|_| table.following_since_ms > 0);
         let is_renamed =
             !table.progress.catalog.is_empty() && *table.progress.catalog_name != *name;
-        let has_work = definition.is_some()
-            || (table.exists() && (is_renamed || !location.has(topology, topic)));
+        // A table that is off must be compared with its topic before retention deletes the evidence.
+        let may_differ = !location.has(topology, topic)
+            || topic.partitions.iter().any(|partition| partition.unclean_epoch >= 0);
+        let has_work = definition.is_some() || (table.exists() && (is_renamed || may_differ));
         let can_work = *table.name == *name
             && topic.partitions.len() <= PARTITIONS_MAX
             && topology.tier_store_id != Uuid::ZERO

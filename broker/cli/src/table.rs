@@ -93,7 +93,10 @@ async fn caught_up(admin: &AdminPort, details: &mut TableDetails) -> Result<()> 
             goal.map(|goal: i64| (goal - of.table_end).max(0))
         });
         let lacking: Option<i64> = lacks.collect::<Vec<_>>().into_iter().sum();
-        if lacking == Some(0) && details.metadata_location.is_some() && table.problem.is_none() {
+        // A table that is ahead still has rows that the topic has lost.
+        let is_ahead = details.partitions.iter().any(|of| of.topic_end < Some(of.table_end));
+        let is_healthy = details.metadata_location.is_some() && table.problem.is_none();
+        if lacking == Some(0) && !is_ahead && is_healthy {
             return Ok(());
         }
         match table.state {

@@ -60,6 +60,13 @@ impl Directory {
         }
     }
 
+    pub(crate) async fn has(&self, url: &str) -> Result<bool> {
+        match self.store.head(&self.key(url)?).await {
+            Err(object_store::Error::NotFound { .. }) => Ok(false),
+            found => found.map(|_| true).context("cannot read from the object store"),
+        }
+    }
+
     pub(crate) async fn get(&self, url: &str) -> Result<Bytes> {
         self.find(url).await?.ok_or_else(|| lost(url))
     }

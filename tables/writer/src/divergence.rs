@@ -1,12 +1,16 @@
 //! Finds the first offset at which a log differs from what a table has read.
 
+use std::collections::HashMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use strandline_client::{Client, EARLIEST, Isolation, LATEST};
 use strandline_protocol::record_batch::BatchHeader;
 
+use crate::limits::Limits;
 use crate::position::Position;
+use crate::reader::FETCH_BYTES;
 
 struct Log<'a> {
     client: &'a Client,
@@ -17,7 +21,7 @@ struct Log<'a> {
 /// The offset up to which the table's rows of a partition are right. It is `position.end` if all are.
 /// `known` is the latest commit that the metadata has.
 pub(crate) async fn common_end(
-    client: &Client,
+    (client, limits): (&Client, &Limits),
     topic: &str,
     partition: i32,
     position: &Position,
@@ -36,7 +40,7 @@ pub(crate) async fn common_end(
     let mut probe = high - 1;
     while low < high {
         // Compaction may have removed the batch at the probe.
-        match log.batch_from(probe).await? {
+        match log.batches_from(probe, 1).await?.0.first() {
             Some(batch)
                 if position.has(probe.max(batch.base_offset), batch.partition_leader_epoch) =>
             {
@@ -46,13 +50,18 @@ pub(crate) async fn common_end(
         }
         probe = low + (high - low) / 2;
     }
-    if !(log_start..log_end).contains(&high) {
+    if high <= log_start {
         return Ok(high);
     }
-    // A transaction that the table has as committed is aborted if its marker was lost.
-    let after = client.fetch_committed(topic, partition, high, 1).await?;
-    let undecided = after.aborted.iter().map(|(_, first_offset)| *first_offset).chain([after.end]);
-    Ok(undecided.fold(high, i64::min).max(log_start))
+    // A transaction whose marker was lost may be decided the other way.
+    let start = position.marks.search_start(high).max(log_start);
+    let mut end = log.first_open(start..high, limits).await?.unwrap_or(high);
+    if high < log_end {
+        // Compaction may already have removed the records of those that were aborted.
+        let after = client.fetch_committed(topic, partition, high, 1).await?;
+        end = after.aborted.iter().map(|(_, first_offset)| *first_offset).fold(end, i64::min);
+    }
+    Ok(end.max(log_start))
 }
 
 impl Log<'_> {
@@ -61,10 +70,35 @@ impl Log<'_> {
         offset.with_context(|| format!("partition {} has no offsets", self.partition))
     }
 
-    async fn batch_from(&self, offset: i64) -> Result<Option<BatchHeader>> {
+    /// The first offset of the transactions that have records in `offsets`, but no marker.
+    async fn first_open(&self, mut offsets: Range<i64>, limits: &Limits) -> Result<Option<i64>> {
+        let mut open = HashMap::new();
+        while !offsets.is_empty() {
+            let (batches, bytes) = self.batches_from(offsets.start, FETCH_BYTES).await?;
+            limits.pay(bytes).await;
+            let last = batches.last().with_context(|| {
+                format!("partition {} has no records from offset {}", self.partition, offsets.start)
+            })?;
+            offsets.start = last.end_offset();
+            for batch in batches.iter().filter(|batch| batch.base_offset < offsets.end) {
+                if batch.attributes.is_control() {
+                    open.remove(&batch.producer_id);
+                } else if batch.attributes.is_transactional() {
+                    open.entry(batch.producer_id).or_insert(batch.base_offset);
+                }
+            }
+        }
+        Ok(open.into_values().min())
+    }
+
+    /// The headers of the batches in one fetch, and its size.
+    async fn batches_from(&self, offset: i64, bytes: i32) -> Result<(Vec<BatchHeader>, usize)> {
         let (Self { client, topic, partition }, all) = (self, Isolation::ReadUncommitted);
-        let fetched =
-            client.fetch_with(topic, *partition, offset, Duration::from_secs(5), 1, all).await?;
-        Ok(fetched.records.batches().next().transpose()?.map(|batch| *batch.header()))
+        let fetched = client
+            .fetch_with(topic, *partition, offset, Duration::from_secs(5), bytes, all)
+            .await?;
+        let batches = fetched.records.batches().collect::<Result<Vec<_>, _>>()?;
+        let bytes = batches.iter().map(|batch| batch.bytes().len()).sum();
+        Ok((batches.iter().map(|batch| *batch.header()).collect(), bytes))
     }
 }

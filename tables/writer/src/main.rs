@@ -12,9 +12,9 @@
 //! | modules | job |
 //! |---|---|
 //! | `task`, `session`, `opening`, `round` | the life of a table |
-//! | `checkpoint`, `position`, `divergence` | which records a table has, also after a restore |
+//! | `checkpoint`, `position`, `marks`, `divergence` | which records a table has, also after a restore |
 //! | `layout`, `columns`, `partitioning` | the schema, its evolution, and the partition spec |
-//! | `maintenance`, `rewrite`, `sweep` | merging, retention, and the deletion of unused files |
+//! | `maintenance`, `rewrite`, `sweep`, `probe` | merging, retention, unused files, and damage |
 
 mod arrays;
 mod broker;
@@ -28,9 +28,11 @@ mod layout;
 mod limits;
 mod maintenance;
 mod manifests;
+mod marks;
 mod opening;
 mod partitioning;
 mod position;
+mod probe;
 mod reader;
 mod renames;
 mod rest_catalog;

@@ -42,6 +42,9 @@ const RETENTION_SLACK_MAX: Duration = Duration::from_secs(86_400);
 const SWEEP_INTERVAL_MIN: Duration = Duration::from_secs(2);
 const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(900);
 
+/// A table without commits has nothing to delete, but a sweep also finds the files that it has lost.
+const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(86_400);
+
 impl Session<'_> {
     pub(crate) async fn maintain(&mut self, definition: &Definition) -> Result<()> {
         let time = self.time().await?;
@@ -60,9 +63,9 @@ impl Session<'_> {
             self.commit(rows.unwrap_or_default(), rejected, None).await?;
         }
         let interval = definition.snapshot_retention.clamp(SWEEP_INTERVAL_MIN, SWEEP_INTERVAL_MAX);
-        let is_due = self
-            .swept
-            .is_none_or(|(at, next)| at.elapsed() >= interval && next != self.next_commit);
+        let is_due = self.swept.is_none_or(|(at, next)| {
+            at.elapsed() >= if next == self.next_commit { IDLE_SWEEP_INTERVAL } else { interval }
+        });
         if is_due && time.deletion_ms.is_some() {
             // In the built-in catalog, one commit decides about both tables.
             let rejected_commit =

@@ -4,6 +4,8 @@
 use serde::{Deserialize, Serialize};
 use strandline_tiering::EPOCHS_PER_LIFE;
 
+use crate::marks::Marks;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Position {
     /// The first offset that the table does not have.
@@ -12,6 +14,7 @@ pub(crate) struct Position {
     /// start, wherever that is.
     pub(crate) is_started: bool,
     spans: Vec<Span>,
+    pub(crate) marks: Marks,
 }
 
 /// Offsets that were read from a log without a branch. It ends where the next one starts.
@@ -22,9 +25,6 @@ struct Span {
     commit: i64,
     first_epoch: i32,
     last_epoch: i32,
-    /// The first offset of the transactions that were aborted when this branch began. Another branch
-    /// may have committed them.
-    undecided: i64,
     /// Whether the log may have branched after it.
     is_closed: bool,
 }
@@ -42,9 +42,8 @@ impl Position {
         skipped
     }
 
-    /// The offsets from `end` on are about to be read for `commit` from a batch of `epoch`. `aborted`
-    /// has the first offsets of the aborted transactions around it.
-    pub(crate) fn enter(&mut self, commit: i64, epoch: i32, aborted: impl Iterator<Item = i64>) {
+    /// The offsets from `end` on are about to be read for `commit` from a batch of `epoch`.
+    pub(crate) fn enter(&mut self, commit: i64, epoch: i32) {
         match self.spans.last_mut() {
             Some(last)
                 if !last.is_closed
@@ -58,7 +57,6 @@ impl Position {
                 commit,
                 first_epoch: epoch,
                 last_epoch: epoch,
-                undecided: aborted.fold(self.end, i64::min),
                 is_closed: false,
             }),
         }
@@ -77,12 +75,11 @@ impl Position {
         self.spans.iter().find(|span| span.commit > commit).map(|span| span.start)
     }
 
-    /// Goes back to `offset` or further, because the log has other records from there on.
+    /// Goes back to `offset`, because the log has other records from there on.
     pub(crate) fn rewind(&mut self, offset: i64) {
         self.end = self.end.min(offset);
-        while let Some(span) = self.spans.pop_if(|span| span.start >= self.end) {
-            self.end = self.end.min(span.undecided);
-        }
+        self.spans.retain(|span| span.start < self.end);
+        self.marks.rewind(self.end);
         self.spans.iter_mut().for_each(|span| span.is_closed = true);
     }
 }
@@ -91,8 +88,8 @@ impl Position {
 mod tests {
     use super::*;
 
-    fn read(position: &mut Position, epoch: i32, aborted: &[i64], end: i64) {
-        position.enter(end, epoch, aborted.iter().copied());
+    fn read(position: &mut Position, epoch: i32, end: i64) {
+        position.enter(end, epoch);
         position.end = end;
     }
 
@@ -106,16 +103,16 @@ mod tests {
     #[test]
     fn records_of_another_branch_are_told_apart() {
         let mut position = Position::default();
-        read(&mut position, 1, &[], 10);
-        read(&mut position, 3, &[], 20);
-        // A restore has cut the log at 15, and aborted a transaction that began at 12.
+        read(&mut position, 1, 10);
+        read(&mut position, 3, 20);
+        // A restore has cut the log at 15.
         position.rewind(15);
-        read(&mut position, EPOCHS_PER_LIFE, &[12], 30);
+        read(&mut position, EPOCHS_PER_LIFE, 30);
         assert_eq!([position.branched_after(20), position.branched_after(30)], [Some(15), None]);
         assert!(position.has(14, 3) && position.has(15, EPOCHS_PER_LIFE));
-        // A second restore brings the first branch back, in which that transaction is committed.
+        // A second restore brings the first branch back.
         assert!(!position.has(15, 3) && !position.has(30, EPOCHS_PER_LIFE));
         position.rewind(15);
-        assert_eq!(position.end, 12);
+        assert_eq!((position.end, position.branched_after(20)), (15, None));
     }
 }

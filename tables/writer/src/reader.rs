@@ -10,9 +10,10 @@ use strandline_protocol::record_batch::RecordBatch;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use crate::marks::Mark;
 use crate::task::Shared;
 
-const FETCH_BYTES: i32 = 2 << 20;
+pub(crate) const FETCH_BYTES: i32 = 2 << 20;
 const CONCURRENT_FETCHES: usize = 4;
 
 #[derive(Debug)]
@@ -35,8 +36,7 @@ pub(crate) struct Chunk {
     pub(crate) start: i64,
     /// Each with whether it belongs to an aborted transaction.
     pub(crate) batches: Vec<(RecordBatch, bool)>,
-    /// The first offsets of those transactions.
-    pub(crate) aborted: Vec<i64>,
+    pub(crate) mark: Mark,
 }
 
 /// Dropping it stops the fetches.
@@ -108,9 +108,9 @@ async fn step(
     if end <= start && start < goal {
         return Ok((Event::Stalled, None));
     }
-    let aborted = fetched.aborted.iter().map(|(_, first_offset)| *first_offset).collect();
+    let mark = Mark { stable: fetched.end, end: fetched.high_watermark };
     let next = (end < goal).then_some(Cursor { partition, offset: end, goal: Some(goal) });
-    Ok((Event::Records(Chunk { partition, start, batches, aborted }), next))
+    Ok((Event::Records(Chunk { partition, start, batches, mark }), next))
 }
 
 /// Continues at the log start if `offset` is below it. `None` if it is above the log's end.

@@ -169,8 +169,12 @@ impl<'a> Round<'a> {
             if header.end_offset() <= self.positions[at].end {
                 continue;
             }
-            let aborted = chunk.aborted.iter().copied();
-            self.positions[at].enter(self.commit, header.partition_leader_epoch, aborted);
+            let position = &mut self.positions[at];
+            position.enter(self.commit, header.partition_leader_epoch);
+            if header.attributes.is_transactional() {
+                position.marks.begin(position.end);
+            }
+            position.marks.add(chunk.mark);
             if !is_aborted && !header.attributes.is_control() {
                 let checked =
                     |all: DecodedRecords| all.iter().try_for_each(|of| of.map(drop)).map(|()| all);

@@ -41,6 +41,8 @@ pub(crate) struct Session<'a> {
     pub(crate) problem: Option<Problem>,
     /// When unused files were last deleted, and the number of the next commit then.
     pub(crate) swept: Option<(Instant, i64)>,
+    /// When the tables were last found in their catalog and their store.
+    pub(crate) probed: Instant,
 }
 
 impl<'a> Session<'a> {
@@ -64,6 +66,7 @@ impl<'a> Session<'a> {
             next_commit,
             problem: None,
             swept: None,
+            probed: Instant::now(),
         };
         let is_renamed = !stored.catalog_name.is_empty() && stored.catalog_name != assignment.name;
         let is_known = matches!(stored.start, Start::At(_))
@@ -104,7 +107,9 @@ impl<'a> Session<'a> {
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
             .zip(positions)
-            .map(|(at, position)| common_end(client, topic, at, position, self.base).boxed())
+            .map(|(at, position)| {
+                common_end((client, &self.shared.limits), topic, at, position, self.base).boxed()
+            })
             .collect();
         let common: Vec<i64> =
             futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;

@@ -122,6 +122,7 @@ async fn follow(shared: &Arc<Shared>, assignment: &Assignment, failures: &mut u3
     let Some(definition) = &assignment.definition else { return Ok(()) };
     loop {
         let began = Instant::now();
+        session.probe(definition).boxed().await?;
         let has_more = session.round(definition).boxed().await?;
         session.maintain(definition).boxed().await?;
         *failures = 0;

@@ -66,9 +66,10 @@ pub(super) fn blocked(setting: Setting<'_>) -> Result<()> {
     site.has_values("events", &["1"])?;
     site.set("events", "table.mode=schema")?;
     site.wait_until_blocked("events", "created with table.mode=raw")?;
-    files(&setting.dir.join("store"), "/rows/data/").iter().try_for_each(std::fs::remove_file)?;
     site.set("events", "table.mode=raw")?;
-    site.wait_until_blocked("events", "strandline table drop")?;
+    site.caught_up("events")?;
+    files(&setting.dir.join("store"), "/rows/data/").iter().try_for_each(std::fs::remove_file)?;
+    site.wait_until_blocked("events", "the store has lost the file")?;
     site.run("table drop events --yes")?;
     site.has_values("events", &["1"])?;
     broker.stop()

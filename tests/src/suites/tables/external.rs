@@ -60,8 +60,11 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     ] {
         site.caught_up("raw")?;
         catalog.expect(200, &format!("POST /alter/raw/{how}"), &Value::Null)?;
-        site.produce("raw", &format!("key:{how}"))?;
-        values.push(how);
+        // An idle table must notice it too.
+        if how != "drop" {
+            site.produce("raw", &format!("key:{how}"))?;
+            values.push(how);
+        }
         site.wait_until_blocked("raw", problem)?;
         site.run("table drop raw --yes")?;
     }

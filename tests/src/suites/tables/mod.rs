@@ -2,6 +2,7 @@
 //! committed records of their topics.
 
 mod bad_days;
+mod election;
 mod external;
 mod history;
 mod kills;
@@ -46,9 +47,10 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 18] = [
+const CHECKS: [(&str, Check); 19] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
+    ("an unclean election reopens transactions", election::run),
     ("an external catalog", external::run),
     ("a restore to before the table's end", history::restore),
     ("a restore to an earlier point, and then to a later one", history::back_and_forth),
