@@ -45,8 +45,8 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
 pub(super) async fn warn_of_lost_rows(admin: &AdminPort, topic: &str) {
     match admin.call(GetTable { topic: topic.to_owned() }).await {
         Ok(TableDetails { table: Table { rows: rows @ 1.., .. }, .. }) => note(format!(
-            "The table of {topic} (rows: {rows}) is deleted with its topic. Only rows whose records \
-             a new topic has come back: copy the others with a query engine first."
+            "The table of {topic} (rows: {rows}) is deleted with its topic. A new table gets only \
+             the records of the new topic, so first copy older rows with a query engine."
         )),
         Err(problem) if problem.status >= 500 => {
             note(format!("Cannot check whether {topic} has a table that loses rows: {problem}"));

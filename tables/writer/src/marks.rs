@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Two marks may be so many times as far apart as the later one is from the newest. That keeps their
-/// number logarithmic, and a search proportional to what the log has lost.
+/// The gap between two marks is at most this multiple of their distance from the newest one. That
+/// keeps their number logarithmic, and a search proportional to what the log has lost.
 const SPACING: i64 = 8;
 
 /// Oldest first. A partition without transactions has none.

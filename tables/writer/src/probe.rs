@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::session::Session;
 use crate::table::Table;
 
-/// A table is probed after so many commit intervals, or after the longest pause.
+/// Commit intervals between two probes, unless that is longer than [`PAUSE_MAX`].
 const INTERVALS: u32 = 5;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
