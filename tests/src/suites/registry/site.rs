@@ -80,7 +80,7 @@ impl Registry {
         self.register_document(subject, &json!({ "schema": schema.to_string() }))
     }
 
-    pub(super) fn register_document(&self, subject: &str, document: &Value) -> Result<i64> {
+    pub(crate) fn register_document(&self, subject: &str, document: &Value) -> Result<i64> {
         self.call(&format!("POST /subjects/{subject}/versions"), document)?["id"]
             .as_i64()
             .context("no id")

@@ -16,7 +16,7 @@ use std::path::Path;
 use anyhow::Result;
 use strandline_harness::parallel;
 
-pub(super) use self::site::rows_of;
+pub(super) use self::site::{files, rows_of};
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {

@@ -31,7 +31,7 @@ pub(super) fn options(dir: &Path) -> BrokerOptions {
 }
 
 /// The files below `dir` whose paths contain `part`.
-pub(super) fn files(dir: &Path, part: &str) -> Vec<PathBuf> {
+pub(crate) fn files(dir: &Path, part: &str) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
     let found =
         entries.flat_map(|path| if path.is_dir() { files(&path, part) } else { vec![path] });
