@@ -20,6 +20,7 @@ use strandline_metadata::{
     Registration, Reply,
 };
 use strandline_protocol::Uuid;
+use strandline_seeds::{first_seed, only_seed, seed_count};
 use strandline_transport::{Link, MemoryNetwork};
 use tokio::sync::watch;
 
@@ -308,16 +309,9 @@ async fn settle(cluster: &Cluster) {
     assert!(missing <= unknown, "{missing} of {given} ids are missing, {unknown} have no answer");
 }
 
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok()?.parse().ok()
-}
-
 #[test]
 fn three_voters_agree_whatever_happens() {
-    let first = number("STRANDLINE_SEED");
-    let seeds = if first.is_some() { 1 } else { number("STRANDLINE_SEEDS").unwrap_or(24) };
-    let first = first.or_else(|| Some(number("STRANDLINE_TEST_SEED")? >> 24));
-    let first = first.unwrap_or_else(|| SmallRng::from_os_rng().random_range(0..1 << 40));
+    let (first, seeds) = (only_seed().unwrap_or_else(|| first_seed() >> 24), seed_count(2, 24));
     println!("STRANDLINE_SEED={first}, {seeds} seeds");
     let next = AtomicU64::new(first);
     std::thread::scope(|scope| {

@@ -91,9 +91,7 @@ fn run_child(
 
 #[test]
 fn sigkill_loses_nothing_that_was_acknowledged() {
-    let number = |name| std::env::var(name).ok().and_then(|seed| seed.parse().ok());
-    let seed = number("STRANDLINE_SEED").or_else(|| number("STRANDLINE_TEST_SEED"));
-    let seed = seed.unwrap_or_else(|| rand::rngs::SmallRng::from_os_rng().random());
+    let seed = strandline_seeds::first_seed();
     println!("STRANDLINE_SEED={seed}");
     let mut random = rand::rngs::SmallRng::seed_from_u64(seed);
     let dir = tempfile::tempdir().unwrap();

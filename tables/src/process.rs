@@ -125,7 +125,7 @@ fn program() -> io::Result<PathBuf> {
 fn cannot_start(error: &io::Error) -> Problem {
     let text = format!(
         "cannot start {PROGRAM}: {error}. Install it beside the program strandline; in a checkout, run \
-         `cargo build --release -p {PROGRAM}`"
+         `cargo build -p {PROGRAM}`, with --release if the broker was built that way"
     );
     Problem { text, is_blocked: true }
 }

@@ -7,7 +7,7 @@ use strandline_harness::say;
 use crate::suite::{Amount, Outcome, Suite};
 
 /// Minutes that plain `tests/run` may take on two cores when the cache is warm.
-const BUDGET_MINUTES: u64 = 25;
+const BUDGET_MINUTES: u64 = 35;
 
 /// The outcomes of a run.
 #[derive(Debug)]
@@ -15,11 +15,13 @@ pub(crate) struct Report {
     /// In CI everything must run, so whatever is skipped counts as failed.
     skips_fail: bool,
     rows: Vec<(&'static Suite, Outcome)>,
+    /// Suites that did not run, each with the seed of its earlier result.
+    reused: Vec<(&'static Suite, u64)>,
 }
 
 impl Report {
     pub(crate) const fn new(skips_fail: bool) -> Self {
-        Self { skips_fail, rows: Vec::new() }
+        Self { skips_fail, rows: Vec::new(), reused: Vec::new() }
     }
 
     pub(crate) fn add(&mut self, suite: &'static Suite, mut outcome: Outcome) {
@@ -28,6 +30,10 @@ impl Report {
             outcome.failures.extend(skipped.map(|skip| format!("skipped with CI=true: {skip}")));
         }
         self.rows.push((suite, outcome));
+    }
+
+    pub(crate) fn add_reused(&mut self, suite: &'static Suite, seed: u64) {
+        self.reused.push((suite, seed));
     }
 
     pub(crate) fn is_success(&self) -> bool {
@@ -51,6 +57,9 @@ impl Report {
                 cpu.as_secs(),
                 if is_over { "  over budget" } else { "" }
             ));
+        }
+        for (suite, seed) in &self.reused {
+            say(format_args!("{:<14}reused from a run on the same files, seed {seed}", suite.name));
         }
         let [build, total] = [build, total].map(|time| time.as_secs_f64() / 60.0);
         say(format_args!("{total:.1} min in all, {build:.1} of them to build and install."));
@@ -77,10 +86,14 @@ impl Report {
         let outcomes = || self.rows.iter().map(|(_, outcome)| outcome);
         let passed: u64 = outcomes().map(|outcome| outcome.passed).sum();
         let failed: usize = outcomes().map(|outcome| outcome.failures.len()).sum();
-        match outcomes().map(|outcome| outcome.skipped.len()).sum::<usize>() {
-            0 => format!("{passed} passed, {failed} failed"),
-            skipped => format!("{passed} passed, {failed} failed, {skipped} skipped"),
+        let skipped: usize = outcomes().map(|outcome| outcome.skipped.len()).sum();
+        let mut line = format!("{passed} passed, {failed} failed");
+        for (count, what) in [(skipped, "skipped"), (self.reused.len(), "suites reused")] {
+            if count > 0 {
+                line = format!("{line}, {count} {what}");
+            }
         }
+        line
     }
 }
 
@@ -88,6 +101,13 @@ impl Report {
 mod tests {
     use super::*;
     use crate::suites::SUITES;
+
+    #[test]
+    fn a_reused_suite_does_not_count_as_passed() {
+        let mut report = Report::new(true);
+        SUITES[..2].iter().for_each(|suite| report.add_reused(suite, 7));
+        assert_eq!(report.closing_line(), "0 passed, 0 failed, 2 suites reused");
+    }
 
     #[test]
     fn a_skip_is_counted_and_fails_only_in_ci() {

@@ -1,8 +1,9 @@
 //! Earlier results, so that `tests/run full` can be resumed, and so that plain `tests/run` can
 //! leave out suites whose [files have not changed](When::Changed).
 //!
-//! A result is kept by seed and by the content of the files that its suite depends on, so a change
-//! to anything else does not call for another run. The file is in cargo's target directory.
+//! A result is kept by seed and by the content of all [code](workspace::code) and the suite's
+//! inputs. Suites run the whole broker, so they depend on every crate and on `Cargo.lock`. The file
+//! is in cargo's target directory.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -13,8 +14,6 @@ use serde::{Deserialize, Serialize};
 use strandline_harness::workspace;
 
 use crate::suite::{Amount, Outcome, Suite, When};
-
-const PINS: &str = "tests/clients/versions.toml";
 
 /// The suites that have passed before this run.
 #[derive(Debug)]
@@ -34,18 +33,15 @@ struct Line {
 
 impl Results {
     pub(crate) fn open(suites: &[&'static Suite], amount: Amount) -> Result<Self> {
-        let code = if amount == Amount::Full { workspace::code()? } else { Default::default() };
+        let code = workspace::code()?;
         let mut contents = BTreeMap::new();
-        for suite in suites {
-            let paths: Vec<&str> = match (amount, suite.when) {
-                (Amount::Full, _) => {
-                    code.iter().map(String::as_str).chain(suite.inputs.iter().copied()).collect()
-                }
-                (Amount::Ci, When::Changed(paths)) => [paths, &[PINS]].concat(),
-                (Amount::Ci, _) => continue,
-            };
-            let content = workspace::content_of(&paths)?;
-            contents.extend(content.map(|content| (suite.name, content)));
+        for suite in
+            suites.iter().filter(|suite| amount == Amount::Full || suite.when == When::Changed)
+        {
+            let paths = code.iter().map(String::as_str).chain(suite.inputs.iter().copied());
+            let content = workspace::content_of(&paths.collect::<Vec<_>>())?;
+            // A pass of the short form says nothing about the long one.
+            contents.extend(content.map(|content| (suite.name, format!("{amount:?} {content}"))));
         }
         let text = match std::fs::read_to_string(path()) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),

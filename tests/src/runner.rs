@@ -27,6 +27,9 @@ struct Options {
     /// Suites to run; by default those that CI runs. The word `full` selects their long forms, and
     /// by itself all suites.
     suites: Vec<String>,
+    /// Leave out this suite; may be repeated.
+    #[arg(long, value_name = "SUITE", value_parser = find)]
+    without: Vec<&'static Suite>,
     /// List the suites and exit.
     #[arg(long)]
     list: bool,
@@ -55,7 +58,7 @@ pub fn main() -> ExitCode {
         for suite in SUITES {
             let mark = match suite.when {
                 When::Always => "always",
-                When::Changed(_) => "changed",
+                When::Changed => "changed",
                 When::Full => "full",
             };
             say(format_args!(
@@ -82,6 +85,7 @@ fn run(options: &Options) -> Result<bool> {
     let started = Instant::now();
     let elapsed = || Duration::from_secs(options.built_in) + started.elapsed();
     let (mut suites, amount) = chosen(&options.suites)?;
+    suites.retain(|suite| options.without.iter().all(|other| other.name != suite.name));
     let seed = options.seed.unwrap_or_else(|| SmallRng::from_os_rng().random());
     if let Some(dir) = &options.child {
         return Executor { dir, amount, seed }.run_here(suites[0]).map(|()| true);
@@ -96,13 +100,13 @@ fn run(options: &Options) -> Result<bool> {
     let is_foreign = is_against_kafka() || std::env::var_os("STRANDLINE_BROKER").is_some();
     let is_recorded = commit.is_some() && !is_foreign;
     let results = is_recorded.then(|| Results::open(&suites, amount)).transpose()?;
+    let mut report = Report::new(std::env::var_os("CI").is_some_and(|value| value == "true"));
     let is_named = amount == Amount::Ci && !options.suites.is_empty();
     if let Some(results) = results.as_ref().filter(|_| !options.again && !is_named) {
         suites.retain(|suite| {
             let passed = results.passed_with(suite, options.seed);
             if let Some(seed) = passed {
-                let name = suite.name;
-                say(format_args!("Leaving out {name}: it passed on the same files, seed {seed}."));
+                report.add_reused(suite, seed);
             }
             passed.is_none()
         });
@@ -114,7 +118,6 @@ fn run(options: &Options) -> Result<bool> {
     let dir = tempfile::Builder::new().prefix("strandline-tests-").tempdir()?;
     prepare(&plan, dir.path())?;
     let build = elapsed();
-    let mut report = Report::new(std::env::var_os("CI").is_some_and(|value| value == "true"));
     for (suite, reason) in plan.skipped {
         report.add(suite, Outcome { skipped: vec![reason], ..Outcome::default() });
     }
@@ -153,12 +156,13 @@ fn chosen(names: &[String]) -> Result<(Vec<&'static Suite>, Amount)> {
     if named.is_empty() {
         return Ok((SUITES.iter().collect(), amount));
     }
-    let find = |name: &&String| {
-        let known = || SUITES.iter().map(|suite| suite.name).collect::<Vec<_>>().join(", ");
-        let found = SUITES.iter().find(|suite| suite.name == name.as_str());
-        found.ok_or_else(|| anyhow!("no suite `{name}`; there are {}, and full", known()))
-    };
-    Ok((named.iter().map(find).collect::<Result<_>>()?, amount))
+    Ok((named.iter().map(|name| find(name)).collect::<Result<_>>()?, amount))
+}
+
+fn find(name: &str) -> Result<&'static Suite> {
+    let known = || SUITES.iter().map(|suite| suite.name).collect::<Vec<_>>().join(", ");
+    let found = SUITES.iter().find(|suite| suite.name == name);
+    found.ok_or_else(|| anyhow!("no suite `{name}`; there are {}, and full", known()))
 }
 
 #[cfg(test)]

@@ -40,9 +40,8 @@ pub struct Suite {
 pub enum When {
     /// Every time. All suites that guard against lost data do.
     Always,
-    /// Unless it has passed on this machine with the same content of these files and folders, and
-    /// the same pinned tools.
-    Changed(&'static [&'static str]),
+    /// Unless it has passed on this machine with the same code, pinned tools and [`Suite::inputs`].
+    Changed,
     /// Never.
     Full,
 }

@@ -62,7 +62,7 @@ pub struct TailObject {
 impl TailObject {
     /// Adds the batches of a range of a partition. Their position, length and checksum are set here.
     pub fn push(&mut self, range: TailRange, batches: Vec<Bytes>) {
-        let mut checksum = Crc32c::new();
+        let mut checksum = Crc32c::default();
         batches.iter().for_each(|slice| checksum.update(slice));
         let data_bytes = batches.iter().map(|slice| slice.len() as i64).sum();
         let (position, data_checksum) = (self.bytes as i64, checksum.finish());

@@ -1,35 +1,6 @@
 //! CRC-32C, the checksum of everything the tier writes.
 
-use crc_fast::{CrcAlgorithm, Digest, checksum, checksum_combine};
-
-const ALGORITHM: CrcAlgorithm = CrcAlgorithm::Crc32Iscsi;
-
-/// CRC-32C of a buffer.
-pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
-    checksum(ALGORITHM, bytes) as u32
-}
-
-/// CRC-32C of two parts of which the second is `second_bytes` long.
-pub(crate) fn combine(first: u32, second: u32, second_bytes: u64) -> u32 {
-    checksum_combine(ALGORITHM, u64::from(first), u64::from(second), second_bytes) as u32
-}
-
-/// CRC-32C of bytes that come piece by piece.
-pub(crate) struct Crc32c(Digest);
-
-impl Crc32c {
-    pub(crate) fn new() -> Self {
-        Self(Digest::new(ALGORITHM))
-    }
-
-    pub(crate) fn update(&mut self, bytes: &[u8]) {
-        self.0.update(bytes);
-    }
-
-    pub(crate) fn finish(&self) -> u32 {
-        self.0.finalize() as u32
-    }
-}
+pub(crate) use strandline_checksum::{Crc32c, combine, crc32c};
 
 /// Checksums of consecutive blocks of a stream.
 pub(crate) struct BlockChecksums {
@@ -41,7 +12,7 @@ pub(crate) struct BlockChecksums {
 
 impl BlockChecksums {
     pub(crate) fn new(block_bytes: usize) -> Self {
-        Self { block_bytes, current: Crc32c::new(), filled: 0, done: Vec::new() }
+        Self { block_bytes, current: Crc32c::default(), filled: 0, done: Vec::new() }
     }
 
     pub(crate) fn update(&mut self, mut bytes: &[u8]) {
@@ -65,7 +36,7 @@ impl BlockChecksums {
 
     fn close_block(&mut self) {
         self.done.push(self.current.finish());
-        self.current = Crc32c::new();
+        self.current = Crc32c::default();
         self.filled = 0;
     }
 }
@@ -73,13 +44,6 @@ impl BlockChecksums {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn known_value_and_combination() {
-        assert_eq!(crc32c(b"123456789"), 0xe306_9283);
-        let (left, right) = b"123456789".split_at(4);
-        assert_eq!(combine(crc32c(left), crc32c(right), right.len() as u64), 0xe306_9283);
-    }
 
     #[test]
     fn block_checksums_do_not_depend_on_pieces() {

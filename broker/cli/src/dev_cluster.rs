@@ -356,6 +356,7 @@ impl Brokers {
         let registry = self.list(|broker| broker.registry.clone());
         let ready =
             format!("ready bootstrap={bootstrap} admin={admin} pids={pids} registry={registry}");
+        serve::suggest_release_build();
         line(&ready)?;
         if let Some(path) = &arguments.ready_file {
             crate::text_file::write_whole(path, &format!("{ready}\n"))

@@ -68,6 +68,9 @@ pub(super) fn serve(settings: Settings, options: &ServeOptions) -> Result<ExitCo
         if options.with_registry {
             ready = format!("{ready} registry={}", node.registry());
         }
+        if !options.with_parent {
+            suggest_release_build();
+        }
         line(&ready)?;
         if let Some(path) = &options.ready_file {
             write_whole(path, &format!("{ready}\n"))
@@ -132,6 +135,13 @@ pub(super) fn name_console(settings: &Settings, admin: &str) {
             .map(|item| item.to_uppercase())
             .any(|item| item.starts_with("ADMIN:") && item.ends_with("SSL"));
         note(format!("The console: {}://{admin}/\n", if has_tls { "https" } else { "http" }));
+    }
+}
+
+/// Keeps people from judging the broker's speed by the build that is quickest to compile.
+pub(super) fn suggest_release_build() {
+    if cfg!(unoptimized) {
+        note("This build is not optimized. For full speed, use `cargo run --release`.");
     }
 }
 

@@ -204,6 +204,8 @@ fn some_value(setting: &Setting, seed: i64) -> Option<Value> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(strandline_seeds::amount(16, 256)))]
+
     /// Values that are written as TOML, for the environment or for `--set` are read back unchanged.
     #[test]
     fn every_setting_round_trips_through_every_source(seed in 0_i64..i64::MAX) {

@@ -181,7 +181,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(50, 1000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_last_write_counts(ops in prop::collection::vec(op(), 1..40)) {

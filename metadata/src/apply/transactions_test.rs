@@ -355,7 +355,7 @@ fn identity(reply: Reply) -> Result<(i64, i16), Refusal> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(20, 400), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn transactions_follow_the_model(ops in prop::collection::vec(op(), 1..120)) {

@@ -243,7 +243,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(15, 300), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn it_comes_to_an_end(

@@ -39,8 +39,7 @@ mod write;
 pub(crate) use capture::{Capture, RaftPosition};
 pub(crate) use read::{Header, read_from as read_snapshot};
 pub(crate) use store::{SnapshotFile, SnapshotStore, StoredSnapshot};
-
-use crc_fast::CrcAlgorithm;
+pub(crate) use strandline_checksum::{Crc32c, crc32c};
 
 /// Length of a snapshot file in bytes.
 #[cfg(test)]
@@ -58,26 +57,3 @@ pub(crate) const TRAILER_LEN: usize = 16;
 
 /// Length of one record of the body; a topic of 200,000 partitions has 5 MB.
 pub(crate) const RECORD_BYTES_MAX: u32 = 64 << 20;
-
-/// CRC-32C, as in Kafka's batches.
-pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
-    crc_fast::checksum(CrcAlgorithm::Crc32Iscsi, bytes) as u32
-}
-
-/// CRC-32C over bytes that come in pieces.
-#[derive(Debug)]
-pub(crate) struct Crc32c(crc_fast::Digest);
-
-impl Crc32c {
-    pub(crate) fn new() -> Self {
-        Self(crc_fast::Digest::new(CrcAlgorithm::Crc32Iscsi))
-    }
-
-    pub(crate) fn update(&mut self, bytes: &[u8]) {
-        self.0.update(bytes);
-    }
-
-    pub(crate) fn value(&self) -> u32 {
-        self.0.clone().finalize() as u32
-    }
-}

@@ -141,7 +141,7 @@ fn unsigned(number: i64) -> u64 {
 
 fn verify_body(file: &mut impl Read, length: u64, crc: u32) -> io::Result<()> {
     let mut body = file.take(length);
-    let mut sum = Crc32c::new();
+    let mut sum = Crc32c::default();
     let mut buffer = vec![0; 256 << 10];
     loop {
         let count = body.read(&mut buffer)?;
@@ -150,7 +150,7 @@ fn verify_body(file: &mut impl Read, length: u64, crc: u32) -> io::Result<()> {
         }
         sum.update(&buffer[..count]);
     }
-    if sum.value() != crc {
+    if sum.finish() != crc {
         return Err(invalid("its checksum does not match"));
     }
     Ok(())

@@ -43,12 +43,12 @@ pub(super) fn write(capture: &Capture, out: &mut impl Write) -> io::Result<u64> 
     out.write_all(&length(header.len())?.to_be_bytes())?;
     out.write_all(&crc32c(&header).to_be_bytes())?;
     out.write_all(&header)?;
-    let counted = Counted { out: &mut *out, bytes: 0, crc: Crc32c::new() };
+    let counted = Counted { out: &mut *out, bytes: 0, crc: Crc32c::default() };
     let mut encoder = zstd::Encoder::new(counted, ZSTD_LEVEL)?;
     write_body(capture, &mut encoder)?;
     let Counted { bytes, crc, .. } = encoder.finish()?;
     out.write_all(&bytes.to_be_bytes())?;
-    out.write_all(&crc.value().to_be_bytes())?;
+    out.write_all(&crc.finish().to_be_bytes())?;
     out.write_all(&MAGIC_END)?;
     Ok((super::PREFIX_LEN + header.len() + super::TRAILER_LEN) as u64 + bytes)
 }

@@ -16,13 +16,16 @@ use crate::process::Process;
 use crate::workspace;
 
 /// Variables of the tests: to the broker, all that begin so are settings.
-const OWN_VARIABLES: [&str; 10] = [
+const OWN_VARIABLES: [&str; 13] = [
     "STRANDLINE_BROKER",
+    "STRANDLINE_SEED",
+    "STRANDLINE_SEEDS",
     "STRANDLINE_TOOLS",
     "STRANDLINE_TEST_AGAINST",
     "STRANDLINE_TEST_HISTORY",
     "STRANDLINE_TEST_KAFKA",
     "STRANDLINE_TEST_PARTS",
+    "STRANDLINE_TEST_SEED",
     "STRANDLINE_TEST_SEEDS",
     "STRANDLINE_TEST_SEQUENCES",
     "STRANDLINE_TEST_WITHOUT",

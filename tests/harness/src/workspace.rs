@@ -12,7 +12,7 @@ use serde::Deserialize;
 use crate::command::Cmd;
 
 /// What suites run.
-const BUILT: [&str; 2] = ["strandline", "strandline-tests"];
+const BUILT: [&str; 3] = ["strandline", "strandline-table-writer", "strandline-tests"];
 
 /// The directory with the programs under test.
 static PROGRAMS: OnceLock<PathBuf> = OnceLock::new();
@@ -81,7 +81,7 @@ pub fn code() -> Result<BTreeSet<String>> {
     }
     let text = cargo().args(["metadata", "--format-version", "1", "--no-deps"]).output()?;
     let Metadata { packages } = serde_json::from_str(&text)?;
-    let roots = ["Cargo.toml", "Cargo.lock", "rust-toolchain.toml"];
+    let roots = [".cargo", "Cargo.toml", "Cargo.lock", "rust-toolchain.toml"];
     let mut code = BTreeSet::from(roots.map(str::to_owned));
     let mut waiting = BUILT.map(str::to_owned).to_vec();
     let mut seen = BTreeSet::new();
@@ -166,7 +166,9 @@ mod tests {
     #[test]
     fn all_packages_of_the_broker_are_code() {
         let code = code().unwrap();
-        for folder in ["broker", "metadata", "tests", "tiering", "transport"] {
+        for folder in
+            ["Cargo.lock", "broker", "metadata", "tables", "tests", "tiering", "transport"]
+        {
             assert!(code.contains(folder), "{code:?}");
         }
         assert!(!code.contains("bench"), "{code:?}");

@@ -4,16 +4,10 @@
 
 #![allow(missing_docs, reason = "tests")]
 
-use std::hash::{BuildHasher as _, RandomState};
-
-use strandline_replica::rules::{Rule, break_rule};
+use strandline_seeds::{check_seeds, seed_count};
 use strandline_simulation::{Sabotage, World};
 
 const STEPS: usize = 1_500;
-
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok()?.parse().ok()
-}
 
 fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<(), String> {
     let mut world = World::new(seed, sabotage);
@@ -26,22 +20,15 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<(), String> {
 
 #[test]
 fn committed_records_stay() {
-    let first = number("STRANDLINE_SEED").or_else(|| number("STRANDLINE_TEST_SEED"));
-    let first = first.unwrap_or_else(|| RandomState::new().hash_one(0));
-    let seeds = if number("STRANDLINE_SEED").is_some() {
-        1
-    } else {
-        number("STRANDLINE_SEEDS").unwrap_or(2_000)
-    };
-    for seed in (0..seeds).map(|seed| first.wrapping_add(seed)) {
-        if let Err(error) = run(seed, None) {
-            panic!("{error}; repeat it with STRANDLINE_SEED={seed}");
-        }
-    }
+    check_seeds(seed_count(50, 2_000), |seed| run(seed, None));
 }
 
+/// Only the profile `ci` can break rules.
 #[test]
+#[cfg(debug_assertions)]
 fn broken_rules_are_noticed() {
+    use strandline_replica::rules::{Rule, break_rule};
+
     let mut missed = Vec::new();
     for rule in Rule::ALL {
         break_rule(Some(rule));
@@ -54,6 +41,7 @@ fn broken_rules_are_noticed() {
 }
 
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "a long search, for the profile `ci`")]
 fn broken_metadata_are_noticed() {
     for sabotage in Sabotage::ALL {
         // `SameSessionNumbers` needs a late frame from a former leader, which few histories have.

@@ -26,13 +26,7 @@ use crate::transaction::Transaction;
 pub(crate) const SUITE: Suite = Suite {
     name: "console",
     about: "every page in Chromium, on three brokers with security off and on, checked with axe",
-    when: When::Changed(&[
-        "broker/console",
-        "broker/admin",
-        "broker/activity",
-        "tests/console",
-        "tests/src/suites/console.rs",
-    ]),
+    when: When::Changed,
     class: Class::Cpu,
     budget_seconds: 400,
     needs: &[Need::Browser],

@@ -19,17 +19,7 @@ use crate::tidy::fenced_lines;
 pub(crate) const SUITE: Suite = Suite {
     name: "deploy",
     about: "packages, three machines by hand and by Terraform's script, upgrade, monitoring",
-    when: When::Changed(&[
-        "packaging",
-        "terraform",
-        "docs/operations",
-        "broker/metrics",
-        "tests/machine",
-        "tests/monitoring",
-        "tests/terraform",
-        "tests/src/suites/deploy",
-        "tests/src/suites/deploy.rs",
-    ]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 240,
     needs: &[Need::Root, Need::Git, Need::Minio, Need::Deployment],

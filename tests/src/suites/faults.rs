@@ -114,7 +114,7 @@ fn level_from_the_future(run: &Run) -> Result<()> {
     let mut bytes = std::fs::read(&file)?;
     // The header: its level, and the checksum of all before it at 124.
     bytes[8..10].copy_from_slice(&2_u16.to_be_bytes());
-    let crc = crc_fast::crc32_iscsi(&bytes[..124]);
+    let crc = strandline_checksum::crc32c(&bytes[..124]);
     bytes[124..128].copy_from_slice(&crc.to_be_bytes());
     std::fs::write(&file, &bytes)?;
     refuses(dev(&data, "127.0.0.1:0")?, "the file is at level 2")?;

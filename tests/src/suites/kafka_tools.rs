@@ -17,7 +17,7 @@ pub(crate) const SUITE: Suite = Suite {
     name: "kafka-tools",
     about: "kafka-topics, -configs, -console-*, -consumer-groups, -get-offsets, -delete-records, -transactions, \
             perf tests, verifiable clients",
-    when: When::Changed(&["broker/src/api", "broker/protocol", "tests/src/suites/kafka_tools.rs"]),
+    when: When::Changed,
     class: Class::Cpu,
     budget_seconds: 90,
     needs: &[Need::Java, Need::Kafka],

@@ -1,7 +1,5 @@
 //! `lint`: formatting, clippy without a warning, JavaScript without a complaint, and generated code equal to what its schemas give.
 
-mod test_features;
-
 use anyhow::Result;
 use strandline_harness::command::Cmd;
 use strandline_harness::tools::{self, javascript_checker};
@@ -17,6 +15,7 @@ pub(crate) const SUITE: Suite = Suite {
     budget_seconds: 100,
     needs: &[Need::Linters],
     inputs: &[
+        ".ci",
         "bench",
         "clippy.toml",
         "packaging",
@@ -31,8 +30,14 @@ pub(crate) const SUITE: Suite = Suite {
 /// The one script of the product.
 const SCRIPT: &str = "broker/console/assets/console.js";
 
-const SHELL_SCRIPTS: [&str; 3] =
-    ["packaging/build", "packaging/testcontainers/launch", "packaging/testcontainers/skip"];
+const SHELL_SCRIPTS: [&str; 6] = [
+    ".ci/run",
+    "tests/environment",
+    "tests/run",
+    "packaging/build",
+    "packaging/testcontainers/launch",
+    "packaging/testcontainers/skip",
+];
 
 fn run(run: &mut Run) -> Result<()> {
     run.check("cargo fmt", cargo().args(["fmt", "--all", "--check"]).output().map(drop));
@@ -41,7 +46,6 @@ fn run(run: &mut Run) -> Result<()> {
         .args(["--", "-D", "warnings"])
         .output();
     run.check("cargo clippy", clippy.map(drop));
-    test_features::check(run);
     let codegen = program("strandline-codegen").and_then(|codegen| {
         let check = Cmd::new(codegen).args(["generate", "--check"]);
         check.dir(root()).output()

@@ -19,7 +19,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "mirror",
     about: "MirrorMaker 2 from Apache Kafka and back: records, configs, partitions, group offsets",
-    when: When::Changed(&["broker/src/api", "tests/src/suites/mirror.rs"]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 90,
     needs: &[Need::Python, Need::Go, Need::Kafka, Need::MirrorMaker],

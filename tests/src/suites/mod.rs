@@ -64,6 +64,7 @@ pub(crate) const SUITES: &[Suite] = &[
     tidy::SUITE,
     lint::SUITE,
     unit::SUITE,
+    unit::OTHER,
     oracle::SUITE,
     differential::SUITE,
     kafka_tools::SUITE,

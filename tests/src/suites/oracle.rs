@@ -10,7 +10,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "oracle",
     about: "every message and version against the classes of kafka-clients",
-    when: When::Changed(&["broker/protocol", "tests/oracle", "tests/src/suites/oracle.rs"]),
+    when: When::Changed,
     class: Class::Cpu,
     budget_seconds: 40,
     needs: &[Need::Java],

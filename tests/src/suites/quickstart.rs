@@ -26,28 +26,33 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
+/// Where the first command puts the program.
+const PROGRAM: &str = "target/debug/strandline";
+
 fn run(run: &mut Run) -> Result<()> {
     let readme = std::fs::read_to_string(workspace::root().join("README.md"))?;
     let commands = fenced_lines(&readme);
     let first = commands.iter().find(|line| line.starts_with("cargo run"));
     let first = first.context("README.md has no `cargo run`")?;
-    ensure!(commands.iter().any(|line| line == "tests/run"), "README.md does not name tests/run");
     let dir = run.dir().join("clone");
     let command = if run.is_full() {
         let clone = Cmd::new("git").args(["clone", "--quiet"]);
         clone.arg(workspace::root()).arg(&dir).output()?;
         let mut words = first.split_whitespace();
-        Cmd::new(words.next().context("an empty command")?).args(words)
+        Cmd::new(words.next().context("an empty command")?)
+            .args(words)
+            .env_remove("CARGO_TARGET_DIR")
     } else {
-        std::fs::create_dir(&dir)?;
+        std::fs::create_dir_all(dir.join("target/debug"))?;
+        std::os::unix::fs::symlink(workspace::broker_program()?, dir.join(PROGRAM))?;
         let (_, arguments) = first.split_once(" -- ").context("no arguments")?;
         Cmd::new(workspace::broker_program()?).args(arguments.split_whitespace())
     };
     let started = Instant::now();
-    let suggestions = run.attempt(format!("`{first}`"), dev(&dir, command.dir(&dir)));
+    let suggestions = run.attempt(format!("`{first}`"), dev(&dir, command.dir(&dir), &commands));
     let minutes = started.elapsed().as_secs_f64() / 60.0;
     run.note(format_args!("`{first}` and its suggestions: {minutes:.1} min"));
-    if let Ok(program) = std::fs::metadata(dir.join("target/release/strandline")) {
+    if let Ok(program) = std::fs::metadata(dir.join(PROGRAM)) {
         run.note(format_args!("the program has {} MiB", program.len() >> 20));
     }
     run.check("three suggestions", check_suggestions(suggestions.unwrap_or_default()));
@@ -55,8 +60,9 @@ fn run(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
-/// Runs the first command until it is ready, then each of its suggestions; gives how many.
-fn dev(dir: &Path, command: Cmd) -> Result<usize> {
+/// Runs the first command until it is ready, then the README's examples and its own suggestions.
+/// Returns the number of suggestions.
+fn dev(dir: &Path, command: Cmd, readme: &[String]) -> Result<usize> {
     let mut process = Process::start("the first command", command)?;
     let built = Duration::from_secs(30 * 60);
     process.wait_for("ready", built, |line| line.starts_with("ready bootstrap=").then_some(()))?;
@@ -64,7 +70,7 @@ fn dev(dir: &Path, command: Cmd) -> Result<usize> {
         line.contains("Ctrl-C").then_some(())
     })?;
     let suggestions = suggestions_of(&process.lines());
-    for suggestion in &suggestions {
+    for suggestion in readme.iter().filter(|line| line.contains(PROGRAM)).chain(&suggestions) {
         try_out(dir, suggestion).with_context(|| format!("suggestion `{suggestion}`"))?;
     }
     process.signal(rustix::process::Signal::INT)?;

@@ -17,7 +17,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "telemetry",
     about: "metrics of clients on /metrics, and everything in an OpenTelemetry receiver",
-    when: When::Changed(&["broker/telemetry", "broker/metrics", "tests/src/suites/telemetry.rs"]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 40,
     needs: &[Need::Java, Need::Python, Need::Kafka],

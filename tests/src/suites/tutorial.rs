@@ -20,7 +20,7 @@ const PAGE: &str = "docs/tutorial.md";
 pub(crate) const SUITE: Suite = Suite {
     name: "tutorial",
     about: "the commands and the Java, Python, Go and Node.js programs of docs/tutorial.md",
-    when: When::Changed(&["docs/tutorial.md", "broker/cli", "tests/src/suites/tutorial.rs"]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 40,
     needs: &[Need::Java, Need::Python, Need::Go, Need::Node],

@@ -8,6 +8,9 @@ use super::metadata;
 const ORDER: &[&str] = &[
     // Takes the place of a dependency of raft-log, see its module docs.
     "base2histogram",
+    "strandline-features",
+    "strandline-seeds",
+    "strandline-checksum",
     "strandline-protocol",
     "strandline-codegen",
     "strandline-auth",
@@ -43,9 +46,9 @@ const ORDER: &[&str] = &[
     "strandline-link",
     "strandline-console",
     "strandline-broker",
+    "strandline-harness",
     "strandline",
     "strandline-simulation",
-    "strandline-harness",
     "strandline-tests",
     "strandline-bench",
 ];
@@ -74,6 +77,18 @@ const BROKER: &[&str] = &[
     "strandline-console",
     "strandline-broker",
     "strandline",
+];
+
+/// The packages that have no code of the broker.
+const OTHER_MEMBERS: &[&str] = &[
+    "strandline-bench",
+    "strandline-codegen",
+    "strandline-features",
+    "strandline-harness",
+    "strandline-metadata-fixture",
+    "strandline-seeds",
+    "strandline-table-writer",
+    "strandline-tests",
 ];
 
 /// Crates that must not be built, and why.
@@ -108,6 +123,13 @@ pub(crate) fn direction() -> Result<Vec<String>> {
         }
     }
     Ok(complaints)
+}
+
+/// Plain `cargo test` covers every crate of the broker.
+pub(crate) fn default_members() -> Result<Vec<String>> {
+    let names = metadata::read()?.other_members().map(|package| package.name.as_str());
+    let missing = names.filter(|name| !OTHER_MEMBERS.contains(name));
+    Ok(missing.map(|name| format!("add `{name}` to default-members in Cargo.toml")).collect())
 }
 
 pub(crate) fn bans() -> Result<Vec<String>> {

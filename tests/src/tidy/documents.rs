@@ -9,7 +9,7 @@ pub(crate) fn commands() -> Result<Vec<String>> {
         .context("failed to read `README.md`")?;
     let fenced = fenced_lines(&readme);
     let mut complaints = Vec::new();
-    for command in ["cargo run --release -- dev", "tests/run"] {
+    for command in ["cargo run -- dev", "cargo test"] {
         if !fenced.iter().any(|line| line == command) {
             complaints.push(format!("README.md has no fenced line `{command}`"));
         }

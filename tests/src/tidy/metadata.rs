@@ -15,6 +15,7 @@ const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 pub(crate) struct Metadata {
     packages: Vec<Package>,
     workspace_members: BTreeSet<String>,
+    workspace_default_members: BTreeSet<String>,
     /// Name and version of what is compiled. `cargo metadata` also lists optional packages that no
     /// feature turns on, `cargo tree` does not.
     #[serde(skip)]
@@ -46,6 +47,11 @@ impl Metadata {
     /// The packages of this workspace.
     pub(crate) fn members(&self) -> impl Iterator<Item = &Package> {
         self.packages.iter().filter(|package| self.workspace_members.contains(&package.id))
+    }
+
+    /// The packages of this workspace that plain `cargo test` leaves out.
+    pub(crate) fn other_members(&self) -> impl Iterator<Item = &Package> {
+        self.members().filter(|package| !self.workspace_default_members.contains(&package.id))
     }
 
     /// The packages of others that the workspace is built from.

@@ -3,10 +3,11 @@
 
 mod dependencies;
 mod documents;
+mod features;
 mod layers;
 mod licences;
 mod links;
-mod metadata;
+pub(crate) mod metadata;
 mod modules;
 mod sizes;
 mod text;
@@ -30,6 +31,8 @@ pub(crate) const RULES: &[Rule] = &[
     Rule { name: "module layers", check: layers::check },
     Rule { name: "banned crates", check: dependencies::bans },
     Rule { name: "duplicate crates", check: dependencies::duplicates },
+    Rule { name: "one set of features", check: features::check },
+    Rule { name: "default members", check: dependencies::default_members },
     Rule { name: "licences", check: licences::check },
     Rule { name: "file sizes", check: sizes::check },
     Rule { name: "dead modules", check: modules::check },

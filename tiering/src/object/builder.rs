@@ -218,7 +218,7 @@ impl ObjectBuilder {
             topic_id: Uuid::ZERO,
         };
         let end = vec![snapshot, sealed.body, sealed.head];
-        let mut end_checksum = Crc32c::new();
+        let mut end_checksum = Crc32c::default();
         end.iter().for_each(|part| end_checksum.update(part));
         Ok(BuiltObject { entry, block_checksums, end_checksum: end_checksum.finish(), end })
     }

@@ -26,7 +26,7 @@ pub(crate) struct SealedFooter {
 pub(crate) fn seal(record: &SegmentFooter, position: u64) -> Result<SealedFooter, TierError> {
     let place = |stored: usize| position + (stored + HEAD_BYTES) as u64;
     let (head, body) = envelope::pack(Kind::Footer, &format::encode(record)?, place)?;
-    let mut checksum = Crc32c::new();
+    let mut checksum = Crc32c::default();
     checksum.update(&body);
     checksum.update(&head);
     Ok(SealedFooter { checksum: checksum.finish(), body, head })
@@ -48,7 +48,7 @@ impl Footer {
         entry: &SegmentEntry,
         stored: &Bytes,
     ) -> Result<Self, TierError> {
-        let mut checksum = Crc32c::new();
+        let mut checksum = Crc32c::default();
         checksum.update(stored);
         if checksum.finish() != entry.footer_checksum {
             return Err(TierError::corrupt(

@@ -98,7 +98,7 @@ async fn checksums(
     object_bytes: u64,
     mut blocks: BlockChecksums,
 ) -> Result<(Vec<u32>, u32), TierError> {
-    let mut end = Crc32c::new();
+    let mut end = Crc32c::default();
     let mut position = range.start;
     while position < range.end {
         let stop = (position + VERIFY_RANGE_BYTES).min(range.end);

@@ -66,7 +66,7 @@ async fn write(
     bytes: u64,
 ) -> Result<Crc32c, TierError> {
     let failed = |error| classify("put", key, error);
-    let mut checksum = Crc32c::new();
+    let mut checksum = Crc32c::default();
     if bytes <= PART_BYTES {
         let whole = read(from, key, 0..bytes, &mut checksum).await?;
         to.put(key, whole.into()).await.map_err(failed)?;
@@ -94,7 +94,7 @@ async fn check(
     bytes: u64,
     written: Crc32c,
 ) -> Result<(), TierError> {
-    let mut found = Crc32c::new();
+    let mut found = Crc32c::default();
     for part in parts(bytes) {
         read(store, key, part, &mut found).await?;
     }

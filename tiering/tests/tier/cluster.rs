@@ -27,7 +27,7 @@ use strandline_tiering::{
     RetentionSettings, Tier, TierDriver, TierError, TierHost, TierMode, TierOptions,
 };
 
-use crate::model::{block_on, number, run_seeds};
+use crate::model::{block_on, run_seeds};
 use crate::mount::{Mount, Weather};
 use crate::support::{CLUSTER, MemoryLog, TestLog, batch, collect, options, read_from, tp};
 
@@ -357,7 +357,7 @@ impl World {
             brokers: BTreeMap::new(),
             next_id: REPLICAS,
             defaults,
-            replay: number("STRANDLINE_SEED").is_some(),
+            replay: strandline_seeds::only_seed().is_some(),
         };
         (0..REPLICAS).for_each(|id| world.start(id));
         world

@@ -456,7 +456,11 @@ impl<'a> World<'a> {
 #[test]
 fn a_compacted_history_tells_the_same_as_the_log() {
     let coverage = Coverage::default();
-    let cases = ProptestConfig { cases: 80, max_shrink_iters: 0, ..ProptestConfig::default() };
+    let cases = ProptestConfig {
+        cases: strandline_seeds::amount(3, 80),
+        max_shrink_iters: 0,
+        ..ProptestConfig::default()
+    };
     proptest!(cases, |(seed in any::<u64>())| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         runtime.block_on(async {

@@ -253,7 +253,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 60, max_shrink_iters: 0, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(6, 60), max_shrink_iters: 0, ..ProptestConfig::default() })]
 
     #[test]
     fn a_random_history_is_always_readable(seed in any::<u64>()) {

@@ -9,7 +9,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -22,6 +21,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use strandline_protocol::clock::{Clock, ManualClock, SystemClock};
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_seeds::{check_seeds, only_seed, seed_count};
 use strandline_tiering::{
     Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetainedSegment,
     RetentionSettings, Tier, TierDriver, TierError, TierHost, TierMode, TierOptions,
@@ -341,7 +341,7 @@ impl World {
             emptied: false,
             was_free: false,
             knows_clones,
-            replay: number("STRANDLINE_SEED").is_some(),
+            replay: only_seed().is_some(),
         }
     }
 
@@ -653,16 +653,13 @@ pub(crate) fn block_on(future: impl Future<Output = ()>) {
     runtime.enable_time().start_paused(true).build().unwrap().block_on(future);
 }
 
-pub(crate) fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok()?.parse().ok()
-}
-
 #[test]
 fn no_record_is_lost_whatever_happens_to_the_store() {
     run_seeds(|seed| run_seed(seed, true));
 }
 
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "a long search, for the profile `ci`")]
 fn clones_that_take_themselves_for_the_original_are_caught() {
     let is_caught = |seed: &u64| std::panic::catch_unwind(|| run_seed(*seed, false)).is_err();
     let seed = (0..2_000).find(is_caught).expect("a clone deletes what its original needs");
@@ -671,31 +668,8 @@ fn clones_that_take_themselves_for_the_original_are_caught() {
 
 /// Runs as many seeds as the environment says, on all processors.
 pub(crate) fn run_seeds(run_seed: impl Fn(u64) + Sync) {
-    if let Some(seed) = number("STRANDLINE_SEED") {
-        return run_seed(seed);
-    }
-    let first = number("STRANDLINE_TEST_SEED").unwrap_or_else(|| SmallRng::from_os_rng().random());
-    let count = number("STRANDLINE_SEEDS").unwrap_or(SEEDS);
-    println!("seeds {first} and the {count} after it");
-    let next = AtomicU64::new(0);
-    let failed = Mutex::new(Vec::new());
-    let threads = std::thread::available_parallelism().map_or(2, usize::from);
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| {
-                loop {
-                    let seed = first.wrapping_add(next.fetch_add(1, Ordering::Relaxed));
-                    if seed.wrapping_sub(first) >= count || !failed.lock().is_empty() {
-                        return;
-                    }
-                    let run = std::panic::AssertUnwindSafe(|| run_seed(seed));
-                    if std::panic::catch_unwind(run).is_err() {
-                        failed.lock().push(seed);
-                    }
-                }
-            });
-        }
+    check_seeds(seed_count(4, SEEDS), |seed| {
+        run_seed(seed);
+        Ok(())
     });
-    let failed = failed.into_inner();
-    assert!(failed.is_empty(), "replay with STRANDLINE_SEED={}", failed[0]);
 }

@@ -164,7 +164,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2000, max_shrink_iters: 20_000, ..Default::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(100, 2000), max_shrink_iters: 20_000, ..Default::default() })]
 
     #[test]
     fn no_record_is_lost_or_delivered_too_often(steps in prop::collection::vec(step(), 1..100)) {

@@ -203,6 +203,8 @@ impl World {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(strandline_seeds::amount(16, 256)))]
+
     #[test]
     fn tasks_have_one_owner_and_end_up_even(steps in proptest::collection::vec((0..20_u8, 0..6_u8, any::<bool>()), 1..150)) {
         let mut world = World::new();

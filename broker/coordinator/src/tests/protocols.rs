@@ -564,7 +564,7 @@ fn decoded(bytes: &Bytes, topics: &dyn Topics) -> Partitions {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 600, max_shrink_iters: 20_000, ..Default::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(30, 600), max_shrink_iters: 20_000, ..Default::default() })]
 
     #[test]
     fn clients_of_both_protocols_never_share_a_partition(

@@ -13,7 +13,6 @@
 
 mod aligned;
 mod os;
-#[cfg(any(test, feature = "simulation"))]
 pub mod sim;
 mod zero_filled;
 

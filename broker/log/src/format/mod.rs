@@ -26,14 +26,10 @@ pub(crate) mod generated;
 pub mod group;
 pub mod run;
 
+pub use strandline_checksum::crc32c;
+
 /// Version of the formats of this module.
 pub const VERSION: u16 = 1;
-
-/// CRC-32C (Castagnoli) of a slice.
-#[must_use]
-pub fn crc32c(bytes: &[u8]) -> u32 {
-    crc_fast::crc32_iscsi(bytes)
-}
 
 /// Identity of a journal: random, made at its first start.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -12,13 +12,12 @@ mod support;
 mod consumer;
 #[cfg(feature = "sabotage")]
 mod sabotage;
-#[path = "../crash_seeds/seeds.rs"]
-mod seeds;
 mod settings;
 mod start;
 mod world;
 
-use crate::seeds::{first_failure, first_seed, only_seed};
+use strandline_seeds::{check_seeds, seed_count};
+
 use crate::support::sim_options;
 use crate::world::Coverage;
 
@@ -27,16 +26,9 @@ const SEEDS: u64 = 400;
 #[test]
 fn a_compacted_log_says_the_same_as_one_that_is_not() {
     let options = sim_options();
-    if let Some(seed) = only_seed() {
-        world::run(seed, &options, &Coverage::default()).unwrap();
-        return;
-    }
-    let count = seeds::count(SEEDS);
+    let count = seed_count(10, SEEDS);
     let coverage = Coverage::default();
-    let run = |seed| world::run(seed, &options, &coverage);
-    if let Some((seed, error)) = first_failure(first_seed(), count, run) {
-        panic!("STRANDLINE_SEED={seed}: {error}");
-    }
+    check_seeds(count, |seed| world::run(seed, &options, &coverage));
     println!("{count} seeds: {coverage:?}");
     assert!(count < SEEDS || coverage.is_complete(), "not reached: {coverage:?}");
 }

@@ -1,8 +1,8 @@
 //! Checks that the model detects each deliberate bug in compaction.
 
 use strandline_log::{JournalOptions, Sabotage};
+use strandline_seeds::{first_failure, first_seed};
 
-use crate::seeds::{first_failure, first_seed};
 use crate::support::sim_options;
 use crate::world::{Coverage, run};
 

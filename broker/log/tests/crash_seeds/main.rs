@@ -14,13 +14,13 @@ mod model;
 mod operation;
 #[cfg(feature = "sabotage")]
 mod sabotage;
-mod seeds;
 mod world;
 
-use crate::coverage::Coverage;
-use crate::seeds::{first_failure, first_seed, only_seed};
+use strandline_seeds::{check_seeds, first_failure, first_seed, seed_count};
 
-/// Seeds unless told otherwise. So many reach nearly everything.
+use crate::coverage::Coverage;
+
+/// Seeds of a thorough run. So many reach nearly everything.
 const SEEDS: u64 = 500;
 /// Seeds that reach what is rare.
 const SEEDS_MAX: u64 = 10 * SEEDS;
@@ -29,14 +29,10 @@ const FULL_DISK_SEEDS: u64 = 100;
 
 #[test]
 fn every_crash_keeps_what_was_acknowledged() {
-    if let Some(seed) = only_seed() {
-        world::run(seed, world::Plan::default(), &Coverage::default()).unwrap();
-        return;
-    }
     let coverage = Coverage::default();
     let run = |seed| world::run(seed, world::Plan::default(), &coverage);
     let (first, mut done) = (first_seed(), 0);
-    let count = seeds::count(SEEDS);
+    let count = seed_count(10, SEEDS);
     loop {
         if let Some((seed, error)) = first_failure(first.wrapping_add(done), count, run) {
             panic!("STRANDLINE_SEED={seed}: {error}");
@@ -53,12 +49,5 @@ fn every_crash_keeps_what_was_acknowledged() {
 
 #[test]
 fn a_full_disk_stops_producers_only_and_deletion_makes_room() {
-    if let Some(seed) = only_seed() {
-        full_disk::run(seed).unwrap();
-        return;
-    }
-    let count = seeds::count(FULL_DISK_SEEDS);
-    if let Some((seed, error)) = first_failure(first_seed(), count, full_disk::run) {
-        panic!("STRANDLINE_SEED={seed} (of {count}): {error}");
-    }
+    check_seeds(seed_count(2, FULL_DISK_SEEDS), full_disk::run);
 }

@@ -1,9 +1,9 @@
 //! Checks that the suite detects each deliberate bug in the journal.
 
 use strandline_log::Sabotage;
+use strandline_seeds::first_failure;
 
 use crate::coverage::Coverage;
-use crate::seeds::first_failure;
 use crate::world::{Plan, run};
 
 /// Seeds within which a broken build must be caught.

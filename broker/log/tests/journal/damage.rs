@@ -107,6 +107,7 @@ fn lost(disk: &SimDisk, wanted: &Acknowledged, what: &str) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "a long search, for the profile `ci`")]
 fn one_flipped_bit_costs_at_most_the_batches_it_hits() {
     // The sequence of a group whose header is damaged has to be found out.
     let (disk, wanted) = small_journal_after(100);
@@ -206,7 +207,7 @@ fn a_file_cut_at_any_byte_keeps_what_is_before_the_cut() {
 fn sample(step: usize) -> usize {
     match std::env::var_os("STRANDLINE_EVERY_BYTE") {
         Some(_) => 1,
-        None => step,
+        None => step * strandline_seeds::amount(11, 1),
     }
 }
 

@@ -273,7 +273,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(6, 100), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn transactions_are_what_the_batches_say(ops in prop::collection::vec(op(), 1..300)) {

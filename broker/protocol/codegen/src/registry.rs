@@ -109,7 +109,8 @@ pub(crate) fn registry(messages: &[Message]) -> String {
         "//! Every message as functions over bytes, for tests and fuzzing.\n//!\n\
          //! Generated from facts by strandline-codegen. Do not edit.\n\n\
          use crate::sample::{Entry, Role, entry};\n\n\
-         /// All messages.\npub fn all() -> Vec<Entry> {\n    vec![\n",
+         /// All messages. Inlined, so that only its callers pay for compiling the entries.\n\
+         #[inline]\npub fn all() -> Vec<Entry> {\n    vec![\n",
     );
     for message in messages {
         let (role, key) = match message.role {

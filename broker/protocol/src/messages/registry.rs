@@ -4,7 +4,8 @@
 
 use crate::sample::{Entry, Role, entry};
 
-/// All messages.
+/// All messages. Inlined, so that only its callers pay for compiling the entries.
+#[inline]
 pub fn all() -> Vec<Entry> {
     vec![
         entry(Role::Data, -1, super::aborted_txn::AbortedTxn::sample),

@@ -196,7 +196,7 @@ impl BatchHeader {
     /// Whether the checksum in the header is that of `batch`, the bytes of exactly this batch.
     #[must_use]
     pub fn matches_crc(&self, batch: &[u8]) -> bool {
-        crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..]) == self.crc
+        strandline_checksum::crc32c(&batch[ATTRIBUTES_AT..]) == self.crc
     }
 
     /// Whether an idempotent or transactional producer wrote it.

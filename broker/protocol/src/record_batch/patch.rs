@@ -98,6 +98,6 @@ fn patch_time(batch: &mut [u8], timestamp: i64, timestamp_type: TimestampType) {
 }
 
 pub(super) fn patch_crc(batch: &mut [u8]) {
-    let crc = crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..]);
+    let crc = strandline_checksum::crc32c(&batch[ATTRIBUTES_AT..]);
     batch[CRC_AT..CRC_AT + 4].copy_from_slice(&crc.to_be_bytes());
 }

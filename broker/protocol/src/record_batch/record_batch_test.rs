@@ -32,6 +32,8 @@ fn build(codec: Codec, records: &[OwnedRecord]) -> Bytes {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(strandline_seeds::amount(16, 256)))]
+
     #[test]
     fn batch_of_any_codec_round_trips(
         records in prop::collection::vec(record(), 1..20),

@@ -55,7 +55,7 @@ impl RecordBatch {
     /// # Errors
     /// [`BatchError::WrongCrc`].
     pub fn verify_crc(&self) -> Result<(), BatchError> {
-        let computed = crc_fast::crc32_iscsi(&self.bytes[ATTRIBUTES_AT..]);
+        let computed = strandline_checksum::crc32c(&self.bytes[ATTRIBUTES_AT..]);
         if computed == self.header.crc {
             return Ok(());
         }

@@ -103,7 +103,7 @@ pub(super) fn restored(snapshot: &[u8]) -> Image {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(20, 400), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn apply_follows_the_model(ops in prop::collection::vec(op(), 1..80), cut in 0..80usize) {

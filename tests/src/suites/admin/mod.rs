@@ -22,15 +22,7 @@ use crate::suite::{Class, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "admin",
     about: "every route and console form refuses who lacks its rights; the API on three brokers; in full schemathesis, a generated client and the former CLI",
-    when: When::Changed(&[
-        "broker/admin",
-        "broker/cli",
-        "broker/console",
-        "broker/load",
-        "broker/security",
-        "broker/src/admin",
-        "tests/src/suites/admin",
-    ]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 90,
     needs: &[],

@@ -30,13 +30,7 @@ pub(crate) const SUITE: Suite = Suite {
 pub(crate) const CLOUDS_SUITE: Suite = Suite {
     name: "clouds",
     about: "tier setup and check, storage classes, and moves between MinIO, Azurite and a mock of GCS",
-    when: When::Changed(&[
-        "tiering",
-        "broker/backup",
-        "broker/cli",
-        "tests/src/suites/bucket",
-        MANUAL,
-    ]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 150,
     needs: &[Need::Minio, Need::MinioClient, Need::Azurite, Need::Python],

@@ -18,14 +18,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "containers",
     about: "the compose files and Testcontainers' start sequences, with the real images",
-    when: When::Changed(&[
-        "broker/settings",
-        "packaging/build",
-        "packaging/compose",
-        "packaging/testcontainers",
-        "tests/containers",
-        "tests/src/suites/containers",
-    ]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 90,
     needs: &[Need::Root, Need::Git, Need::Minio, Need::Containers],

@@ -77,7 +77,7 @@ fn damage(mut batch: Vec<u8>, flaw: Option<&str>) -> Vec<u8> {
 
 fn change(batch: &mut [u8], at: usize, value: u8) {
     batch[at] = value;
-    let crc = crc_fast::crc32_iscsi(&batch[ATTRIBUTES..]);
+    let crc = strandline_checksum::crc32c(&batch[ATTRIBUTES..]);
     batch[CRC..ATTRIBUTES].copy_from_slice(&crc.to_be_bytes());
 }
 

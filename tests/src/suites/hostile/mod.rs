@@ -30,13 +30,7 @@ use secured::Secured;
 pub(crate) const SUITE: Suite = Suite {
     name: "hostile",
     about: "random bytes, bombs, idle crowds and slow readers against 256 MiB of memory",
-    when: When::Changed(&[
-        "broker/src",
-        "broker/protocol",
-        "broker/resources",
-        "broker/security",
-        "tests/src/suites/hostile",
-    ]),
+    when: When::Changed,
     class: Class::Exclusive,
     budget_seconds: 90,
     needs: &[],

@@ -22,14 +22,7 @@ use crate::suite::{Class, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "logins",
     about: "changed passwords end connections; single sign-on with three providers; the console behind a proxy",
-    when: When::Changed(&[
-        "broker/auth",
-        "broker/console",
-        "broker/security",
-        "broker/settings",
-        "broker/src",
-        "tests/src/suites/logins",
-    ]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 40,
     needs: &[],

@@ -20,9 +20,9 @@ pub(super) struct Ledger {
 impl Ledger {
     /// Results count only for the same broker, the same tests and the same `variant` of them.
     pub(super) fn open(variant: &str) -> Result<Self> {
-        let mut name = format!("{:08x}", crc_fast::crc32_iscsi(variant.as_bytes()));
+        let mut name = format!("{:08x}", strandline_checksum::crc32c(variant.as_bytes()));
         for program in [workspace::broker_program()?, std::env::current_exe()?] {
-            name += &format!("{:08x}", crc_fast::crc32_iscsi(&std::fs::read(program)?));
+            name += &format!("{:08x}", strandline_checksum::crc32c(&std::fs::read(program)?));
         }
         let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
         let dir = target.unwrap_or_else(|| workspace::root().join("target")).join("model-seeds");

@@ -27,7 +27,7 @@ pub(crate) const SUITE: Suite = Suite {
 pub(crate) const TOOLS_SUITE: Suite = Suite {
     name: "admin-tools",
     about: "Kafka's tools for operators print the same as with Apache Kafka",
-    when: When::Changed(&["broker/src/api", "metadata", "tests/src/suites/operations"]),
+    when: When::Changed,
     class: Class::Cpu,
     budget_seconds: 150,
     needs: &[Need::Kafka],

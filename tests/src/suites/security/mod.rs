@@ -16,13 +16,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "security",
     about: "logins with every mechanism, access rules and quotas as with Apache Kafka, the commands of docs/operations/security.md",
-    when: When::Changed(&[
-        "broker/security",
-        "broker/auth",
-        "broker/src",
-        "docs/operations/security.md",
-        "tests/src/suites/security",
-    ]),
+    when: When::Changed,
     class: Class::Cpu,
     budget_seconds: 120,
     needs: &[Need::Java, Need::Kcat, Need::Python, Need::Node, Need::Go, Need::Kafka],

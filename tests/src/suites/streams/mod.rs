@@ -22,12 +22,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 pub(crate) const SUITE: Suite = Suite {
     name: "streams",
     about: "Kafka Streams, exactly once: windows, joins, state restored after a death, both protocols",
-    when: When::Changed(&[
-        "broker/coordinator",
-        "broker/src/api",
-        "tests/clients/java",
-        "tests/src/suites/streams",
-    ]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 240,
     needs: &[Need::Kafka, Need::Streams],

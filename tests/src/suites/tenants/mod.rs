@@ -37,7 +37,7 @@ pub(crate) const SUITE: Suite = Suite {
 pub(crate) const PLANS_SUITE: Suite = Suite {
     name: "plans",
     about: "limits, rates, bills, self-service and erasure of tenants, one by one; their manual",
-    when: When::Changed(&["broker", "docs/operations/tenants.md", "tests/src/suites/tenants"]),
+    when: When::Changed,
     class: Class::Waiting,
     budget_seconds: 300,
     needs: &[Need::Minio, Need::Faketime],

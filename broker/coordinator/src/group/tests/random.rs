@@ -209,7 +209,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2000, max_shrink_iters: 20_000, ..Default::default() })]
+    #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(100, 2000), max_shrink_iters: 20_000, ..Default::default() })]
 
     #[test]
     fn random_events_keep_the_invariants(
