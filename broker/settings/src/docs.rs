@@ -40,7 +40,9 @@ Settings that also exist in Kafka keep Kafka's names. The first of these that se
 run time, values that were stored with IncrementalAlterConfigs (`kafka-configs.sh --alter`) win over all of these.
 
 In files, in the environment and with `--set`, sizes and durations may have a unit: `64MiB`, `1GB`, `500ms`,
-`30s`, `1h`, `7d`. Numbers without a unit are in the setting's unit. The Kafka protocol accepts only those, as in
+`30s`, `1h`, `7d`, `6months`, `1y`. A month has 30.5 days, and a year 365.25. Commands refuse a retention such as
+`6M` as ambiguous; a broker that starts with it reads minutes, and warns.
+Numbers without a unit are in the setting's unit. The Kafka protocol accepts only those, as in
 Kafka.
 
 ";

@@ -293,8 +293,14 @@ impl Loader {
         text: &str,
         place: Place,
     ) -> Result<(), ConfigError> {
+        // A broker that has started with this value must still start.
+        let mut text = Cow::from(text);
+        if let Err(InvalidValue { reason, .. }) = setting.check_unit(&text) {
+            self.warnings.push(format!("{place}: {name}={text} is read as minutes. {reason}"));
+            text = text.to_lowercase().into();
+        }
         let value = setting
-            .parse_humane(text)
+            .parse_humane(&text)
             .map_err(|invalid| ConfigError::Invalid { place: place.clone(), invalid })?;
         if let Some(before) = self.given.get(&name) {
             let is_unordered = !matches!(place, Place::Set | Place::Flag(_));

@@ -38,6 +38,19 @@ fn a_stronger_source_wins_in_any_order() {
 }
 
 #[test]
+fn an_ambiguous_retention_is_refused_except_at_a_start() {
+    for refused in [LOG_RETENTION_MS.parse_humane("6M"), LOG_RETENTION_MS.parse_kafka(" 6 M")] {
+        assert!(refused.unwrap_err().reason.ends_with("write 6months or 6min"));
+    }
+    let mut loader = loader();
+    let text =
+        "log.retention.ms = '6M'\nlog.retention.bytes = '6M'\nconnections.max.idle.ms = '6M'";
+    loader.file(Path::new("f"), text).unwrap();
+    assert!(matches!(loader.warnings(), [only] if only.contains("log.retention.ms=6M")));
+    assert_eq!(loader.finish().unwrap().get(&LOG_RETENTION_MS), Some(360_000));
+}
+
+#[test]
 fn tables_quotes_and_units_are_read() {
     let text = r#"
 "max.connections" = 500

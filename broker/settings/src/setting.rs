@@ -231,6 +231,7 @@ impl Setting {
     /// # Errors
     /// An error in Kafka's words with setting and value.
     pub fn parse_kafka(&self, text: &str) -> Result<Value, InvalidValue> {
+        self.check_unit(text)?;
         Value::parse_kafka(self.kind, text)
             .and_then(|value| self.validator.check(&value).map(|()| value))
             .map_err(|reason| self.invalid(text, reason))
@@ -242,9 +243,24 @@ impl Setting {
     /// # Errors
     /// As [`Setting::parse_kafka`].
     pub fn parse_humane(&self, text: &str) -> Result<Value, InvalidValue> {
+        self.check_unit(text)?;
         Value::parse_humane(self.kind, self.unit, text)
             .and_then(|value| self.validator.check(&value).map(|()| value))
             .map_err(|reason| self.invalid(text, reason))
+    }
+
+    /// Units ignore case here, but `M` means months in the ages that commands take. A retention of
+    /// minutes instead of months would delete records.
+    pub(super) fn check_unit(&self, text: &str) -> Result<(), InvalidValue> {
+        let number = text.trim().strip_suffix('M').map(str::trim).filter(|number| {
+            self.name.contains("retention")
+                && self.unit.milliseconds().is_some()
+                && number.parse::<f64>().is_ok()
+        });
+        number.map_or(Ok(()), |number| {
+            Err(self
+                .invalid(text, format!("`M` is ambiguous; write {number}months or {number}min")))
+        })
     }
 
     fn invalid(&self, text: &str, reason: String) -> InvalidValue {

@@ -132,6 +132,10 @@ const SIZES: &[(&str, i64)] = &[
     ("tb", 1_000_000_000_000),
 ];
 
+/// 30.5 and 365.25 days. Both are whole hours, and at least as long as in the ages that commands take.
+const MONTH: i64 = 732 * 3_600_000;
+const YEAR: i64 = 8_766 * 3_600_000;
+
 const TIMES: &[(&str, i64)] = &[
     ("ms", 1),
     ("s", 1_000),
@@ -155,6 +159,11 @@ const TIMES: &[(&str, i64)] = &[
     ("w", 7 * 86_400_000),
     ("week", 7 * 86_400_000),
     ("weeks", 7 * 86_400_000),
+    ("month", MONTH),
+    ("months", MONTH),
+    ("y", YEAR),
+    ("year", YEAR),
+    ("years", YEAR),
 ];
 
 /// Parses `64MiB`, `1.5 GB`, `4k`: binary prefixes with an `i` or alone, decimal with a `B` only.
@@ -172,7 +181,7 @@ pub fn parse_bytes(text: &str) -> Result<i64, String> {
 /// The accepted forms.
 pub fn parse_milliseconds(text: &str) -> Result<i64, String> {
     with_suffix(text, TIMES).ok_or_else(|| {
-        "Not a duration (a number, or for example 500ms, 30s, 10m, 1h, 7d)".to_owned()
+        "Not a duration (a number, or for example 500ms, 30s, 10m, 1h, 7d, 6months, 1y)".to_owned()
     })
 }
 
@@ -253,6 +262,8 @@ mod tests {
         }
         let hours = |text| Value::parse_humane(Kind::Int, Unit::Hours, text);
         assert_eq!(hours("7d"), Ok(Value::Int(168)));
+        assert_eq!(hours("6months"), Ok(Value::Int(183 * 24)));
+        assert_eq!(hours("4y"), Ok(Value::Int(1_461 * 24)));
         assert_eq!(hours("168"), Ok(Value::Int(168)));
         assert!(hours("90m").unwrap_err().contains("whole number of h"));
         assert!(Value::parse_humane(Kind::Int, Unit::Bytes, "4GiB").is_err());
