@@ -192,10 +192,13 @@ impl<'a> Plan<'a> {
         let replicas = change.map_or(&partition.replicas, |change| &change.target);
         // Its target died, or is drained as well.
         let is_stuck = replicas.iter().any(|id| self.must_leave(*id).is_some());
+        // A move to a broker that is down copies nothing. Its replacement may wait for other moves.
+        let is_down = |id| !self.topology.is_live(id, None);
+        let is_paused = change.is_some_and(|change| change.adding().any(is_down));
         match change.map(|change| change.reason) {
             Some(MoveReason::Requested) => self.is_stable = false,
             Some(_) if replicas.len() > partition.replication_factor() => self.growing += 1,
-            Some(_) if !is_stuck => self.free = self.free.saturating_sub(1),
+            Some(_) if !is_stuck && !is_paused => self.free = self.free.saturating_sub(1),
             _ => {}
         }
         self.count(replicas, |share| share.replicas += 1);

@@ -178,6 +178,22 @@ fn a_new_broker_gets_its_share_and_a_drained_one_loses_it() {
 }
 
 #[test]
+fn moves_to_a_broker_that_is_down_do_not_hold_up_others() {
+    let mut world = World::new(&[0; 4], &vec![(vec![1, 2, 3], 10); 9]);
+    let next =
+        |world: &World| balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true);
+    world.drain(3);
+    for planned in next(&world) {
+        world.apply(1, ReassignPartition::from(planned).into());
+    }
+    world.add(5, 0);
+    assert_eq!(next(&world), []);
+    world.apply(1, FenceBroker { broker_id: 4, incarnation: incarnation(4) }.into());
+    assert_eq!(world.balance(), 9 - CONCURRENT_MOVES);
+    assert_eq!(world.replicas()[&5], 9 - CONCURRENT_MOVES);
+}
+
+#[test]
 fn disks_get_equally_full() {
     let partitions: Vec<_> =
         (0..10).map(|at| (vec![1 + at % 2], if at % 2 == 0 { 150_000 } else { 1_000 })).collect();
