@@ -176,7 +176,7 @@ fn decide(owner: Option<&OwnerRecord>, known: Known) -> Decision {
     }
     let unnamed = owner.store_id == Uuid::ZERO;
     // A restore has begun a new life, which this cluster must not join even if it has no segments.
-    let is_restored = !unnamed && !known.is_adopting && known.writer == Writer::Another;
+    let is_restored = !unnamed && !known.is_adopting && known.writer != Writer::Ours;
     let is_other_store = owner.store_id != known.store_id && known.store_id != Uuid::ZERO;
     if is_other_store && (known.refers_to_objects || is_restored) {
         return Decision::Missing;
@@ -694,6 +694,12 @@ mod tests {
             (Some(&ours), known(none, false), Decision::Hold),
             (Some(&ours), known(OTHER, false), Decision::Hold),
             (Some(&ours), known(OTHER, true), Decision::Missing),
+            // To a broker with peers, every unknown writer may be a former one.
+            (
+                Some(&ours),
+                Known { writer: Writer::Former, ..known(OTHER, false) },
+                Decision::Missing,
+            ),
             (Some(&owner(OTHER, OURS)), known(OURS, true), Decision::Foreign),
             (Some(&ours), by(Writer::Former), Decision::MaybeClone),
             (Some(&ours), by(Writer::Another), Decision::TakeOver),

@@ -167,6 +167,23 @@ pub(super) fn older_disks(site: &mut Site) -> Result<()> {
     orders.expect(&site.start_restored(None)?, &records)
 }
 
+/// The cluster keeps running during a restore, and has no segment that would tie it to its life.
+pub(super) fn locked_out(site: &mut Site) -> Result<()> {
+    let nodes = found(site)?;
+    let orders = Topic::create(&nodes[0], "orders", &[])?;
+    let records = orders.write(&nodes[0], "shared")?;
+    nodes[0].snapshot()?;
+    let restored = site.start_restored(None)?;
+    orders.write(&nodes[0], "given-up")?;
+    // The first attempt of a broker loses the store, and the second claims it again.
+    for node in nodes.iter().chain(&nodes) {
+        ensure!(!node.admin("tier snapshot")?.finish()?.is_success(), "it has made a point");
+    }
+    restored.snapshot()?;
+    nodes.into_iter().chain([restored]).try_for_each(Node::destroy)?;
+    orders.expect(&site.start_restored(None)?, &records)
+}
+
 /// Starts three brokers with the manual's settings, and a directory in the place of its bucket.
 fn found(site: &mut Site) -> Result<Vec<Node>> {
     let bucket = format!("file://{}", site.dir.display());

@@ -35,10 +35,11 @@ pub(crate) const SUITE: Suite = Suite {
 type Check = fn(&mut Site) -> Result<()>;
 
 /// The longest come first.
-const CHECKS: [(&str, Check); 18] = [
+const CHECKS: &[(&str, Check)] = &[
     ("a destroyed cluster gets its replicas back", clusters::destroyed),
     ("older disks reject writes until they are adopted", clusters::older_disks),
     ("a stale survivor recovers what was uploaded", clusters::stale_survivor),
+    ("a former cluster without segments is locked out", clusters::locked_out),
     ("a new replica starts inside a batch", clusters::deleted_within_batch),
     ("records that are committed late are uploaded", clusters::committed_late),
     ("the number of objects levels off", growth::levels_off),
@@ -66,7 +67,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 fn run(run: &mut Run) -> Result<()> {
     let dir = run.dir();
-    let outcomes = parallel::map(&CHECKS, THREADS, |(name, check)| {
+    let outcomes = parallel::map(CHECKS, THREADS, |(name, check)| {
         check(&mut Site::new(dir.join(name.replace([' ', ','], "-")))?)
     });
     for ((name, _), outcome) in CHECKS.iter().zip(outcomes) {
