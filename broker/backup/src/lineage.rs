@@ -19,7 +19,6 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
 use strandline_resources::random_id;
 use strandline_tiering::{ErasureEntry, Erasures, Lineage, StoreFaultClass, Tier, TierError};
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{RestoreError, is_damage};
@@ -30,6 +29,16 @@ use crate::tail_index::TailIndex;
 
 /// Pause before a comparison that could not be made is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// How long a start waits for the store's first response. An unavailable store must not keep
+/// clients out.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a start then waits for the comparison, if the broker leads partitions.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The same for a broker that leads none, as after a rolling restart. Its groups wait meanwhile.
+const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Number of partitions whose segments are listed concurrently.
 const CONCURRENT_LISTINGS: usize = 32;
@@ -43,7 +52,10 @@ pub struct LineageCheck {
     clock: Arc<dyn Clock>,
     /// The leader epochs and log end offsets of the partitions that this broker led at its start.
     led: Vec<(Arc<Partition>, i32, i64)>,
-    has_tried: watch::Sender<bool>,
+    /// Cancelled by the first response of the store, or with its parent `has_tried`.
+    has_responded: CancellationToken,
+    /// Cancelled at the end of the first attempt.
+    has_tried: CancellationToken,
 }
 
 /// The newest state of the cluster's life in the store.
@@ -67,13 +79,18 @@ impl LineageCheck {
             Some((partition, epoch, end))
         };
         let led = partitions.all().into_iter().filter_map(at_start).collect();
-        Self { metadata, tier, partitions, clock, led, has_tried: watch::Sender::new(false) }
+        let has_tried = CancellationToken::new();
+        let has_responded = has_tried.child_token();
+        Self { metadata, tier, partitions, clock, led, has_responded, has_tried }
     }
 
-    /// Waits for the end of the first attempt.
-    pub async fn tried(&self) {
-        // It fails only without a sender, and `self` has one.
-        let _ = self.has_tried.subscribe().wait_for(|has_tried| *has_tried).await.map(drop);
+    /// Waits for the end of the first attempt, so that no offset of a newer history is used again.
+    /// After a timeout, the comparison continues in the background.
+    pub async fn delay_start(&self) {
+        if tokio::time::timeout(RESPONSE_TIMEOUT, self.has_responded.cancelled()).await.is_ok() {
+            let timeout = if self.led.is_empty() { FOLLOWER_TIMEOUT } else { LEADER_TIMEOUT };
+            let _ = tokio::time::timeout(timeout, self.has_tried.cancelled()).await;
+        }
     }
 
     /// Compares, and then follows the metadata until `stop` is cancelled.
@@ -89,7 +106,7 @@ impl LineageCheck {
                     }
                     false
                 });
-                self.has_tried.send_replace(true);
+                self.has_tried.cancel();
                 tokio::select! {
                     changed = changes.changed() => if changed.is_err() { return },
                     () = tokio::time::sleep(RETRY_PAUSE), if !is_done => {}
@@ -133,7 +150,7 @@ impl LineageCheck {
             Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => {
                 return Ok((backup.store_id() == Uuid::ZERO).then_some(false));
             }
-            Ok(owner) if owner == backup.store_id() => {}
+            Ok(owner) if owner == backup.store_id() => self.has_responded.cancel(),
             owner => return Ok(owner.map(|_| None)?),
         }
         let stored = self.read().await?;

@@ -2,7 +2,6 @@
 //! that are built from both.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use strandline_backup::{
     BucketWatch, Collection, Drills, LineageCheck, RestorePoints, StoreService, StoredTopics,
@@ -19,10 +18,6 @@ use strandline_tiering::store::CurrentBucket;
 
 use super::Node;
 
-/// How long a start waits for the comparison with the store. A slow or unavailable store must not
-/// keep clients out, so the comparison then continues in the background.
-const LINEAGE_TIMEOUT: Duration = Duration::from_secs(1);
-
 impl Node {
     /// Finds out, before clients are served, whether the store has a newer history than this broker.
     pub(super) async fn check_lineage(&self) {
@@ -33,7 +28,7 @@ impl Node {
         let (partitions, clock) = (Arc::clone(&broker.partitions), Arc::clone(&broker.clock));
         let check = Arc::new(LineageCheck::new(broker.metadata.clone(), tier, partitions, clock));
         self.background.spawn(Arc::clone(&check).run(self.stop_background.clone()));
-        let _ = tokio::time::timeout(LINEAGE_TIMEOUT, check.tried()).await;
+        check.delay_start().await;
         // The node starts once, so the cell is empty.
         let _ = self.services.lineage.set(check);
     }

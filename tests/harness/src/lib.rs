@@ -6,7 +6,7 @@
 //! | module | what |
 //! |---|---|
 //! | [`machine`] | machines with systemd, in a network of their own |
-//! | [`network`] | cuts between brokers |
+//! | [`network`], [`latency`] | cuts between brokers; a slow way to a store |
 //! | [`broker`], [`cluster`] | processes under test |
 //! | [`apache_kafka`], [`connect`], [`minio`], [`object_store`], [`postgres`] | processes beside them |
 //! | [`needs`], [`tools`] | what suites need, and its installation: pinned and cached |
@@ -24,6 +24,7 @@ pub mod cluster;
 pub mod command;
 pub mod connect;
 pub mod http;
+pub mod latency;
 pub mod lines;
 pub mod machine;
 pub mod minio;

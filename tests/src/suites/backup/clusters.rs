@@ -4,7 +4,6 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use strandline_client::ACKS_LEADER;
 use strandline_harness::batch::batch;
-use strandline_harness::command::Cmd;
 use strandline_harness::wire::Wire;
 use strandline_protocol::ErrorCode;
 
@@ -138,21 +137,14 @@ pub(super) fn older_disks(site: &mut Site) -> Result<()> {
     let mut nodes = found(site)?;
     let orders = Topic::create(&nodes[0], "orders", &[SEALED])?;
     let shared = orders.write(&nodes[0], "shared")?;
-    nodes.iter_mut().try_for_each(Node::kill)?;
-    for Node { data, .. } in &nodes {
-        Cmd::new("cp").arg("-a").arg(data).arg(data.with_extension("older")).output()?;
-    }
+    nodes.iter_mut().try_for_each(Node::save_disk)?;
     start_all(&mut nodes)?;
     // The history that is given up is the longer one, so that joining the two would show.
     for _ in 0..3 {
         orders.write(&nodes[0], "given-up")?;
     }
     nodes[0].snapshot()?;
-    nodes.iter_mut().try_for_each(Node::kill)?;
-    for Node { data, .. } in &nodes {
-        std::fs::remove_dir_all(data)?;
-        std::fs::rename(data.with_extension("older"), data)?;
-    }
+    nodes.iter_mut().try_for_each(Node::revert_disk)?;
 
     start_all(&mut nodes)?;
     for node in &nodes {

@@ -8,6 +8,7 @@ use strandline_client::{Client, ClientOptions};
 use strandline_harness::broker::Broker;
 use strandline_harness::command::{Cmd, Finished};
 use strandline_harness::http::{get_ok, metric_sum};
+use strandline_harness::minio::Minio;
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
 use strandline_harness::tools;
@@ -45,6 +46,8 @@ impl Node {
     /// A command that takes the configuration file.
     pub(super) fn configured(&self, words: &str) -> Result<Cmd> {
         let command = strandline(words)?.arg("--config").arg(self.config());
+        let credentials = Minio::credentials().into_iter();
+        let command = credentials.fold(command, |command, (name, value)| command.env(name, value));
         if self.days_ahead == 0 {
             return Ok(command);
         }
@@ -115,6 +118,20 @@ impl Node {
     pub(super) fn destroy(mut self) -> Result<()> {
         self.kill()?;
         Ok(std::fs::remove_dir_all(&self.data)?)
+    }
+
+    /// Kills the broker, and copies its data directory.
+    pub(super) fn save_disk(&mut self) -> Result<()> {
+        self.kill()?;
+        Cmd::new("cp").arg("-a").arg(&self.data).arg(self.data.with_extension("older")).output()?;
+        Ok(())
+    }
+
+    /// Kills the broker, and puts that copy in the place of its data directory.
+    pub(super) fn revert_disk(&mut self) -> Result<()> {
+        self.kill()?;
+        std::fs::remove_dir_all(&self.data)?;
+        Ok(std::fs::rename(self.data.with_extension("older"), &self.data)?)
     }
 
     /// Runs `cluster restore`.

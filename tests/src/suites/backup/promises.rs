@@ -3,6 +3,9 @@
 use anyhow::{Result, ensure};
 use serde_json::json;
 use strandline_harness::command::Finished;
+use strandline_harness::latency::LatencyProxy;
+use strandline_harness::minio::Minio;
+use strandline_protocol::ErrorCode;
 
 use super::eventually;
 use super::node::Node;
@@ -36,6 +39,28 @@ pub(super) fn adopted_store(site: &mut Site) -> Result<()> {
     let node = site.start_restored(None)?;
     open.expect(&node, &of_open)?;
     sealed.expect(&node, &of_sealed)
+}
+
+/// A broker starts from an older disk, and the comparison with the store takes several seconds.
+pub(super) fn slow_store(site: &mut Site) -> Result<()> {
+    let minio = Minio::start(&site.dir.join("minio"))?;
+    let address = minio.endpoint().replace("http://", "");
+    let proxy = LatencyProxy::start(address.parse()?)?;
+    let url = minio.tier("slow", "tier").replace(&address, &proxy.address().to_string());
+    site.set("tier.url", &url);
+    site.set("tier.create.bucket", "true");
+    let mut node = site.start()?;
+    let orders = Topic::create(&node, "orders", &[])?;
+    orders.write(&node, "shared")?;
+    node.snapshot()?;
+    node.save_disk()?;
+    node.start()?;
+    orders.write(&node, "newer")?;
+    node.snapshot()?;
+    node.revert_disk()?;
+    proxy.set_delay_ms(300);
+    node.start()?;
+    orders.expect_rejection(&[node], ErrorCode::KafkaStorageError)
 }
 
 /// The command in `words` passes, and fails once a tail object is damaged.
