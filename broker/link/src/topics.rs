@@ -160,7 +160,14 @@ impl Session {
         let Some(Linked { topic, state }) = linked.filter(follows) else {
             return Ok(None);
         };
+        let mut changes =
+            defaults.changes(&topic.configs, &state.source_configs, &configs.followed);
+        self.inner.conform_changes(&topic.configs, &mut changes);
         let existing = topic.partitions.len();
+        let differs = !changes.is_empty() || existing < source.partitions;
+        if differs && !Box::pin(self.continues_copy(&topic)).await? {
+            return Ok(None);
+        }
         if existing < source.partitions {
             if let Some(reason) = self.inner.refusal_of_partitions(existing, source.partitions) {
                 bail!("cannot add the new partitions of the source: {reason}");
@@ -171,14 +178,28 @@ impl Session {
                 .propose(CreatePartitions { topic_id: topic.id, current_total, partitions })
                 .await?;
         }
-        let mut changes =
-            defaults.changes(&topic.configs, &state.source_configs, &configs.followed);
-        self.inner.conform_changes(&topic.configs, &mut changes);
         if !changes.is_empty() {
             tracing::info!(link, topic = local, ?changes, "followed the configs of the source");
             metadata.propose(set_configs(&topic, changes)).await?;
         }
         Ok(Some(topic.id))
+    }
+
+    /// Whether the source topic can still be the one that was copied. After it was recreated, its
+    /// configs can arrive before a fetcher has found the divergence.
+    async fn continues_copy(&self, topic: &Topic) -> Result<bool> {
+        // The copy is asked first, because both logs grow.
+        let copy = ends::of_copies(&self.inner.options, &[topic]).await.pop().flatten();
+        let name = self.definition.source_name(&topic.name);
+        let source = ends::of_source_topic(&self.source, name, Isolation::ReadUncommitted).await?;
+        let is_prefix = copy
+            .zip(source)
+            .is_some_and(|(copy, source)| ends::lags(&copy, &source).all(|excess| excess == 0));
+        // A deleted source stalls the fetchers until they have compared its records again.
+        let is_doubted = |linked: Linked| {
+            linked.has_note(LinkNoteKind::Stalled) || linked.has_note(LinkNoteKind::Diverged)
+        };
+        Ok(is_prefix && !self.inner.states.named(&topic.name).is_some_and(is_doubted))
     }
 
     /// The command that makes the copy of a topic.

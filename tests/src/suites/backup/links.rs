@@ -11,10 +11,13 @@ use crate::transaction::Transaction;
 
 /// Starts another cluster that has the topic `orders`, and links that topic to `node`.
 fn link(site: &Site, node: &Node) -> Result<(Node, Topic)> {
-    let source = Site::new(site.dir.join("source"))?.start()?;
+    let mut other = Site::new(site.dir.join("source"))?;
+    other.set("authorizer.class.name", "acl");
+    other.set("allow.everyone.if.no.acl.found", "true");
+    let source = other.start()?;
     let orders = Topic::create(&source, "orders", &[])?;
     let records = orders.write(&source, "order")?;
-    let create = format!("link create old --from {} --topics orders", source.bootstrap());
+    let create = format!("link create old --from {} --topics orders*", source.bootstrap());
     node.admin(&create)?.output()?;
     orders.expect(node, &records)?;
     Ok((source, orders))
@@ -59,4 +62,24 @@ pub(super) fn cut_over(site: &mut Site) -> Result<()> {
     site.wait_for_new("point", &before)?;
     node.destroy()?;
     orders.append(&site.start_restored(None)?, "writable").map(drop)
+}
+
+/// The source topic comes back with a short retention while the link's broker is down.
+pub(super) fn recreated_source(site: &mut Site) -> Result<()> {
+    let mut node = site.start()?;
+    let (source, orders) = link(site, &node)?;
+    let records = orders.read(&node)?;
+    node.kill()?;
+    source.client("topic delete orders")?.output()?;
+    // Without this right, no fetcher can find the divergence before the configs arrive.
+    source.client("acl allow ANONYMOUS all --topic orders")?.output()?;
+    source.client("acl deny ANONYMOUS read --topic orders")?.output()?;
+    Topic::create(&source, "orders", &[("retention.ms", "1")])?;
+    node.start()?;
+    // The second of these is linked only after a whole synchronization has ended.
+    for name in ["orders-1", "orders-2"] {
+        let later = Topic::create(&source, name, &[])?;
+        later.expect(&node, &later.write(&source, "later")?)?;
+    }
+    orders.expect(&node, &records)
 }

@@ -44,6 +44,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("records that are committed late are uploaded", clusters::committed_late),
     ("the number of objects levels off", growth::levels_off),
     ("an undeleted copy keeps a transaction of the source", links::undeleted),
+    ("a recreated source does not empty its copy", links::recreated_source),
     ("a cutover is restored", links::cut_over),
     ("a restore that is too early keeps later points", going_back::too_early),
     ("a compacted topic is restored as it was", going_back::compacted),
