@@ -8,7 +8,7 @@ use strandline_metadata::controller::place_partitions;
 use strandline_metadata::records::{
     ConfigChange, CreatePartitions, CreateTopic, PartitionAssignment, SetConfigs, config_values,
 };
-use strandline_metadata::{LinkNoteKind, Topic, resource_type};
+use strandline_metadata::{LinkNoteKind, ProposeError, Topic, resource_type};
 use strandline_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
@@ -145,7 +145,7 @@ impl Session {
             return Ok(None);
         };
         if self.inner.states.named(local).is_none() {
-            let created = metadata.propose(self.creation(local, source, defaults)?).await;
+            let created = self.create(self.creation(local, source, defaults)?).await;
             // Another broker may have been faster.
             if created.is_ok() || self.inner.states.named(local).is_none() {
                 created.map_err(|error| self.inner.explain(&error))?;
@@ -202,6 +202,24 @@ impl Session {
         Ok(is_prefix && !self.inner.states.named(&topic.name).is_some_and(is_doubted))
     }
 
+    /// Creates a copy. If the cluster still has too few brokers, the balancer adds replicas as they join.
+    async fn create(&self, creation: CreateTopic) -> Result<(), ProposeError> {
+        let (metadata, default) = (&self.inner.options.metadata, self.default_replication_factor());
+        let wanted = self.inner.planned_replication_factor(default).unwrap_or(default).min(default);
+        let is_short =
+            creation.partitions.iter().any(|partition| partition.replicas.len() < wanted);
+        let pending = SetConfigs::pending_replication_factors([(creation.topic_id, Some(wanted))]);
+        metadata.propose(creation).await?;
+        if is_short {
+            metadata.propose(pending).await?;
+        }
+        Ok(())
+    }
+
+    fn default_replication_factor(&self) -> usize {
+        usize::try_from(self.inner.options.settings.get(&DEFAULT_REPLICATION_FACTOR)).unwrap_or(1)
+    }
+
     /// The command that makes the copy of a topic.
     pub(crate) fn creation(
         &self,
@@ -237,8 +255,7 @@ impl Session {
         let topology = options.metadata.topology();
         // A source with few replicas, such as a test cluster, must not lower the replication factor
         // below this cluster's default.
-        let default = usize::try_from(options.settings.get(&DEFAULT_REPLICATION_FACTOR));
-        let default = default.unwrap_or(1);
+        let default = self.default_replication_factor();
         let planned = self.inner.planned_replication_factor(default);
         let factor =
             planned.unwrap_or_else(|| source.replicas.max(default)).min(topology.brokers.len());

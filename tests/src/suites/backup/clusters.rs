@@ -10,7 +10,7 @@ use strandline_protocol::ErrorCode;
 use super::node::{Node, strandline};
 use super::site::{Objects, Site};
 use super::topic::{self, NOT_TIERED, SEALED, Topic};
-use super::{eventually, manual};
+use super::{eventually, links, manual};
 
 const BROKERS: usize = 3;
 
@@ -176,13 +176,26 @@ pub(super) fn locked_out(site: &mut Site) -> Result<()> {
     orders.expect(&site.start_restored(None)?, &records)
 }
 
-/// Starts three brokers with the manual's settings, and a directory in the place of its bucket.
-fn found(site: &mut Site) -> Result<Vec<Node>> {
+/// A link creates its topic while the first broker is still alone.
+pub(super) fn linked_early(site: &mut Site) -> Result<()> {
+    let mut nodes = vec![start_first(site)?];
+    let (_source, orders) = links::link(site, &nodes[0])?;
+    grow(site, &mut nodes)?;
+    orders.wait_for_replicas(&nodes)
+}
+
+/// Starts a broker with the manual's settings, and a directory in the place of its bucket.
+fn start_first(site: &mut Site) -> Result<Node> {
     let bucket = format!("file://{}", site.dir.display());
     for (name, value) in manual::settings()? {
         site.set(&name, &value.replace("s3://my-bucket", &bucket));
     }
-    let mut nodes = Vec::new();
+    site.start()
+}
+
+/// Starts three such brokers.
+fn found(site: &mut Site) -> Result<Vec<Node>> {
+    let mut nodes = vec![start_first(site)?];
     grow(site, &mut nodes)?;
     Ok(nodes)
 }

@@ -10,7 +10,7 @@ use crate::records::{self, Isolation};
 use crate::transaction::Transaction;
 
 /// Starts another cluster that has the topic `orders`, and links that topic to `node`.
-fn link(site: &Site, node: &Node) -> Result<(Node, Topic)> {
+pub(super) fn link(site: &Site, node: &Node) -> Result<(Node, Topic)> {
     let mut other = Site::new(site.dir.join("source"))?;
     other.set("authorizer.class.name", "acl");
     other.set("allow.everyone.if.no.acl.found", "true");

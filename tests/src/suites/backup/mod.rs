@@ -40,6 +40,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("older disks reject writes until they are adopted", clusters::older_disks),
     ("a stale survivor recovers what was uploaded", clusters::stale_survivor),
     ("a former cluster without segments is locked out", clusters::locked_out),
+    ("a topic that was linked early gets its replicas", clusters::linked_early),
     ("a new replica starts inside a batch", clusters::deleted_within_batch),
     ("records that are committed late are uploaded", clusters::committed_late),
     ("the number of objects levels off", growth::levels_off),
