@@ -2,6 +2,8 @@
 
 /// A topic, as in Kafka's protocol.
 pub const TOPIC: i8 = 2;
+/// A broker, or with an empty name all of them.
+pub const BROKER: i8 = 4;
 
 /// A link to another cluster. Kafka's protocol has none.
 pub const LINK: i8 = 100;

@@ -36,6 +36,7 @@ mod read_only;
 mod records;
 mod restore;
 mod restore_points;
+mod retention;
 mod roots;
 mod segments_alone;
 mod store_eraser;
@@ -59,6 +60,7 @@ pub use point_reader::{date, point_date};
 pub use read_only::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory};
 pub use restore::{Progress, Restore, Restored, RestoredTopic, SUPERSEDED, UNFINISHED};
 pub use restore_points::{Effort, RestorePoints, Taken};
+pub use retention::{FormerSetting, Retention};
 pub use store_eraser::{StoreEraser, StoreErasure};
 pub use store_service::StoreService;
 pub use stored_topics::{

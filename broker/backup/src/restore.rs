@@ -24,6 +24,7 @@ use crate::deleted_tails::carry_over;
 use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, RestoredLog, WantedLog, close_journal, open_journal};
 use crate::point_reader::{Point, cluster_in, partitions};
+use crate::retention::{FormerSetting, Retention};
 use crate::transactions::RestoredTransactions;
 use crate::{left_out, segments_alone};
 
@@ -53,6 +54,8 @@ pub struct Restore {
     pub broker_id: i32,
     /// Its journal options; the directories in them are ignored.
     pub journal: JournalOptions,
+    /// Its retention settings.
+    pub retention: Retention,
     /// The time of this machine.
     pub clock: Arc<dyn Clock>,
 }
@@ -86,6 +89,8 @@ pub struct Restored {
     pub erased: BTreeSet<String>,
     /// Transactions that were committed after the point, and are aborted in the restored logs.
     pub revoked_commits: usize,
+    /// `None` if the point does not record the retention of its cluster.
+    pub former_retention: Option<Vec<FormerSetting>>,
 }
 
 /// How much of a topic was restored.
@@ -123,7 +128,7 @@ impl Restore {
         let catalog = backup.catalog().await?;
         self.check_empty()?;
         let erasures = Erasures::read(&backup, &catalog).await?;
-        let (point, damaged) = self.find(&backup, &catalog, &erasures).await?;
+        let (mut point, damaged) = self.find(&backup, &catalog, &erasures).await?;
         let has_point = !catalog.points().is_empty();
         let is_recovery = self.data_dir.join(UNFINISHED).exists();
         // The subdirectory is created only once there is something to restore, because it prevents
@@ -150,6 +155,7 @@ impl Restore {
         let topics = topics(point.metadata.topology(), &restored);
         let created_ms = has_point.then_some(point.object.created_ms);
         let erased = point.erased.clone();
+        let former_retention = self.retention.restore(&mut point.metadata);
         self.begin_life(&logs, &catalog, point, &restored).await?;
         let revoked_commits = logs.transactions.revoked_commits();
         let mut damaged = logs.damaged.into_inner();
@@ -165,6 +171,7 @@ impl Restore {
             left_out,
             erased,
             revoked_commits,
+            former_retention,
         })
     }
 

@@ -16,6 +16,7 @@ use strandline_metadata::records::SetConfigs;
 use strandline_metadata::{ClockProblem, Registries, RestoredMetadata, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_settings::Settings;
 use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, TierError};
 use tokio_util::sync::CancellationToken;
 
@@ -23,6 +24,7 @@ use crate::error::RestorePointError;
 use crate::point_objects::{Namer, PointObjects};
 use crate::point_reader::{Point, partition_name, topic_name};
 use crate::records::{LostTail, StoreRequest};
+use crate::retention::Retention;
 use crate::store_service::StoreService;
 use crate::tail_index::TailIndex;
 
@@ -69,6 +71,7 @@ pub struct Taken {
 #[derive(Debug)]
 pub struct RestorePoints {
     pub(crate) service: Arc<StoreService>,
+    settings: Arc<Settings>,
     clock: Arc<dyn Clock>,
     /// The directories of the tails that the last attempt has read. It allows one at a time.
     tails: tokio::sync::Mutex<TailIndex>,
@@ -81,9 +84,9 @@ pub struct RestorePoints {
 impl RestorePoints {
     /// Asks the brokers through `service`.
     #[must_use]
-    pub fn new(service: Arc<StoreService>, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(service: Arc<StoreService>, settings: Arc<Settings>, clock: Arc<dyn Clock>) -> Self {
         let (tails, damaged, failure) = Default::default();
-        Self { service, clock, tails, damaged, failure }
+        Self { service, settings, clock, tails, damaged, failure }
     }
 
     /// Creates a point every `interval` while this broker is the controller and something has
@@ -171,6 +174,7 @@ impl RestorePoints {
         let catalog = backup.catalog().await?;
         self.record_life(&backup, &catalog).await?;
         let previous = Point::last_of(&backup, &catalog, backup.store_id()).await?;
+        Retention::of(&self.settings).record(metadata).await.map_err(io::Error::other)?;
         if effort != Effort::Routine {
             // A new entry orders this point after those that other brokers have already begun,
             // which may lack the newest records.

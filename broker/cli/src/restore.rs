@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use object_store::ObjectStore;
 use serde_json::json;
 use strandline_admin_api::types;
-use strandline_backup::{Progress, Restore, Restored, point_date};
+use strandline_backup::{FormerSetting, Progress, Restore, Restored, Retention, point_date};
 use strandline_broker::node::cluster::{init_restored, joined_cluster, own_node};
 use strandline_log::JournalOptions;
 use strandline_protocol::clock::{Clock, SystemClock};
@@ -100,6 +100,7 @@ pub(super) fn new(
         data_dir: settings.data_dir(),
         broker_id: broker_id(settings),
         journal: journal(settings),
+        retention: Retention::of(settings),
         clock: Arc::clone(clock),
     }
 }
@@ -254,6 +255,7 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         );
         return Ok(());
     };
+    report_retention(restored.former_retention.as_deref());
     note(format!(
         "Cluster {} was restored to its state at {}{}.",
         restored.cluster_id,
@@ -261,4 +263,27 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         if is_former { "" } else { ", plus the records that were stored since" }
     ));
     Ok(())
+}
+
+fn report_retention(former: Option<&[FormerSetting]>) {
+    let Some(former) = former else {
+        return note(
+            "An older version made this restore point, without the brokers' retention settings. \
+             Start the broker with the former log.retention.* and log.cleanup.policy, or it may \
+             delete records that the former cluster kept.",
+        );
+    };
+    for FormerSetting { name, value, is_restored } in former {
+        note(match is_restored {
+            true => format!(
+                "The former cluster's {name}={value} is now set for all brokers, because this \
+                 broker's value would delete more. To use the brokers' own value, run `strandline \
+                 cluster config --unset {name}`."
+            ),
+            false => format!(
+                "The former cluster had {name}={value}, and this broker has less. To keep as much, \
+                 add it to the configuration before you start the broker."
+            ),
+        });
+    }
 }

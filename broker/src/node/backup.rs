@@ -43,7 +43,8 @@ impl Node {
             StoreService::new(metadata(), tier(), Arc::clone(&uploads), self.link.clone());
         let service = Arc::new(service);
         let _ = self.services.store.set(Arc::clone(&service));
-        let points = Arc::new(RestorePoints::new(Arc::clone(&service), clock()));
+        let points =
+            Arc::new(RestorePoints::new(Arc::clone(&service), Arc::clone(settings), clock()));
         let journal = JournalOptions {
             direct_io: settings.get(&JOURNAL_DIRECT_IO),
             ..JournalOptions::new(settings.data_dir())

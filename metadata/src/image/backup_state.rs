@@ -1,6 +1,7 @@
 //! What the cluster remembers about its backup. It is stored like the settings of a resource, which
 //! every level can hold.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strandline_protocol::codec::{StrBytes, Uuid};
@@ -18,6 +19,9 @@ const DRILL_PASSED: &str = "drill.passed";
 /// The resource with the replication factors that topics have yet to reach, by topic id.
 const REPLICAS: &str = "replicas";
 
+/// The resource with the broker settings that decide what is deleted.
+const RETENTION: &str = "retention";
+
 /// The result of a restore drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DrillRecord {
@@ -32,6 +36,11 @@ impl Topology {
     /// yet chosen between the two.
     pub fn is_store_ahead(&self) -> bool {
         self.backup_value(STATE, STORE_AHEAD).is_some()
+    }
+
+    /// The retention settings of the broker that made the last restore point.
+    pub fn recorded_retention(&self) -> Option<&BTreeMap<String, String>> {
+        Some(self.configs(resource_type::BACKUP, "", RETENTION)?)
     }
 
     /// The last restore drill.
@@ -63,13 +72,18 @@ impl Topology {
     }
 
     pub(crate) fn set_pending_replication_factor(&mut self, topic_id: Uuid, factor: usize) {
-        let key = ResourceKey {
-            resource_type: resource_type::BACKUP,
-            tenant: StrBytes::default(),
-            name: REPLICAS.into(),
-        };
-        let factors = Arc::make_mut(self.configs.entry(key).or_default());
+        let factors = self.configs_mut(resource_type::BACKUP, REPLICAS);
         factors.insert(topic_id.to_string(), factor.to_string());
+    }
+
+    /// The configs of a resource without a tenant, for a restore to change.
+    pub(crate) fn configs_mut(
+        &mut self,
+        resource_type: i8,
+        name: &str,
+    ) -> &mut BTreeMap<String, String> {
+        let key = ResourceKey { resource_type, tenant: StrBytes::default(), name: name.into() };
+        Arc::make_mut(self.configs.entry(key).or_default())
     }
 
     fn backup_value(&self, resource: &str, name: &str) -> Option<&String> {
@@ -82,6 +96,11 @@ impl SetConfigs {
     #[must_use]
     pub fn store_ahead(is_ahead: bool) -> Self {
         Self::of_backup(STATE, [(STORE_AHEAD.to_owned(), is_ahead.then(|| "true".to_owned()))])
+    }
+
+    /// The change of [`Topology::recorded_retention`].
+    pub fn recorded_retention(values: impl Iterator<Item = (&'static str, String)>) -> Self {
+        Self::of_backup(RETENTION, values.map(|(name, value)| (name.to_owned(), Some(value))))
     }
 
     /// The change of [`Topology::last_drill`].

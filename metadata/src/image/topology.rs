@@ -29,9 +29,6 @@ pub const EPOCHS_PER_LIFE: i32 = 100_000;
 /// No broker, in places where Kafka writes -1.
 pub const NO_BROKER: i32 = -1;
 
-/// Kafka's number of the resource type broker.
-const BROKER_RESOURCE: i8 = 4;
-
 /// The setting of a broker whose partitions are to move to others.
 const DRAIN: &str = "broker.drain";
 
@@ -289,14 +286,14 @@ impl Topology {
 
     /// Whether the partitions of a broker are to move to others.
     pub fn is_draining(&self, broker_id: i32) -> bool {
-        let configs = self.configs(BROKER_RESOURCE, "", &broker_id.to_string());
+        let configs = self.configs(resource_type::BROKER, "", &broker_id.to_string());
         configs.and_then(|configs| configs.get(DRAIN)).is_some_and(|drain| drain == "true")
     }
 
     /// Forgets the settings of single brokers, whose ids a restored cluster assigns again.
     pub(crate) fn forget_brokers(&mut self) {
         self.brokers.clear();
-        let of_brokers = [BROKER_RESOURCE, resource_type::RETIRED_BROKER];
+        let of_brokers = [resource_type::BROKER, resource_type::RETIRED_BROKER];
         self.configs
             .retain(|key, _| !of_brokers.contains(&key.resource_type) || key.name.is_empty());
     }

@@ -34,6 +34,7 @@ use crate::records::{
     CreateStoredTopic, DeleteTopic, EndTransaction, GroupRecord, PartitionAssignment, ReserveTopic,
     SnapshotHeader, TransactionRecord,
 };
+use crate::resource_type;
 use crate::snapshot::reserve::AvailableSpace;
 use crate::snapshot::{Capture, Header, RaftPosition, SnapshotStore, read_snapshot};
 
@@ -198,6 +199,12 @@ impl RestoredMetadata {
                 self.image.tables.change_registries(|registries| registries.change(&change));
             }
         }
+    }
+
+    /// Sets a dynamic default for all brokers. Returns false, and changes nothing, if there is one.
+    pub fn add_broker_default(&mut self, name: &str, value: &str) -> bool {
+        let defaults = self.image.topology.configs_mut(resource_type::BROKER, "");
+        !defaults.contains_key(name) && defaults.insert(name.to_owned(), value.to_owned()).is_none()
     }
 
     /// Writes the metadata directory of a broker that is alone and has a replica of every partition.

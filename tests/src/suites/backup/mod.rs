@@ -55,6 +55,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("a clock that is ahead changes no restore", clocks::far_ahead),
     ("an adopted store is a backup again", promises::adopted_store),
     ("an older disk rejects writes although the store is slow", promises::slow_store),
+    ("a restore keeps the retention of the former brokers", promises::retention),
     ("a damaged tail costs only its own records", promises::restore_with_damage),
     ("tier verify finds a damaged tail", |site| promises::finds_damage(site, "tier verify")),
     ("tier drill finds a damaged tail", |site| promises::finds_damage(site, "tier drill")),

@@ -41,6 +41,31 @@ pub(super) fn adopted_store(site: &mut Site) -> Result<()> {
     sealed.expect(&node, &of_sealed)
 }
 
+/// The former brokers kept everything because of their file, which the new broker does not have.
+pub(super) fn retention(site: &mut Site) -> Result<()> {
+    let node = site.start()?;
+    let ledger = Topic::create(&node, "ledger", &[SEALED])?;
+    let records = ledger.write(&node, "old")?;
+    ledger.wait_for_segments(&node)?;
+    node.snapshot()?;
+    node.destroy()?;
+    site.set("log.retention.ms", "1");
+    let node = site.start_restored(None)?;
+    let wait_until_empty = |topic: Topic| {
+        eventually(|| {
+            ensure!(topic.read(&node)?.is_empty(), "{} has not expired", topic.0);
+            Ok(())
+        })
+    };
+    // This shows that retention has run.
+    let expiring = Topic::create(&node, "expiring", &[SEALED, ("retention.ms", "1")])?;
+    expiring.append(&node, "new")?;
+    wait_until_empty(expiring)?;
+    ledger.expect(&node, &records)?;
+    node.client("cluster config --unset log.retention.ms")?.output()?;
+    wait_until_empty(ledger)
+}
+
 /// A broker starts from an older disk, and the comparison with the store takes several seconds.
 pub(super) fn slow_store(site: &mut Site) -> Result<()> {
     let minio = Minio::start(&site.dir.join("minio"))?;
