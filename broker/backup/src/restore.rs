@@ -251,7 +251,8 @@ impl Restore {
         }
         let offsets = restored.iter().map(|(tp, log)| (*tp, log.offsets)).collect();
         let (broker_id, directory_id) = (self.broker_id, random_id());
-        let broker = RestoredBy { broker_id, directory_id, tier_store_id: store_id, life };
+        let broker =
+            RestoredBy { broker_id, directory_id, tier_store_id: store_id, life, now_ms: now };
         metadata.write(&self.data_dir.join(UNFINISHED).join("metadata"), broker, &offsets).await?;
         // From here on the former cluster can neither write nor delete.
         backup.take_over(store_id, now).await?;

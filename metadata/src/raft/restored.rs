@@ -61,6 +61,8 @@ pub struct RestoredBy {
     pub tier_store_id: Uuid,
     /// The number of the life that begins, above those of all lives in the store.
     pub life: i32,
+    /// The time of the restore, in milliseconds since 1970.
+    pub now_ms: i64,
 }
 
 /// The offsets of a partition that could be restored.
@@ -223,7 +225,7 @@ impl RestoredMetadata {
             self.image.tables.change(partition_shard(tp), |shard| begin(shard, tp, restored.start));
         }
         for shard in 0..SHARDS {
-            self.image.tables.change(shard, |shard| cut(shard, offsets));
+            self.image.tables.change(shard, |shard| cut(shard, offsets, broker.now_ms));
         }
         let is_tiered =
             |(tp, log): (&TopicPartition, &RestoredOffsets)| log.is_tiered.then_some(tp.topic_id);
@@ -375,7 +377,7 @@ fn begin(shard: &mut TableShard, tp: &TopicPartition, start: i64) {
 
 /// Ensures that no group continues above the end of a log. Its members restart at the committed
 /// offsets, because any remaining member has read further.
-fn cut(shard: &mut TableShard, offsets: &HashMap<TopicPartition, RestoredOffsets>) {
+fn cut(shard: &mut TableShard, offsets: &HashMap<TopicPartition, RestoredOffsets>, now_ms: i64) {
     for group in shard.groups.values_mut() {
         let exceeds = |offsets_of: &GroupOffsets| {
             offsets_of.iter().any(|(topic_id, stored)| {
@@ -390,18 +392,23 @@ fn cut(shard: &mut TableShard, offsets: &HashMap<TopicPartition, RestoredOffsets
         });
         let any_exceeds = exceeds(&group.offsets) || group.pending.values().any(exceeds);
         if has_members || any_exceeds || shares_exceed {
-            cut_group(Arc::make_mut(group), offsets);
+            cut_group(Arc::make_mut(group), offsets, now_ms);
         }
     }
 }
 
-fn cut_group(group: &mut GroupEntry, offsets: &HashMap<TopicPartition, RestoredOffsets>) {
+/// The retention of offsets counts from when the last member left, which is `now_ms`.
+fn cut_group(
+    group: &mut GroupEntry,
+    offsets: &HashMap<TopicPartition, RestoredOffsets>,
+    now_ms: i64,
+) {
     if let Some(record) = &mut group.record {
         *record = Arc::new(GroupRecord {
             group_id: record.group_id.clone(),
             protocol_type: record.protocol_type.clone(),
             generation: record.generation,
-            state_timestamp: record.state_timestamp,
+            state_timestamp: now_ms,
             ..GroupRecord::default()
         });
     }
@@ -409,6 +416,7 @@ fn cut_group(group: &mut GroupEntry, offsets: &HashMap<TopicPartition, RestoredO
         let modern = Arc::make_mut(modern);
         modern.members.clear();
         modern.record.epoch += 1;
+        modern.record.state_timestamp = now_ms;
     }
     for of_group in std::iter::once(&mut group.offsets).chain(group.pending.values_mut()) {
         let stored: Vec<_> =
@@ -427,6 +435,40 @@ fn cut_group(group: &mut GroupEntry, offsets: &HashMap<TopicPartition, RestoredO
             share.start_offset = restored.end;
             share.counted_offset = share.counted_offset.min(restored.end);
             share.runs.clear();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::image::group_offsets::StoredOffset;
+    use crate::image::modern_group::ModernGroup;
+    use crate::image::offset_expiration::OffsetExpiration;
+
+    #[test]
+    fn offsets_of_a_running_group_get_their_whole_retention_after_a_restore() {
+        let classic = GroupRecord { members: vec![Default::default()], ..GroupRecord::default() };
+        let modern = ModernGroup { members: [Default::default()].into(), ..ModernGroup::default() };
+        for mut group in [
+            GroupEntry { record: Some(Arc::new(classic)), ..GroupEntry::default() },
+            GroupEntry { modern: Some(Arc::new(modern)), ..GroupEntry::default() },
+        ] {
+            group.offsets.set(
+                Uuid([1; 16]),
+                StoredOffset {
+                    partition: 0,
+                    leader_epoch: 0,
+                    offset: 5,
+                    commit_timestamp: 0,
+                    extras: None,
+                },
+            );
+            cut_group(&mut group, &HashMap::new(), 1_000);
+            let topology = &Topology::default();
+            let expires =
+                |now| OffsetExpiration { topology, now, retention_ms: 100 }.is_due(&group);
+            assert_eq!([1_099, 1_100].map(expires), [false, true]);
         }
     }
 }
