@@ -48,9 +48,10 @@ use self::metrics::{
     JournalMetrics, LinkMetrics, OfflinePartitionMetrics, ProcessMetrics, TierMemoryReport,
 };
 pub use self::start_error::StartError;
+use futures::future::OptionFuture;
 use strandline_backup::{
-    BucketWatch, Drills, FollowedManifests, LineageCheck, RestorePoints, StoredTopics, TierMove,
-    UNFINISHED, check_directory,
+    BucketWatch, Drills, FollowedManifests, LastBackup, LineageCheck, RestorePoints, StoredTopics,
+    TierMove, UNFINISHED, check_directory,
 };
 use strandline_link::Links;
 use strandline_metrics::Metrics;
@@ -317,12 +318,15 @@ impl Node {
         self.readiness.is_ready()
     }
 
-    /// Stops the node: refuses new clients, completes running requests, and seals the journal, so that the
-    /// next start is quick. Acknowledged data is durable already.
+    /// Stops the node: refuses new clients, completes running requests, updates the backup, and seals the
+    /// journal, so that the next start is quick. Acknowledged data is durable already.
     pub async fn shutdown(self) {
         self.readiness.set(false);
+        let points = self.services.restore_points.get();
+        let mut backup = OptionFuture::from(points.map(|points| LastBackup::begin(points))).await;
         if let Some(replication) = &self.replication {
             replication.prepare_controlled_shutdown().await;
+            backup.iter_mut().for_each(LastBackup::note_ends);
         }
         self.broker.metadata.controlled_shutdown().await;
         self.broker.stopping.cancel();
@@ -334,6 +338,7 @@ impl Node {
         if tokio::time::timeout(TASKS_STOP_TIMEOUT, self.connections.wait()).await.is_err() {
             tracing::warn!("some connections did not close in time");
         }
+        OptionFuture::from(backup.map(LastBackup::finish)).await;
         self.stop_tier.send_replace(true);
         self.stop_background.cancel();
         self.background.close();

@@ -70,6 +70,9 @@ pub enum RestorePointError {
         /// The reason that it gave.
         reason: String,
     },
+    /// Only a complete point was wanted.
+    #[error("some partitions have no leader, or could not be uploaded")]
+    Incomplete,
     /// The metadata has no snapshot.
     #[error("the metadata cannot be read: {0}")]
     Metadata(#[from] io::Error),

@@ -49,6 +49,9 @@ const SCHEMA_POLL_INTERVAL: Duration = Duration::from_secs(5);
 pub enum Effort {
     /// The next point follows soon, and nobody is told that this one is complete.
     Routine,
+    /// The broker is stopping. It makes one attempt, and writes only a complete point, because none
+    /// may follow to replace it.
+    Last,
     /// Waits some seconds for elections.
     Complete,
     /// Waits as well, and checks the objects of the manifests too.
@@ -161,7 +164,7 @@ impl RestorePoints {
     }
 
     /// Creates a point now. It is written even if some partitions are incomplete, because it still
-    /// has the newest state of all others.
+    /// has the newest state of all others; the exception is [`Effort::Last`].
     ///
     /// # Errors
     /// See [`RestorePointError`]. Earlier points are kept.
@@ -202,6 +205,9 @@ impl RestorePoints {
                 is_checked = true;
                 request.lost.clear();
                 continue;
+            }
+            if !is_complete && effort == Effort::Last {
+                return Err(RestorePointError::Incomplete);
             }
             if is_complete || retries == 0 {
                 break (bytes, snapshot, objects);

@@ -1,6 +1,7 @@
 //! Uploads the newest records of the partitions that this broker leads. Segments follow hours
 //! later.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,6 +42,15 @@ struct Pending {
     ranges: Vec<TailRange>,
     /// The store whose tails it continues.
     store_id: Uuid,
+}
+
+/// The committed records of a partition that the store lacks, as its leader saw them.
+#[derive(Debug)]
+pub(crate) struct Unstored {
+    partition: Arc<Partition>,
+    leader_epoch: i32,
+    /// Empty if the partition is not tiered.
+    offsets: Range<i64>,
 }
 
 /// Batches that were read from a log.
@@ -107,47 +117,81 @@ impl TailUploads {
     pub(crate) async fn upload(&self) -> Result<Vec<StoredEnd>, TierError> {
         let _one = self.uploading.lock().await;
         let began = self.clock.unix_millis();
-        let mut pending = Pending {
-            object: TailObject::default(),
-            ranges: Vec::new(),
-            store_id: self.metadata.topology().tier_store_id,
-        };
-        let mut ends = Vec::new();
+        let (mut pending, mut ends) = (self.pending(), Vec::new());
         for partition in self.host.led_partitions() {
-            ends.extend(self.add(&partition, &mut pending).await?);
+            if let Some((unstored, end)) = self.inspect(partition) {
+                // The next upload continues after a failed read, and a restore point notices the gap.
+                self.add(&unstored, &mut pending).await?;
+                ends.push(end);
+            }
         }
-        if !pending.object.is_empty() {
-            self.put(&mut pending).await?;
-        }
+        self.put(&mut pending).await?;
         self.host.tails_stored(began);
         Ok(ends)
     }
 
-    /// Adds the records of a partition that the store lacks. `None` if the broker no longer leads
-    /// it.
-    async fn add(
-        &self,
-        partition: &Arc<Partition>,
-        pending: &mut Pending,
-    ) -> Result<Option<StoredEnd>, TierError> {
-        let Some(leader_epoch) = partition.leader_epoch() else {
-            return Ok(None);
-        };
+    /// What the store lacks of the partitions that this broker leads.
+    pub(crate) fn unstored(&self) -> Vec<Unstored> {
+        let led = self.host.led_partitions().into_iter().filter_map(|led| self.inspect(led));
+        led.map(|(unstored, _)| unstored).filter(|unstored| !unstored.offsets.is_empty()).collect()
+    }
+
+    /// Uploads these records, even if other brokers lead by now. Returns whether all could be read.
+    pub(crate) async fn upload_unstored(&self, mut all: Vec<Unstored>) -> Result<bool, TierError> {
+        // Time may run out. A long range is mostly a new leader's copy of earlier tails.
+        all.sort_by_key(|unstored| unstored.offsets.end - unstored.offsets.start);
+        let _one = self.uploading.lock().await;
+        let (mut pending, mut is_complete) = (self.pending(), true);
+        for mut unstored in all {
+            let tp = unstored.partition.topic_partition();
+            // Meanwhile the topic may have been deleted, or its records uploaded in a segment.
+            if self.metadata.topology().topic(&tp.topic_id).is_some() {
+                let state = self.metadata.tables().partition_state(&tp);
+                let start = state.log_start_offset.max(state.tiered_end_offset);
+                unstored.offsets.start = unstored.offsets.start.max(start);
+                is_complete &= self.add(&unstored, &mut pending).await?;
+            }
+        }
+        self.put(&mut pending).await?;
+        Ok(is_complete)
+    }
+
+    fn pending(&self) -> Pending {
+        let store_id = self.metadata.topology().tier_store_id;
+        Pending { object: TailObject::default(), ranges: Vec::new(), store_id }
+    }
+
+    /// `None` if the broker no longer leads the partition.
+    fn inspect(&self, partition: Arc<Partition>) -> Option<(Unstored, StoredEnd)> {
+        let leader_epoch = partition.leader_epoch()?;
         // Until then, acknowledged records may be above the high watermark.
         let is_settled = partition.high_watermark_reached_epoch_start();
         let (tp, end_offset) = (partition.topic_partition(), partition.high_watermark());
-        let mut next = self.host.next_unstored(partition);
+        let next = self.host.next_unstored(&partition);
         if partition.leader_epoch() != Some(leader_epoch) {
-            return Ok(None);
+            return None;
         }
         let is_tiered = next.is_some();
-        while let Some(start_offset) = next.filter(|next| *next < end_offset) {
+        let problem = match is_settled || !is_tiered {
+            true => "",
+            false => "its new leader does not know yet which records are committed",
+        };
+        let offsets = next.unwrap_or(end_offset)..end_offset;
+        let unstored = Unstored { partition, leader_epoch, offsets };
+        let (topic_id, partition, problem) = (tp.topic_id, tp.partition, problem.into());
+        Some((unstored, StoredEnd { topic_id, partition, end_offset, is_tiered, problem }))
+    }
+
+    /// Adds records to the next object. Returns false if the log has changed, or is damaged here.
+    async fn add(&self, unstored: &Unstored, pending: &mut Pending) -> Result<bool, TierError> {
+        let (partition, leader_epoch) = (&unstored.partition, unstored.leader_epoch);
+        let Range { start: mut start_offset, end: end_offset } = unstored.offsets;
+        let tp = partition.topic_partition();
+        while start_offset < end_offset {
             let room = OBJECT_BYTES.saturating_sub(pending.object.bytes());
             let piece = match read(Arc::clone(partition), start_offset, end_offset, room).await {
                 Ok(piece) if piece.end_offset > start_offset => piece,
-                // The log has changed, or is damaged here. The next upload starts from what it
-                // contains then, and a restore point notices the gap.
-                _ => break,
+                _ => return Ok(false),
             };
             let range = TailRange {
                 topic_id: tp.topic_id,
@@ -160,20 +204,18 @@ impl TailUploads {
             };
             pending.object.push(range.clone(), piece.batches);
             pending.ranges.push(range);
-            next = Some(piece.end_offset);
+            start_offset = piece.end_offset;
             if pending.object.bytes() >= OBJECT_BYTES {
                 self.put(pending).await?;
             }
         }
-        let problem = match is_settled || !is_tiered {
-            true => "",
-            false => "its new leader does not know yet which records are committed",
-        };
-        let (topic_id, partition, problem) = (tp.topic_id, tp.partition, problem.into());
-        Ok(Some(StoredEnd { topic_id, partition, end_offset, is_tiered, problem }))
+        Ok(true)
     }
 
     async fn put(&self, pending: &mut Pending) -> Result<(), TierError> {
+        if pending.object.is_empty() {
+            return Ok(());
+        }
         self.tier.claim().await?;
         self.tier.confirm().await?;
         let (backup, now) = (self.tier.backup(), self.clock.unix_millis());

@@ -36,7 +36,7 @@ use super::serve::{self, ServeOptions, serve};
 const CLUSTER_PORTS: u16 = 100;
 
 /// How long brokers get to stop.
-const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time between two checks for brokers that have exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

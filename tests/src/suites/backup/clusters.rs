@@ -176,6 +176,29 @@ pub(super) fn locked_out(site: &mut Site) -> Result<()> {
     orders.expect(&site.start_restored(None)?, &records)
 }
 
+/// All brokers stop at once while a producer writes, an hour before their next tails.
+pub(super) fn stopped(site: &mut Site) -> Result<()> {
+    site.set("tier.tail.interval", "3600000");
+    let nodes = found(site)?;
+    let orders = Topic::create(&nodes[0], "orders", &[])?;
+    orders.wait_for_replicas(&nodes)?;
+    nodes[0].snapshot()?;
+    let mut wire = Wire::connect(&nodes.iter().map(Node::bootstrap).collect::<Vec<_>>().join(","))?;
+    let mut produce = || wire.produce_anywhere(orders.0, 0, &topic::batch("order")?);
+    let mut last = eventually(&mut produce)?;
+    std::thread::scope(|scope| {
+        let stops: Vec<_> = nodes.into_iter().map(|node| scope.spawn(|| node.stop())).collect();
+        while let Ok(offset) = produce() {
+            last = offset;
+        }
+        stops.into_iter().try_for_each(|stop| stop.join().expect("a stop does not panic"))
+    })?;
+    let restored = site.start_restored(None)?;
+    let count = i64::try_from(eventually(|| orders.read(&restored))?.len())?;
+    ensure!(count > last, "{count} records are restored, but offset {last} was acknowledged");
+    Ok(())
+}
+
 /// A link creates its topic while the first broker is still alone.
 pub(super) fn linked_early(site: &mut Site) -> Result<()> {
     let mut nodes = vec![start_first(site)?];

@@ -114,6 +114,13 @@ impl Node {
         self.process.take().context("the broker is down")?.kill()
     }
 
+    /// Stops the broker cleanly.
+    pub(super) fn stop(mut self) -> Result<()> {
+        let status = self.process.take().context("the broker is down")?.stop(TIMEOUT)?;
+        ensure!(status.success(), "the broker stopped with {status}");
+        Ok(())
+    }
+
     /// Kills the broker, and deletes its data.
     pub(super) fn destroy(mut self) -> Result<()> {
         self.kill()?;

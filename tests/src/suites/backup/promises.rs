@@ -66,6 +66,17 @@ pub(super) fn retention(site: &mut Site) -> Result<()> {
     wait_until_empty(ledger)
 }
 
+/// A topic is created after the last routine point.
+pub(super) fn stopped(site: &mut Site) -> Result<()> {
+    site.set("tier.tail.interval", "3600000");
+    let mut node = site.node()?;
+    site.start_until_point(&mut node)?;
+    let orders = Topic::create(&node, "orders", &[])?;
+    let records = orders.write(&node, "order")?;
+    node.stop()?;
+    orders.expect(&site.start_restored(None)?, &records)
+}
+
 /// A broker starts from an older disk, and the comparison with the store takes several seconds.
 pub(super) fn slow_store(site: &mut Site) -> Result<()> {
     let minio = Minio::start(&site.dir.join("minio"))?;
