@@ -12,7 +12,7 @@ use super::dev_cluster::settings_of_nodes;
 use super::output::{confirm, note};
 
 /// Every file in the data directory of a broker. `*` stands for any part of a name.
-const FILES: [&str; 25] = [
+const FILES: [&str; 26] = [
     "founding",
     "journal/journal.lock",
     "journal/journal-*.log",
@@ -35,6 +35,7 @@ const FILES: [&str; 25] = [
     "tier/*/*/*/manifest/*.page",
     "tier/*/*/*/trash/*.trash",
     "tier/*/backup/*/*.tail",
+    "tier/*/backup/*/tails/*.tail",
     "tier/*/backup/*/*.point",
     "stored-topics/journal/journal.lock",
     "stored-topics/journal/journal-*",
