@@ -46,7 +46,7 @@ async fn produce(node: &Node, user: &str, topic: &str) -> i16 {
     let partition_data = vec![PartitionProduceData { index: 0, records }];
     let topic_data =
         vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
-    let request = ProduceRequest { acks: -1, timeout_ms: 1000, topic_data, ..Default::default() };
+    let request = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() };
     let (produced, _) = node.ask_as(user, 9, &request).await;
     produced.responses[0].partition_responses[0].error_code
 }

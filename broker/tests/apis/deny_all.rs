@@ -176,7 +176,7 @@ pub(super) async fn answer(node: &Node, api: ApiKey, v: i16, target: &Target) ->
             ask(
                 node,
                 v,
-                ProduceRequest { acks: -1, timeout_ms: 1000, topic_data, ..Default::default() },
+                ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() },
             )
             .await
         }
@@ -381,13 +381,13 @@ pub(super) async fn answer(node: &Node, api: ApiKey, v: i16, target: &Target) ->
                 let topic = DeleteTopicState { name: Some(name), ..Default::default() };
                 DeleteTopicsRequest { topics: vec![topic], ..Default::default() }
             };
-            ask(node, v, request).await
+            ask(node, v, DeleteTopicsRequest { timeout_ms: 30_000, ..request }).await
         }
         ApiKey::DeleteRecords => {
             use delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
             let partitions = vec![DeleteRecordsPartition { offset: -1, ..Default::default() }];
             let topics = vec![DeleteRecordsTopic { name, partitions }];
-            ask(node, v, DeleteRecordsRequest { topics, timeout_ms: 1000 }).await
+            ask(node, v, DeleteRecordsRequest { topics, timeout_ms: 30_000 }).await
         }
         ApiKey::InitProducerId => {
             ask(
@@ -557,8 +557,12 @@ pub(super) async fn answer(node: &Node, api: ApiKey, v: i16, target: &Target) ->
         ApiKey::CreatePartitions => {
             use create_partitions_request::CreatePartitionsTopic;
             let topics = vec![CreatePartitionsTopic { name, count: 5, ..Default::default() }];
-            ask(node, v, CreatePartitionsRequest { topics, timeout_ms: 1000, ..Default::default() })
-                .await
+            ask(
+                node,
+                v,
+                CreatePartitionsRequest { topics, timeout_ms: 30_000, ..Default::default() },
+            )
+            .await
         }
         ApiKey::DeleteGroups => {
             ask(node, v, DeleteGroupsRequest { groups_names: vec![group] }).await

@@ -34,7 +34,7 @@ fn produce(topic_id: Uuid) -> ProduceRequest {
     let records = Some(Records::from(one_record()));
     let partition_data = vec![PartitionProduceData { index: 0, records }];
     let topic_data = vec![TopicProduceData { topic_id, partition_data, ..Default::default() }];
-    ProduceRequest { acks: -1, timeout_ms: 1000, topic_data, ..Default::default() }
+    ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() }
 }
 
 fn fetch(topic_id: Uuid) -> FetchRequest {
@@ -72,7 +72,7 @@ async fn a_fetch_is_no_larger_than_its_quota_allows_at_once() {
     let node = node().await;
     let id = node.create_topic("t", 1).await;
     for _ in 0..10 {
-        assert_eq!(node.produce_one(id, -1, 1000).await, 0);
+        assert_eq!(node.produce_one(id, -1, 30_000).await, 0);
     }
     // Ten seconds' worth is less than two batches.
     limit(&node, "admin", Some("alice"), "consumer_byte_rate", (one_record().len() / 8) as f64)

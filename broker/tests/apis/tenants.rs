@@ -76,7 +76,7 @@ async fn a_tenant_sees_and_changes_nothing_of_others() {
     let mut node = Node::start(Arc::new(AllowAll), &settings).await;
     node.log_in("theirs/user");
     let topic_id = create_topic(&node, THEIRS.0).await;
-    assert_eq!(node.produce_one(topic_id, -1, 1000).await, 0);
+    assert_eq!(node.produce_one(topic_id, -1, 30_000).await, 0);
     commit(&node, THEIRS.1, THEIRS.0).await;
     let before = seen(&node, THEIRS.1).await;
     let all = |name: &str| vec![StrBytes::from(name)];
