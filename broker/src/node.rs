@@ -453,8 +453,9 @@ impl Parts {
         let joined = join.subscribe();
         if let Some(store) = store {
             let (settings, metadata) = (&self.settings, &self.admin_metadata);
-            let reconciler =
+            let mut reconciler =
                 DiscoveryReconciler::new(store, Arc::clone(settings), Arc::clone(metadata))?;
+            reconciler.inventory = Arc::clone(&self.inventory);
             let reconciler = reconciler.run(join, readiness.clone());
             tokio::spawn(stop.clone().run_until_cancelled_owned(reconciler));
         }

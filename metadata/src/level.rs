@@ -9,7 +9,7 @@ use crate::resource_type;
 pub const MIN: i32 = 1;
 
 /// The highest level that this build reads, and writes once it is finalized.
-pub const MAX: i32 = FOURTH;
+pub const MAX: i32 = FIFTH;
 
 /// Since this level partitions change their replicas, and their leaders on request; compacted
 /// topics are in the object store; and there are share groups, ACLs, quotas and users.
@@ -23,6 +23,10 @@ const THIRD: i32 = 3;
 /// tenants have plans and can be erased, brokers have slots, and there are a schema registry and
 /// Iceberg tables.
 pub const FOURTH: i32 = 4;
+
+/// Since this level partitions have eligible leader replicas and are recovered from their best copy,
+/// deleted topics keep the states of their tables, and links remember the topics that have left them.
+pub const FIFTH: i32 = 5;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +49,8 @@ pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
         // An older broker would accept every record, or delete records that a table has not read.
         _ if sets_config(command, validates) || sets_config(command, makes_table) => FOURTH,
+        Command::AlterPartition(c) if c.min_isr > 0 => FIFTH,
+        Command::RecoverPartition(_) => FIFTH,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)

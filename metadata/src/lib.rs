@@ -51,6 +51,7 @@ pub use command::{Command, DecodeError};
 pub use deletion_clock::{ClockProblem, describe_clock_difference};
 pub use error::{MetadataError, ProposeError};
 pub use fatal::EXIT_STATUS;
+pub use image::link_state::LINK_DELETED_PREFIX;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
 pub use image::schemas::{
     DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, split_subject, topic_of_subject,

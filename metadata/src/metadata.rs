@@ -429,7 +429,7 @@ impl Metadata {
             return;
         }
         let (broker_id, incarnation) = (self.inner.options.broker_id, self.incarnation());
-        let fence = self.propose(FenceBroker { broker_id, incarnation });
+        let fence = self.propose(FenceBroker { broker_id, incarnation, lost: Vec::new() });
         if !matches!(tokio::time::timeout(REQUEST_TIMEOUT, fence).await, Ok(Ok(_))) {
             tracing::warn!("no other broker took over before this one stopped");
         }

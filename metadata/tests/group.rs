@@ -16,8 +16,8 @@ use strandline_metadata::records::{
     AllocateProducerIds, CommitOffsets, OffsetCommit, OffsetCommitTopic,
 };
 use strandline_metadata::{
-    ClusterOptions, Metadata, MetadataError, MetadataOptions, ProposeError, RaftTimers,
-    Registration, Reply,
+    AvailableSpace, ClusterOptions, Metadata, MetadataError, MetadataOptions, ProposeError,
+    RaftTimers, Registration, Reply,
 };
 use strandline_protocol::Uuid;
 use strandline_seeds::{first_seed, only_seed, seed_count};
@@ -82,6 +82,19 @@ async fn start_with(
     timers: RaftTimers,
     session_timeout: Duration,
 ) -> Result<Metadata, MetadataError> {
+    start_on(network, dir, node, incarnation, timers, session_timeout, AvailableSpace::default())
+        .await
+}
+
+async fn start_on(
+    network: &MemoryNetwork,
+    dir: &Path,
+    node: u64,
+    incarnation: Uuid,
+    timers: RaftTimers,
+    session_timeout: Duration,
+    available: AvailableSpace,
+) -> Result<Metadata, MetadataError> {
     let link: Arc<dyn Link> = Arc::new(network.link(node, incarnation));
     let cluster = ClusterOptions {
         link,
@@ -102,6 +115,7 @@ async fn start_with(
     let options = MetadataOptions {
         cluster: Some(cluster),
         snapshot_log_bytes: 8 << 10,
+        available,
         propose_timeout: session_timeout.max(ms(500)),
         ..MetadataOptions::new(directory, broker_id, incarnation)
     };
@@ -384,6 +398,68 @@ async fn a_leader_is_elected_and_writes_however_late_answers_come() {
     }
 }
 
+async fn until(what: &str, is: impl Fn() -> bool) {
+    let waiting = async {
+        while !is() {
+            tokio::time::sleep(ms(1)).await;
+        }
+    };
+    tokio::time::timeout(SETTLE_TIMEOUT, waiting).await.expect(what);
+}
+
+/// Node 2 campaigns far more often than node 3, which alone has the entries to win.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_node_that_can_win_overtakes_the_term_of_an_eager_one() {
+    let (dir, network) = (tempfile::tempdir().unwrap(), MemoryNetwork::new(1, Duration::ZERO));
+    let start = |node, incarnation, election| {
+        let timers = RaftTimers { heartbeat: ms(2), election, spread: ms(3) };
+        start_with(&network, dir.path(), node, uuid(incarnation), timers, SETTLE_TIMEOUT)
+    };
+    let mut nodes = Vec::new();
+    for node in NODES {
+        nodes.push(start(node, node, ms(1_500)).await.unwrap());
+    }
+    until("three nodes vote", || nodes.iter().all(sees_three_voters)).await;
+    network.isolate(2);
+    nodes[1].kill().await;
+    nodes[2].propose(create_topic("t", 100, 1)).await.unwrap();
+    nodes[0].kill().await;
+    network.heal();
+    network.isolate(1);
+    let eager = tokio::time::timeout(SETTLE_TIMEOUT, start(2, 4, ms(3))).await;
+    let eager = eager.expect("node 3 is elected").unwrap();
+    assert!(eager.topology().topic(&uuid(100)).is_some());
+    for metadata in [&eager, &nodes[2]] {
+        metadata.kill().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_controller_with_a_full_disk_gives_way_until_it_has_space() {
+    let (dir, network) = (tempfile::tempdir().unwrap(), MemoryNetwork::new(1, Duration::ZERO));
+    let (free, mut nodes) = (NODES.map(|_| Arc::new(AtomicU64::new(1 << 40))), Vec::new());
+    for (node, free) in NODES.into_iter().zip(free.clone()) {
+        let timers = RaftTimers { heartbeat: ms(20), election: ms(150), spread: ms(20) };
+        let space = AvailableSpace::new(move |_| Ok(free.load(Ordering::Relaxed)));
+        let started =
+            start_on(&network, dir.path(), node, uuid(node), timers, SETTLE_TIMEOUT, space);
+        nodes.push(started.await.unwrap());
+    }
+    until("three nodes vote", || nodes.iter().all(sees_three_voters)).await;
+    let controller = nodes.iter().position(|it| it.controller_id() == it.broker_id()).unwrap_or(0);
+    let (full, other) = (&nodes[controller], &nodes[(controller + 1) % NODES.len()]);
+    free[controller].store(0, Ordering::Relaxed);
+    until("the others take over", || !other.topology().is_live(full.broker_id(), None)).await;
+    other.propose(create_topic("t", 100, 1)).await.unwrap();
+    until("it sends its clients away", || *full.refuses_clients().borrow()).await;
+    free[controller].store(1 << 40, Ordering::Relaxed);
+    until("it is back", || nodes.iter().all(sees_three_voters)).await;
+    until("it has caught up", || full.topology().topic(&uuid(100)).is_some()).await;
+    for metadata in nodes {
+        metadata.shutdown().await;
+    }
+}
+
 /// I13: nobody answers for a group after another broker may have taken over.
 #[tokio::test]
 async fn a_broker_that_is_cut_off_knows_it_before_others_take_over() {
@@ -402,26 +478,23 @@ async fn cut_off(cut: fn(&MemoryNetwork, u64)) {
     for node in NODES {
         nodes.push(start(&network, dir.path(), node, uuid(node)).await.unwrap());
     }
-    let until = async |is: &dyn Fn() -> bool| {
-        while !is() {
-            tokio::time::sleep(ms(1)).await;
-        }
-    };
-    until(&|| nodes.iter().all(Metadata::may_coordinate)).await;
+    until("all coordinate", || nodes.iter().all(Metadata::may_coordinate)).await;
     let leads = |metadata: &Metadata| metadata.controller_id() == 1;
-    until(&|| nodes.iter().all(leads)).await;
-    until(&|| nodes.iter().all(|node| node.topology().live_broker(3).is_some())).await;
+    until("node 1 leads", || nodes.iter().all(leads)).await;
+    until("node 3 is live", || nodes.iter().all(|node| node.topology().live_broker(3).is_some()))
+        .await;
     cut(&network, 3);
-    until(&|| nodes[0].topology().live_broker(3).is_none()).await;
+    until("node 3 is fenced", || nodes[0].topology().live_broker(3).is_none()).await;
     // A coordinator checks in the same order.
     let answers = nodes[2].may_coordinate() && nodes[2].topology().live_broker(3).is_some();
     assert!(!answers, "it would still answer for groups");
-    until(&|| nodes[0].may_coordinate() && nodes[1].may_coordinate()).await;
+    until("the others coordinate", || nodes[0].may_coordinate() && nodes[1].may_coordinate()).await;
     assert!(nodes[0].topology().shards.iter().all(|shard| shard.broker_id != 3));
     // It comes back by itself, and under the same incarnation.
     network.heal();
-    until(&|| nodes.iter().all(|node| node.topology().live_broker(3).is_some())).await;
-    until(&|| nodes[2].may_coordinate()).await;
+    until("node 3 is back", || nodes.iter().all(|node| node.topology().live_broker(3).is_some()))
+        .await;
+    until("node 3 coordinates", || nodes[2].may_coordinate()).await;
     for metadata in nodes {
         metadata.shutdown().await;
     }

@@ -12,6 +12,7 @@ use strandline_schema::{Part, SchemaId};
 use strandline_settings::own_settings::{
     TABLE_CATALOG_CREDENTIAL, TABLE_CATALOG_OAUTH_SCOPE, TABLE_CATALOG_OAUTH_URL,
     TABLE_CATALOG_TOKEN, TABLE_CATALOG_WAREHOUSE, TABLE_WRITER_RATE, TABLE_WRITER_THREADS,
+    TIER_TRASH_RETENTION,
 };
 use strandline_table_protocol::{
     Answer, Assignment, Call, ExternalCatalog, FoundSchema, Frame, PROTOCOL, Selector, Setup,
@@ -103,6 +104,7 @@ impl Tables {
             threads: settings.get(&TABLE_WRITER_THREADS),
             bytes_per_second: settings.get(&TABLE_WRITER_RATE),
             catalog,
+            trash_retention: settings.get(&TIER_TRASH_RETENTION),
         }
     }
 
@@ -118,7 +120,8 @@ impl Tables {
         };
         let (catalog, catalog_name) =
             (progress.catalog.to_string(), progress.catalog_name.to_string());
-        Ok(Stored { commit: progress.commit, start, catalog, catalog_name })
+        let location = progress.location.to_string();
+        Ok(Stored { commit: progress.commit, start, location, catalog, catalog_name })
     }
 
     async fn schema(&self, topic_id: &str, selector: &Selector) -> Result<FoundSchema> {

@@ -1,11 +1,13 @@
 //! Deletes the files that no writer looks after: those of dropped tables, and of topics that can no
 //! longer be undeleted. The metadata leader does it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::ObjectMeta;
+use strandline_metadata::records::TableStateRecord;
 use strandline_protocol::Uuid;
 use strandline_settings::broker_settings::LOG_RETENTION_CHECK_INTERVAL_MS;
 use strandline_settings::own_settings::TIER_TRASH_RETENTION;
@@ -65,7 +67,13 @@ impl Tables {
     fn is_in_use(&self, topic_id: Uuid) -> bool {
         let metadata = &self.parts.metadata;
         match metadata.topology().topic(&topic_id) {
-            Some(topic) => topic.wants_table() || topic.table.as_ref().is_none_or(|of| of.exists()),
+            Some(topic) => {
+                // A dropped table has the time of the drop as that of its last commit.
+                let is_kept = |table: &Arc<TableStateRecord>| {
+                    table.exists() || !self.has_expired(table.progress.committed_ms)
+                };
+                topic.wants_table() || topic.table.as_ref().is_none_or(is_kept)
+            }
             None => {
                 let deleted = metadata.tables().deleted_topics();
                 deleted.get(&topic_id).is_some_and(|note| !self.has_expired(note.deleted_timestamp))

@@ -59,7 +59,7 @@ impl Tables {
         }
     }
 
-    /// Drops the table of a topic. Its files become leftovers.
+    /// Drops the table of a topic. Its files stay for `tier.trash.retention`.
     ///
     /// # Errors
     /// If the metadata does not accept the change.
@@ -67,11 +67,21 @@ impl Tables {
         let now_ms = self.parts.metadata.cluster_now_ms();
         self.change_state(topic_id, |topology, _, state| {
             let (commit, store_id) = (state.progress.commit, topology.tier_store_id);
+            // A copy of the cluster must not take the original's location for one of its own.
+            let is_own = state.progress.store_id == store_id;
+            let location =
+                if is_own { state.progress.location.clone() } else { Default::default() };
             *state = TableStateRecord {
                 name: state.name.clone(),
                 generation: state.generation + 1,
                 following_since_ms: if state.following_since_ms > 0 { now_ms } else { 0 },
-                progress: TableProgress { commit, store_id, ..Default::default() },
+                progress: TableProgress {
+                    commit,
+                    committed_ms: now_ms,
+                    store_id,
+                    location,
+                    ..Default::default()
+                },
                 ..Default::default()
             };
             Ok(())

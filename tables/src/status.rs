@@ -51,7 +51,8 @@ impl Tables {
             problem: problem.map(|(text, _)| text),
             complete_ms: Some(table.complete_ms).filter(|ms| *ms > 0),
             lag_seconds,
-            committed_ms: Some(progress.committed_ms).filter(|ms| *ms > 0),
+            committed_ms: Some(progress.committed_ms)
+                .filter(|_| !progress.rows.metadata.is_empty()),
             rows: progress.rows.rows,
             bytes: progress.rows.bytes,
             files: progress.rows.files,

@@ -71,8 +71,13 @@ module.exports = {
     const phone = await enter({ viewport: { width: 390, height: 780 } });
     for (const [address, heading] of [["groups", "Lag"], ["group?group=shop", "Lag"], ["topic/records?topic=orders", "Value"]]) {
       await phone.open(`/console/${address}`);
-      const { x, width } = await phone.page.getByRole("columnheader", { name: heading, exact: true }).boundingBox();
-      assert.ok(x + width <= 390, `${heading} of ${address} ends at ${x + width}`);
+      // Found and measured in one step, because a refresh replaces the table.
+      const measured = await phone.page.waitForFunction((name) => {
+        const cell = [...document.querySelectorAll("th")].find((it) => it.innerText.trim() === name);
+        return cell?.getBoundingClientRect().right;
+      }, heading);
+      const end = await measured.jsonValue();
+      assert.ok(end <= 390, `${heading} of ${address} ends at ${end}`);
     }
     await phone.leave();
   },

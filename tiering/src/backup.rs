@@ -365,6 +365,17 @@ pub async fn cluster_of(store: &dyn ObjectStore) -> Result<Uuid, TierError> {
     Ok(read_owner(store).await?.cluster_id)
 }
 
+/// When a broker has last refreshed its claim on a store, by the store's clock; `None` if none has
+/// since the last restore.
+///
+/// # Errors
+/// As [`cluster_of`].
+pub async fn last_seen_ms(store: &dyn ObjectStore) -> Result<Option<i64>, TierError> {
+    let (key, has_writer) = (Keys::owner(), read_owner(store).await?.writer != Uuid::ZERO);
+    let object = store.head(&key).await.map_err(|error| classify("head", &key, error))?;
+    Ok(has_writer.then(|| object.last_modified.timestamp_millis()))
+}
+
 async fn read_owner(store: &dyn ObjectStore) -> Result<OwnerRecord, TierError> {
     let key = Keys::owner();
     format::decode_owner(&key, get_all(store, &key, OWNER_BYTES_MAX).await?)

@@ -65,7 +65,7 @@ mod usage;
 mod waker;
 
 pub use backup::{
-    BackupKind, BackupObject, BackupStore, Catalog, Erasures, TailObject, cluster_of,
+    BackupKind, BackupObject, BackupStore, Catalog, Erasures, TailObject, cluster_of, last_seen_ms,
 };
 pub use budget::{Budget, Reservation};
 pub use collector::{Collector, Garbage, Roots, Span};

@@ -52,11 +52,12 @@ impl Departing<'_> {
     }
 
     /// Removes a lost broker and waits until other brokers have its replicas. Partitions that only
-    /// it has stay assigned to it, which is an error, unless `unclean` discards their records.
+    /// it has stay assigned to it, which is an error, unless `unclean` recovers them from
+    /// their best other copies.
     pub async fn replace(&self, unclean: bool) -> Result<()> {
         let node = self.node;
         if unclean {
-            self.discard_orphans().await?;
+            self.recover_orphans().await?;
         }
         match unregister(self.client, node).await? {
             Unregistered::Removed => {}
@@ -72,8 +73,8 @@ impl Departing<'_> {
                 bail!(Code::Conflict.because(format!(
                     "all other replicas have moved, but only broker {node} has records of {}. \
                      Start it again with its disk so that they can move, then remove it. If the \
-                     disk is lost, discard the records with: strandline cluster replace {node} \
-                     --unclean",
+                     disk is lost, continue with the best other copies: strandline cluster replace \
+                     {node} --unclean",
                     left.orphan_names()
                 )));
             }
@@ -87,7 +88,7 @@ impl Departing<'_> {
         Ok(())
     }
 
-    async fn discard_orphans(&self) -> Result<()> {
+    async fn recover_orphans(&self) -> Result<()> {
         let node = self.node;
         let brokers = self.observer.metadata(Some(&[])).await?.brokers;
         let is_alive = brokers.iter().any(|broker| broker.node_id == node);
@@ -97,14 +98,21 @@ impl Departing<'_> {
         );
         let left = self.left().await?;
         if !left.orphans.is_empty() {
-            let names = left.orphan_names();
-            self.reporter
-                .note(format!("discarding the records of {names} that only broker {node} has"));
-            // A broker that counts as drained would delete these records if it ever returned.
+            // A broker that counts as drained would delete its records if it ever returned.
             set_drain(self.client, node, false).await?;
-            left.discard(self.client).await?;
+            left.recover(self).await?;
         }
-        Ok(())
+        let left = self.left().await?;
+        if left.orphans.is_empty() {
+            return Ok(());
+        }
+        // If it is only eligible, its removal lets the broker that was last in sync be replaced.
+        unregister(self.client, node).await?;
+        self.reporter.update(|operation| operation.stranded_partitions = Some(left.orphans.len()));
+        bail!(Code::Conflict.because(format!(
+            "cannot replace broker {node} while other brokers have better copies of {}",
+            left.orphan_names()
+        )))
     }
 
     async fn left(&self) -> Result<RemainingReplicas> {

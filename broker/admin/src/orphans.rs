@@ -1,26 +1,37 @@
 //! The replicas that remain on a departing broker, and what blocks their move.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use strandline_client::Client;
+use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
 use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use strandline_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use strandline_protocol::messages::elect_leaders_request::TopicPartitions;
 use strandline_protocol::messages::{
-    AlterPartitionReassignmentsRequest, DescribeConfigsRequest, ElectLeadersRequest,
-    ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest,
+    ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
 use strandline_settings::own_settings::BROKER_DRAIN;
 
 use crate::answer::{TIMEOUT_MS, check};
 use crate::configs::BROKER;
+use crate::departure::Departing;
 
 /// Kafka's code for an unclean leader election.
 const UNCLEAN: i8 = 1;
+
+/// Partitions in one request for elections, and how long the broker waits for them.
+const ELECTIONS_AT_ONCE: usize = 256;
+const ELECTION_TIMEOUT_MS: i32 = 25_000;
+
+/// What an unclean election has done if it gives no report.
+const UNCOMPARED: &str = "the first live replica leads it; copies are compared only after \
+                          `strandline cluster upgrade --finalize`";
 
 /// Maximum number of partitions that a message lists by name.
 const NAMED_PARTITIONS_MAX: usize = 10;
@@ -40,7 +51,8 @@ pub(crate) struct RemainingReplicas {
     pub(crate) orphans: Vec<Orphan>,
     /// The highest replication factor among the partitions that wait to be moved.
     factor: usize,
-    /// Brokers that can take replicas.
+    live: Vec<i32>,
+    /// Those of the live brokers that can take replicas.
     targets: Vec<i32>,
     /// Whether messages may name topics.
     names_topics: bool,
@@ -75,8 +87,8 @@ impl RemainingReplicas {
             }
         }
         let live = answer.brokers.iter().map(|broker| broker.node_id);
-        let others: Vec<i32> = live.filter(|id| *id != node).collect();
-        left.targets = targets(client, others).await?;
+        left.live = live.filter(|id| *id != node).collect();
+        left.targets = targets(client, left.live.clone()).await?;
         Ok(left)
     }
 
@@ -105,28 +117,72 @@ impl RemainingReplicas {
         named.join(", ") + &more
     }
 
-    /// Reassigns leaderless partitions to other brokers, discarding the records that only dead
-    /// brokers have.
-    pub(crate) async fn discard(&self, client: &Client) -> Result<()> {
+    /// Gives leaders to the orphans, from the best copies that live brokers and the object store
+    /// have. Those for which a dead broker other than `node` has a better copy are left alone.
+    pub(crate) async fn recover(&self, departing: &Departing<'_>) -> Result<()> {
+        let Departing { node, client, observer, reporter, .. } = *departing;
+        let mut waiting = Vec::new();
         for (number, orphan) in self.orphans.iter().enumerate() {
-            if !orphan.replicas.iter().any(|id| self.targets.contains(id)) {
+            if let Some(holder) = orphan.other_holder(observer, node).await? {
+                reporter.note(format!(
+                    "{} waits for broker {holder}, which has a better copy. Start it, or if its disk \
+                     is lost too, run: strandline cluster replace {holder} --unclean",
+                    self.name(orphan)
+                ));
+                continue;
+            }
+            if !orphan.replicas.iter().any(|id| self.live.contains(id)) {
                 self.reassign(client, number, orphan).await?;
             }
-            let partitions = vec![orphan.partition];
-            let of_topic = TopicPartitions { topic: orphan.topic.clone(), partitions };
+            waiting.push(orphan);
+        }
+        for orphans in waiting.chunks(ELECTIONS_AT_ONCE) {
+            self.elect(departing, orphans).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits as long as it takes the new leaders to download what they lack.
+    async fn elect(&self, departing: &Departing<'_>, orphans: &[&Orphan]) -> Result<()> {
+        let mut waiting = orphans.to_vec();
+        while !waiting.is_empty() {
+            let mut topics = BTreeMap::<_, Vec<_>>::new();
+            waiting
+                .iter()
+                .for_each(|it| topics.entry(it.topic.clone()).or_default().push(it.partition));
+            let topics =
+                topics.into_iter().map(|(topic, partitions)| TopicPartitions { topic, partitions });
             let request = ElectLeadersRequest {
                 election_type: UNCLEAN,
-                topic_partitions: Some(vec![of_topic]),
-                timeout_ms: TIMEOUT_MS,
+                topic_partitions: Some(topics.collect()),
+                timeout_ms: ELECTION_TIMEOUT_MS,
             };
-            let answer = client.request(&request).await?;
-            check(answer.error_code, None, "cannot elect a leader")?;
-            let results = answer.replica_election_results.iter();
-            for result in results.flat_map(|topic| &topic.partition_result) {
-                check(result.error_code, result.error_message.as_deref(), &orphan.to_string())?;
+            let answer = departing.client.request(&request).await?;
+            check(answer.error_code, None, "cannot elect leaders")?;
+            for orphan in std::mem::take(&mut waiting) {
+                let topics =
+                    answer.replica_election_results.iter().filter(|it| it.topic == orphan.topic);
+                let mut results = topics.flat_map(|topic| &topic.partition_result);
+                let result = results.find(|result| result.partition_id == orphan.partition);
+                let (name, result) =
+                    (self.name(orphan), result.context("the answer lacks a partition")?);
+                match (ErrorCode::from_code(result.error_code), result.error_message.as_deref()) {
+                    (ErrorCode::RequestTimedOut, _) => waiting.push(orphan),
+                    (ErrorCode::ElectionNotNeeded, _) => departing.reporter.note(format!(
+                        "{name} has a leader by now; the brokers' logs say whether it has lost records"
+                    )),
+                    (ErrorCode::None, report) => {
+                        departing.reporter.note(format!("{name}: {}", report.unwrap_or(UNCOMPARED)));
+                    }
+                    (_, reason) => check(result.error_code, reason, &format!("cannot recover {name}"))?,
+                }
             }
         }
         Ok(())
+    }
+
+    fn name(&self, orphan: &Orphan) -> String {
+        if self.names_topics { orphan.to_string() } else { "a partition".to_owned() }
     }
 
     async fn reassign(&self, client: &Client, number: usize, orphan: &Orphan) -> Result<()> {
@@ -151,6 +207,29 @@ impl RemainingReplicas {
             let message = partition.error_message.as_deref();
             check(partition.error_code, message, &orphan.to_string())
         })
+    }
+}
+
+impl Orphan {
+    /// A broker other than `node` that has all committed records, or that a recovery waits for.
+    async fn other_holder(&self, client: &Client, node: i32) -> Result<Option<i32>> {
+        let request = DescribeTopicPartitionsRequest {
+            topics: vec![TopicRequest { name: self.topic.clone() }],
+            response_partition_limit: 1,
+            cursor: Some(Cursor {
+                topic_name: self.topic.clone(),
+                partition_index: self.partition,
+            }),
+        };
+        let answer = client.request(&request).await?;
+        let found = answer.topics.iter().flat_map(|topic| &topic.partitions).next();
+        let Some(found) = found.filter(|found| found.leader_id < 0) else {
+            return Ok(None);
+        };
+        let awaited = found.last_known_elr.as_deref().filter(|ids| !ids.contains(&node));
+        let others = found.eligible_leader_replicas.as_deref().into_iter().chain(awaited).flatten();
+        let mut holders = found.isr_nodes.iter().chain(others).copied();
+        Ok(holders.find(|id| *id != node && found.offline_replicas.contains(id)))
     }
 }
 

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use crate::comparison::{Compared, Comparison};
 use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, Scratch, WantedLog, blocking};
-use crate::point_reader::{Point, partition_name, partitions, point_date, topic_name};
+use crate::point_reader::{Point, UNCERTAIN, partition_name, partitions, point_date, topic_name};
 use crate::records::Sample;
 use crate::restore_points::RestorePoints;
 use crate::transactions::RestoredTransactions;
@@ -183,6 +183,12 @@ impl Drills {
         report.time = point_date(point.object.created_ms).to_string();
         (report.topics, report.partitions) = (topology.topic_count(), topology.partition_count());
         report.changed_since = changed_topics(topology, &running);
+        report.problems.extend(point.uncertain().map(|tp| {
+            format!(
+                "{}: {UNCERTAIN}, so its newest records may be missing",
+                partition_name(topology, &tp)
+            )
+        }));
         let day = usize::try_from(self.clock.unix_millis() / 86_400_000).unwrap_or(0);
         let (all, mut compared) = (report.partitions.max(1), Compared::default());
         for (number, tp) in partitions(topology).enumerate() {

@@ -31,6 +31,9 @@ pub enum RestoreError {
     /// Another restore is writing to the data directory.
     #[error("another restore into `{}` is running", .0.display())]
     Running(PathBuf),
+    /// The partition that was being recovered has got a leader.
+    #[error("the partition has a leader by now")]
+    Superseded,
     /// The metadata rejected a change.
     #[error("the metadata change was rejected: {0}")]
     Refused(#[from] ProposeError),

@@ -7,6 +7,7 @@
 //!                  what no point or manifest needs ──Collection──> deleted
 //!                  records of erased topics ──StoreEraser──> gone, with their old versions
 //! empty machine:   restore point + segments + tails ──restore──> data directory of a broker
+//! lost replicas:   the best remaining log + tails ──PartitionRecovery──> a new leader
 //! another machine: the same, continuously ──ReadOnlyReplica──> logs that consumers read
 //! ```
 //!
@@ -35,6 +36,7 @@ mod point_objects;
 mod point_reader;
 mod read_only;
 mod records;
+mod recovery;
 mod restore;
 mod restore_points;
 mod retention;
@@ -60,6 +62,7 @@ pub use last_backup::LastBackup;
 pub use lineage::LineageCheck;
 pub use point_reader::{date, point_date};
 pub use read_only::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory};
+pub use recovery::{PartitionRecovery, RecoveryOptions};
 pub use restore::{Progress, Restore, Restored, RestoredTopic, SUPERSEDED, UNFINISHED};
 pub use restore_points::{Effort, RestorePoints, Taken};
 pub use retention::{FormerSetting, Retention};

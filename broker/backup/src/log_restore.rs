@@ -20,7 +20,7 @@ use crate::error::{RestoreError, is_damage};
 use crate::log_source::LogSource;
 use crate::point_reader::{Manifests, Point};
 use crate::tail_index::TailIndex;
-use crate::transactions::RestoredTransactions;
+use crate::transactions::{RestoredTransactions, place};
 
 /// Restores the logs of all partitions.
 pub(crate) struct LogRestore {
@@ -178,12 +178,7 @@ impl LogRestore {
             && source.read(known_end).await?.is_none();
         let (start, checkpoint) = match &first {
             _ if tiered_end >= log_start && known > 0 => (log_start, self.checkpoint(tp).await?),
-            // The log may start within a batch.
-            Some(batches) => {
-                let base = batch_headers(batches).find(|(_, batch)| batch.end_offset() > known);
-                let offset = base.map_or(known, |(_, batch)| batch.base_offset.min(known));
-                (log_start, Checkpoint { offset, ..Checkpoint::default() })
-            }
+            Some(batches) => (log_start, before_batch(batches, known)),
             None => {
                 let offset = if is_lost { known_end } else { known };
                 let start = if is_lost { known_end } else { log_start };
@@ -223,7 +218,7 @@ impl LogRestore {
 
     /// If the last object of the manifest is unreadable, the producer state is unknown, and the
     /// first batch of each producer is accepted as it is.
-    async fn checkpoint(&self, tp: TopicPartition) -> Result<Checkpoint, RestoreError> {
+    pub(crate) async fn checkpoint(&self, tp: TopicPartition) -> Result<Checkpoint, RestoreError> {
         let offset = self.tables.partition_state(&tp).tiered_end_offset;
         let found = self.readable(self.tier.checkpoint(tp).await)?;
         Ok(found.unwrap_or_else(|| Checkpoint { offset, ..Checkpoint::default() }))
@@ -254,8 +249,15 @@ impl LogRestore {
     }
 }
 
+/// Where a log begins that starts at `offset` of `batches`, which may be within one of them.
+pub(crate) fn before_batch(batches: &Bytes, offset: i64) -> Checkpoint {
+    let base = batch_headers(batches).find(|(_, batch)| batch.end_offset() > offset);
+    let offset = base.map_or(offset, |(_, batch)| batch.base_offset.min(offset));
+    Checkpoint { offset, ..Checkpoint::default() }
+}
+
 /// Appends the batches that continue the log, up to `limit`.
-fn append(
+pub(crate) fn append(
     log: &PartitionLog,
     batches: &Bytes,
     limit: i64,
@@ -267,14 +269,16 @@ fn append(
             continue;
         }
         // A batch with an older epoch belongs to a discarded history.
-        if header.end_offset() > limit || header.partition_leader_epoch < log.latest_leader_epoch()
-        {
+        let epoch = transactions.epoch_in(log, &header);
+        if header.end_offset() > limit || epoch < log.latest_leader_epoch() {
             return Ok(());
         }
         RecordBatch::parse(&batch).and_then(|batch| batch.verify_crc())?;
-        let batch = transactions.restored(&header, batch)?;
+        let mut batch = transactions.restored(&header, batch)?;
+        if epoch != header.partition_leader_epoch {
+            batch = place(&batch, header.base_offset, epoch)?;
+        }
         loop {
-            let epoch = header.partition_leader_epoch;
             match log.append(batch.clone(), epoch, AppendOrigin::Replica, None) {
                 Ok(_) => break,
                 Err(AppendError::Backlogged) => log.flush()?,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use strandline_metadata::{Metadata, RestoredMetadata};
+use strandline_metadata::{Metadata, RestoredMetadata, level};
 use strandline_protocol::TopicPartition;
 use strandline_tiering::{NamedSegment, RestoreEnd, TailRange, Tier, TierError};
 
@@ -64,6 +64,7 @@ impl Namer<'_> {
                 }
             }
             if !problem.is_empty() {
+                end.is_uncertain = self.snapshot.topology().level >= level::FIFTH;
                 objects.incomplete.insert(tp, problem.to_string());
             }
             objects.ends.push(end);

@@ -8,6 +8,7 @@ use object_store::ObjectStore;
 use strandline_metadata::{Erasure, RestoredMetadata, StoreErasure, Tables, Topology};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
+use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
     BackupObject, BackupStore, Catalog, CommitOutcome, ErasureEntry, Erasures, ManifestChange,
@@ -17,6 +18,9 @@ use strandline_tiering::{
 use crate::error::{RestoreError, is_damage};
 use crate::log_restore::WantedLog;
 use crate::tail_index::TailIndex;
+
+/// Why a partition is [uncertain](Point::uncertain).
+pub(crate) const UNCERTAIN: &str = "it had no working leader at the restore point";
 
 /// A restore point that was read from the store.
 #[derive(Debug)]
@@ -201,6 +205,25 @@ impl Point {
     /// Whether a partition was tiered; `None` if it had no leader to report that.
     pub(crate) fn is_tiered(&self, tp: &TopicPartition) -> Option<bool> {
         self.ends.get(tp).map(|end| end.is_tiered)
+    }
+
+    /// The partitions that may have had acknowledged records beyond what the point has, so that it
+    /// may have only a part of a committed transaction.
+    pub(crate) fn uncertain(&self) -> impl Iterator<Item = TopicPartition> {
+        let topology = self.metadata.topology();
+        // One that is made up of segments has no ends, and promises nothing.
+        let all = partitions(topology).filter(|_| self.object.store_id != Uuid::ZERO);
+        all.filter(|tp| match self.ends.get(tp) {
+            Some(end) => end.is_uncertain,
+            // Only a leader reports whether the brokers' default makes a topic tiered.
+            None => topology.topic(&tp.topic_id).is_some_and(|topic| {
+                let numbers = (0..).take(topic.partitions.len());
+                let mut reported = numbers
+                    .filter_map(|partition| self.is_tiered(&TopicPartition { partition, ..*tp }));
+                let configured = topic.configs.get(REMOTE_STORAGE_ENABLE.name);
+                reported.next().unwrap_or_else(|| configured.is_none_or(|is| is == "true"))
+            }),
+        })
     }
 
     /// Describes a log up to the restore point. If the partition had no leader then, the log ends

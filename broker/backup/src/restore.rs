@@ -5,7 +5,7 @@
 //! interrupted restore starts from the beginning, and a broker refuses to start while the
 //! subdirectory exists.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::ObjectStore;
 use strandline_log::JournalOptions;
-use strandline_metadata::{RestoredBy, Topology, level};
+use strandline_metadata::{RestoredBy, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
@@ -23,7 +23,7 @@ use strandline_tiering::{BackupObject, BackupStore, Catalog, Erasures};
 use crate::deleted_tails::carry_over;
 use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, RestoredLog, WantedLog, close_journal, open_journal};
-use crate::point_reader::{Point, cluster_in, partitions};
+use crate::point_reader::{Point, cluster_in, partition_name, partitions};
 use crate::retention::{FormerSetting, Retention};
 use crate::transactions::RestoredTransactions;
 use crate::{left_out, segments_alone};
@@ -81,6 +81,8 @@ pub struct Restored {
     pub damaged: Vec<String>,
     /// Whether some of them may have records that are newer than the point.
     pub has_unreadable_tails: bool,
+    /// The partitions whose ends the point does not know, as `TOPIC-NUMBER`.
+    pub uncertain: Vec<String>,
     /// Topics by tenant and name.
     pub topics: BTreeMap<(String, String), RestoredTopic>,
     /// The topics that have partitions which are newer than the point, with their number.
@@ -102,6 +104,8 @@ pub struct RestoredTopic {
     pub offsets: i64,
     /// Offsets that existed when the point was made, and are not in the store.
     pub missing: i64,
+    /// Partitions that may lack more than that, because the point does not know their ends.
+    pub uncertain: usize,
     /// Whether its records are uploaded to the store.
     pub is_tiered: bool,
     /// The number of replicas that it gets back as brokers join.
@@ -109,7 +113,7 @@ pub struct RestoredTopic {
 }
 
 impl Restored {
-    /// Whether all records of the tiered topics are there.
+    /// Whether the store has all records of the tiered topics that the point knows of.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         let lacks = |topic: &RestoredTopic| topic.is_tiered && topic.missing > 0;
@@ -152,9 +156,11 @@ impl Restore {
         let is_later = |tail: &BackupObject| tail.modified_ms >= point.object.modified_ms;
         let has_unreadable_tails =
             self.at_ms.is_none() && logs.tails.unreadable().any(|(tail, _)| is_later(tail));
-        let topics = topics(point.metadata.topology(), &restored);
+        let topics = topics(&point, &restored);
         let created_ms = has_point.then_some(point.object.created_ms);
         let erased = point.erased.clone();
+        let uncertain = point.uncertain().map(|tp| partition_name(point.metadata.topology(), &tp));
+        let uncertain = uncertain.collect();
         let former_retention = self.retention.restore(&mut point.metadata);
         self.begin_life(&logs, &catalog, point, &restored).await?;
         let revoked_commits = logs.transactions.revoked_commits();
@@ -167,6 +173,7 @@ impl Restore {
             created_ms,
             damaged,
             has_unreadable_tails,
+            uncertain,
             topics,
             left_out,
             erased,
@@ -337,9 +344,11 @@ impl Restore {
 }
 
 fn topics(
-    topology: &Topology,
+    point: &Point,
     logs: &HashMap<TopicPartition, RestoredLog>,
 ) -> BTreeMap<(String, String), RestoredTopic> {
+    let (topology, uncertain) =
+        (point.metadata.topology(), point.uncertain().collect::<HashSet<_>>());
     let mut topics: BTreeMap<_, RestoredTopic> = BTreeMap::new();
     for (tp, log) in logs {
         let Some(topic) = topology.topic(&tp.topic_id) else {
@@ -350,6 +359,7 @@ fn topics(
         restored.partitions += 1;
         restored.offsets += log.readable;
         restored.missing += log.missing;
+        restored.uncertain += usize::from(uncertain.contains(tp));
         restored.is_tiered |= log.offsets.is_tiered;
         restored.replication_factor = topology.wanted_replication_factor(topic);
     }

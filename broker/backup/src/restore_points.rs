@@ -74,7 +74,7 @@ pub struct Taken {
 #[derive(Debug)]
 pub struct RestorePoints {
     pub(crate) service: Arc<StoreService>,
-    settings: Arc<Settings>,
+    pub(crate) settings: Arc<Settings>,
     clock: Arc<dyn Clock>,
     /// The directories of the tails that the last attempt has read. It allows one at a time.
     tails: tokio::sync::Mutex<TailIndex>,
@@ -97,7 +97,7 @@ impl RestorePoints {
     pub async fn run(self: Arc<Self>, interval: Duration, stop: CancellationToken) {
         let StoreService { metadata, tier, uploads, .. } = &*self.service;
         let running = async {
-            let (mut last, mut linked) = (None, HashSet::new());
+            let (mut last, mut is_complete, mut linked) = (None, true, HashSet::new());
             let mut registries = metadata.tables().registries();
             loop {
                 // Create the first point early. Until it exists, a newly restored cluster can only
@@ -113,13 +113,20 @@ impl RestorePoints {
                 }
                 registries = metadata.tables().registries();
                 let state = (metadata.applied_index(), uploads.written_bytes());
-                if metadata.controller_id() != metadata.broker_id() || last == Some(state) {
+                if metadata.controller_id() != metadata.broker_id()
+                    || (last == Some(state) && is_complete)
+                {
                     continue;
                 }
                 let taken = self.take(Effort::Routine).boxed().await;
                 *self.failure.lock() = taken.as_ref().err().map(ToString::to_string);
                 match taken {
-                    Ok(_) => last = Some(state),
+                    // A failover is soon over, so the first incomplete point is replaced early.
+                    Ok(taken) => {
+                        let was_complete =
+                            std::mem::replace(&mut is_complete, taken.incomplete.is_empty());
+                        last = (is_complete || !was_complete).then_some(state);
+                    }
                     Err(RestorePointError::Store(error)) => tier.report(None, &error),
                     Err(error) => tracing::warn!("cannot create a restore point: {error}"),
                 }

@@ -27,16 +27,14 @@ use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
 use strandline_settings::SchemaValidation;
-use strandline_settings::topic_settings::{
-    CONFLUENT_SCHEMA_CONTEXT, LINK_NAME, REMOTE_STORAGE_ENABLE,
-};
+use strandline_settings::topic_settings::{CONFLUENT_SCHEMA_CONTEXT, LINK_NAME};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
 use crate::admission::Admission;
 use crate::error::{RestoreError, RestorePointError};
 use crate::log_restore::{LogRestore, RestoredLog, Scratch, WantedLog};
-use crate::point_reader::{Point, point_date};
+use crate::point_reader::{Point, UNCERTAIN, point_date};
 use crate::restore_points::{Effort, RestorePoints, newest_tails};
 use crate::transactions::RestoredTransactions;
 
@@ -299,6 +297,12 @@ impl StoredTopics {
         if !sources.iter().any(|source| source.wanted.is_tiered) {
             return Err(not_stored(&topic.name));
         }
+        if let Some(tp) = point.uncertain().find(|tp| tp.topic_id == topic.id) {
+            let (name, time) = (&*topic.name, point_date(point.object.created_ms));
+            let reason =
+                format!("{name}-{}: {UNCERTAIN} of {time}; choose another time", tp.partition);
+            return Err(StoredTopicError::Incomplete(reason));
+        }
         let (tenant, name) = (target.tenant.as_str().into(), target.name.as_str().into());
         self.metadata.propose(ReserveTopic { topic_id: target.id, tenant, name }).await?;
         // A later erasure covers the reserved id, and so the objects that are written now.
@@ -399,8 +403,7 @@ impl StoredTopics {
             self.logs(dir, tables, index, RestoredTransactions::of_undeleted).await?;
         let undeleted = async {
             self.index_newest(&mut logs).await.map_err(RestoreError::from)?;
-            let is_tiered =
-                former.configs.get(REMOTE_STORAGE_ENABLE.name).is_some_and(|is| is == "true");
+            let is_tiered = self.points.settings.topic(&former.configs).tiered;
             let has_any = sources
                 .iter()
                 .any(|source| source.version > 0 || logs.tails.end(&source.wanted.tp) > 0);

@@ -84,6 +84,12 @@ impl TailIndex {
         self.of(tp).iter().filter(move |(_, range)| counts(range.leader_epoch))
     }
 
+    /// The ranges of some partitions, each [since its last unclean election](Self::since_election).
+    pub(crate) fn select(&self, partitions: impl Iterator<Item = (TopicPartition, i32)>) -> Self {
+        let ranges = |(tp, epoch)| (tp, self.since_election(&tp, epoch).cloned().collect());
+        Self { ranges: partitions.map(ranges).collect(), ..Self::default() }
+    }
+
     /// All ranges of a partition.
     pub(crate) fn of(&self, tp: &TopicPartition) -> &[(Path, TailRange)] {
         self.ranges.get(tp).map_or(&[], Vec::as_slice)

@@ -36,12 +36,14 @@ pub(crate) struct RestoredTransactions {
     has_coordinator: bool,
     /// Whether the link that wrote these logs, if any, goes on writing them.
     keeps_link: bool,
+    /// The epoch of batches that no other replica has; -1 where there is no other replica.
+    reserved_epoch: i32,
     /// The producer and the decision index of each commit that has become an abort.
     revoked: Mutex<HashSet<(i64, i64)>>,
 }
 
 impl RestoredTransactions {
-    fn new(tables: &Tables, metadata_index: i64) -> Self {
+    pub(crate) fn new(tables: &Tables, metadata_index: i64) -> Self {
         let shards = 0..i32::try_from(COORDINATOR_SHARDS).unwrap_or(i32::MAX);
         let is_open = |record: &TransactionRecord| OPEN.contains(&record.state);
         let records = shards.flat_map(|shard| tables.transactions_of_shard(shard, is_open));
@@ -71,8 +73,22 @@ impl RestoredTransactions {
             metadata_index: i64::MAX,
             has_coordinator: true,
             keeps_link: true,
+            reserved_epoch: -1,
             revoked: Mutex::default(),
         }
+    }
+
+    /// For the recovery of one replica. If markers and empty batches continued the log's last epoch,
+    /// a replica with the lost records would take them for the same batches.
+    pub(crate) fn in_epoch(&self, reserved_epoch: i32) -> Self {
+        let (open, metadata_index) = (self.open.clone(), self.metadata_index);
+        Self { open, metadata_index, reserved_epoch, ..Self::unchanged() }
+    }
+
+    /// The epoch in which a batch continues `log`: its own, unless it follows the reserved one.
+    pub(crate) fn epoch_in(&self, log: &PartitionLog, header: &BatchHeader) -> i32 {
+        let follows = self.reserved_epoch >= 0 && log.latest_leader_epoch() == self.reserved_epoch;
+        if follows { self.reserved_epoch } else { header.partition_leader_epoch }
     }
 
     /// The number of transactions that were committed after the restore point, and are aborted now.
@@ -83,8 +99,10 @@ impl RestoredTransactions {
     /// Whether the coordinator ends the transaction that a producer has open in a log.
     fn ends(&self, producer: &ProducerState, tp: &TopicPartition) -> bool {
         self.open.get(&producer.producer_id).is_some_and(|record| {
-            // If its marker is already in the log, the open transaction is a later one.
+            // If its marker is already in the log, the open transaction is a later one. With a
+            // lower epoch it is an earlier one, whose marker was lost.
             let is_marked = match record.state {
+                ONGOING if producer.epoch < record.producer_epoch => return false,
                 ONGOING => producer.decision_index > self.metadata_index,
                 _ => producer.decision_index >= record.decision_index,
             };
@@ -150,7 +168,7 @@ impl RestoredTransactions {
         for producer in &open {
             self.end(log, producer, None, now_ms)?;
         }
-        let epoch = log.latest_leader_epoch().max(0);
+        let epoch = log.latest_leader_epoch().max(self.reserved_epoch).max(0);
         for batch in empty_batches(log.log_end_offset()..end_offset, &[(epoch, 0)], now_ms)? {
             log.append(batch, epoch, AppendOrigin::Replica, None)?;
         }
@@ -182,7 +200,7 @@ impl RestoredTransactions {
                 None => self.abort(marker),
             };
             let marker = marker.to_batch(id, epoch, now_ms)?;
-            let leader_epoch = log.latest_leader_epoch();
+            let leader_epoch = log.latest_leader_epoch().max(self.reserved_epoch);
             let marker = place(&marker, log.log_end_offset(), leader_epoch)?;
             log.append(marker, leader_epoch, AppendOrigin::Replica, None)?;
         }
@@ -197,7 +215,11 @@ impl RestoredTransactions {
     }
 }
 
-fn place(batch: &Bytes, base_offset: i64, leader_epoch: i32) -> Result<Bytes, BatchError> {
+pub(crate) fn place(
+    batch: &Bytes,
+    base_offset: i64,
+    leader_epoch: i32,
+) -> Result<Bytes, BatchError> {
     Ok(RecordBatch::parse(batch)?.placed_at(base_offset, leader_epoch).into_bytes())
 }
 
@@ -234,6 +256,9 @@ mod tests {
         let tp = |partition| TopicPartition { topic_id: TOPIC, partition };
         let (ongoing, decided) = (restored(ONGOING, 40), restored(2, 50));
         assert!(ongoing.ends(&producer(7, 40), &tp(2)));
+        let mut earlier = producer(7, 40);
+        earlier.epoch = -1;
+        assert!(!ongoing.ends(&earlier, &tp(2)));
         // Another producer, and a partition that was added later.
         assert!(!ongoing.ends(&producer(8, 40), &tp(2)) && !ongoing.ends(&producer(7, 40), &tp(1)));
         assert!(decided.ends(&producer(7, 40), &tp(0)));

@@ -174,7 +174,14 @@ async fn promote(
         let text = format!("{topic} is now writable, without waiting for the source{missing}");
         Ok((json!({ "topic": topic, "missing": lags.get(&topic) }), text))
     };
+    let may_lack = topics.iter().any(|topic| lags.get(topic) != Some(&Some(0)));
     report_each(format, topics, open).await?;
+    if may_lack {
+        super::output::note(
+            "partitions are copied independently, so a transaction that was committed in the source \
+             may be complete in some of them and missing in others",
+        );
+    }
     // The topics are writable whether or not this is answered.
     let links = admin.all(ListLinkDefinitions { tenant, ..Default::default() }).await;
     if links.is_ok_and(|links| links.iter().any(|link| link.properties.contains_key(URL_PROPERTY)))

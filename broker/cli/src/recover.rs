@@ -77,14 +77,19 @@ async fn recover(
          lose:\n\
          - changes to topics, groups and offsets that it had not received when the others were \
          lost;\n\
-         - records whose in-sync replicas were all on the lost brokers.\n\
+         - records that neither a remaining broker nor the object store has;\n\
+         - transactions that it does not know to be decided, which are aborted.\n\
          Brokers {lost_text} must never start again with their old data directories."
     ));
     if !is_confirmed(yes) {
         return Ok(ExitCode::FAILURE);
     }
     recovery.exclude(own, &lost).await?;
-    note("Done. Start this broker, then start new brokers to replace the lost ones.");
+    note(
+        "Start this broker and all others that remain. Each partition then continues with the best \
+         of their logs and the object store's newest records; `strandline cluster status` names \
+         those that still wait. Then start new brokers to replace the lost ones.",
+    );
     note("Unless they have the cluster.slot of the lost ones, also run:");
     for id in &lost {
         note(format!("  strandline cluster replace {id}"));

@@ -10,7 +10,9 @@ use anyhow::{Context as _, Result, ensure};
 use object_store::ObjectStore;
 use serde_json::json;
 use strandline_admin_api::types;
-use strandline_backup::{FormerSetting, Progress, Restore, Restored, Retention, point_date};
+use strandline_backup::{
+    FormerSetting, Progress, Restore, Restored, RestoredTopic, Retention, point_date,
+};
 use strandline_broker::node::cluster::{init_restored, joined_cluster, own_node};
 use strandline_log::JournalOptions;
 use strandline_protocol::clock::{Clock, SystemClock};
@@ -20,7 +22,7 @@ use strandline_settings::own_settings::{
     CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, TIER_CREATE_BUCKET, TIER_URL,
 };
 use strandline_tiering::transfer::{Copied, open_existing, open_new};
-use strandline_tiering::{StoreLocation, cluster_of};
+use strandline_tiering::{StoreLocation, cluster_of, last_seen_ms};
 
 use super::arguments::{DataFormat, Restore as Arguments};
 use super::directory_owner::give_to_owner;
@@ -28,6 +30,9 @@ use super::operation::describe;
 use super::output::{confirm, note, table};
 use super::progress::ProgressLine;
 use super::server::settings;
+
+/// A running cluster refreshes its claim on the store once a minute.
+const ALIVE_AGE_MAX: Duration = Duration::from_secs(150);
 
 pub(super) fn run(arguments: Arguments) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -62,6 +67,9 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
             data_dir.display()
         ),
     });
+    if arguments.copy_of.is_none() {
+        warn_if_alive(opened.as_ref(), clock.unix_millis()).await;
+    }
     if !arguments.yes && !confirm("Restore it?") {
         note("nothing was changed; add --yes to skip the confirmation");
         return Ok(ExitCode::FAILURE);
@@ -86,6 +94,20 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
         note(format!("Start the broker with tier.url={own}: most records are in that store."));
     }
     Ok(code)
+}
+
+async fn warn_if_alive(store: &dyn ObjectStore, now_ms: i64) {
+    // If there is no such record, the restore says so.
+    let Ok(Some(seen_ms)) = last_seen_ms(store).await else { return };
+    let age = Duration::from_millis(u64::try_from(now_ms - seen_ms).unwrap_or(0));
+    if age < ALIVE_AGE_MAX {
+        note(format!(
+            "That cluster was running {} s ago, and may still be. For a rehearsal, use --copy-of \
+             instead. If you restore over a running cluster by mistake, see \"A restore has taken \
+             over the bucket\" in docs/operations/runbook.md.",
+            age.as_secs()
+        ));
+    }
 }
 
 /// A restore of the newest state in `store`.
@@ -134,8 +156,21 @@ pub(super) async fn finish(
             ),
         });
     }
+    if !restored.uncertain.is_empty() {
+        note(format!(
+            "The restore may be incomplete: {} had no working leader at the restore point. Their \
+             newest records may be missing, including parts of transactions that other partitions \
+             show as committed. The broker can start with what was restored. For whole \
+             transactions, use --at with an earlier time and another data directory.",
+            restored.uncertain.join(", ")
+        ));
+    }
     if restored.is_complete() {
-        return Ok(ExitCode::SUCCESS);
+        return Ok(if restored.uncertain.is_empty() {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        });
     }
     note(
         "The restore is incomplete, because objects are missing or damaged. If the bucket has \
@@ -221,10 +256,11 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         .iter()
         .map(|((tenant, name), topic)| {
             let name = if tenant.is_empty() { name.clone() } else { format!("{tenant}/{name}") };
-            vec![json!(name), json!(topic.partitions), json!(topic.offsets), json!(topic.missing)]
+            let RestoredTopic { partitions, offsets, missing, uncertain, .. } = topic;
+            vec![json!(name), json!(partitions), json!(offsets), json!(missing), json!(uncertain)]
         })
         .collect();
-    table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING"], &rows)?;
+    table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING", "UNCERTAIN"], &rows)?;
     for ((tenant, name), _) in restored.topics.iter().filter(|(_, t)| !t.is_tiered && t.missing > 0)
     {
         let slash = if tenant.is_empty() { "" } else { "/" };

@@ -6,7 +6,7 @@ use anyhow::Result;
 use strandline_admin_api::types::LinkDefinition;
 use strandline_client::{Client, ClientOptions, ClientProperties, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
-use strandline_metadata::resource_type;
+use strandline_metadata::{LINK_DELETED_PREFIX, resource_type};
 use strandline_registry::copy::{CONTEXT_PROPERTY, URL_PROPERTY};
 use strandline_settings::NamePattern;
 
@@ -62,7 +62,8 @@ impl Definition {
             texts.filter_map(|text| NamePattern::new(text).ok()).collect()
         };
         let own = [TOPICS, GROUPS, PREFIX, ACLS, CUTOVER_UNTIL];
-        let client = configs.iter().filter(|(key, _)| !own.contains(&key.as_str()));
+        let is_own = |key: &str| own.contains(&key) || key.starts_with(LINK_DELETED_PREFIX);
+        let client = configs.iter().filter(|(key, _)| !is_own(key));
         Self {
             name: name.to_owned(),
             topics: list(TOPICS),

@@ -17,7 +17,7 @@ use strandline_security::{Tenant, check_topic_name};
 use strandline_settings::{NamePattern, Settings};
 use strandline_tenancy::Tenancy;
 
-use crate::definition::{BOOTSTRAP, CUTOVER_UNTIL, Definition};
+use crate::definition::{BOOTSTRAP, Definition};
 use crate::failback::Step;
 use crate::opening::OpenError;
 use crate::problems::Problems;
@@ -238,7 +238,7 @@ impl Inner {
     pub(crate) fn has_link(&self, name: &str) -> bool {
         let topology = self.options.metadata.topology();
         let configs = topology.configs(resource_type::LINK, self.tenant.name(), name);
-        configs.is_some_and(|configs| configs.keys().any(|key| key != CUTOVER_UNTIL))
+        configs.is_some_and(|configs| configs.contains_key(BOOTSTRAP))
     }
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), OpenError> {

@@ -185,6 +185,10 @@ impl Links {
             let catalog = session.catalog(|name| is_wanted(name) && !is_written(name)).await?;
             Box::pin(session.sync_topics(&catalog)).await?;
             session.check_start(&catalog, selection.full, &mut report).await?;
+            // No reason to refuse: a consumer that commits without joining its group looks the same.
+            let own: Vec<_> = written.iter().filter(|it| is_written(it.name())).cloned().collect();
+            let ahead = Box::pin(session.offsets_ahead(&own)).await?;
+            report.warnings.extend(ahead.iter().map(ToString::to_string));
         }
         let topics = selected();
         patterns.check(&topics, &report)?;

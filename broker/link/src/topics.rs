@@ -57,7 +57,8 @@ impl Session {
                 .to_owned()),
         };
         let (mut catalog, mut names) = (Catalog::new(), Vec::new());
-        let local_name = |name: &str| self.definition.local_name(name).filter(|it| is_wanted(it));
+        let is_selected = |local: &String| is_wanted(local) && !self.has_left(local);
+        let local_name = |name: &str| self.definition.local_name(name).filter(is_selected);
         for name in self.definition.topics.iter().filter_map(|pattern| pattern.as_name()) {
             catalog.extend(local_name(name).map(|local| (local, absent(0, 0))));
         }
@@ -85,6 +86,13 @@ impl Session {
             }
         }
         Ok(catalog)
+    }
+
+    /// Whether the topic was made writable and then deleted. A new copy would bring back old records.
+    fn has_left(&self, local: &str) -> bool {
+        let (tenant, link) = (self.inner.tenant.name(), &self.definition.name);
+        self.inner.states.named(local).is_none()
+            && self.inner.options.metadata.topology().was_deleted_after_link(tenant, link, local)
     }
 
     /// Why a topic of the catalog cannot be linked; `None` if it is linked, or can be.
@@ -144,7 +152,8 @@ impl Session {
         let (Ok(configs), None) = (&source.configs, self.obstacle(local, source)) else {
             return Ok(None);
         };
-        if self.inner.states.named(local).is_none() {
+        // It may have been deleted since the catalog was made.
+        if self.inner.states.named(local).is_none() && !self.has_left(local) {
             let created = self.create(self.creation(local, source, defaults)?).await;
             // Another broker may have been faster.
             if created.is_ok() || self.inner.states.named(local).is_none() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_log::{BATCH_BYTES_MAX, Checkpoint, Journal, LogError, PartitionLogOptions};
-use strandline_metadata::{Metadata, NO_BROKER, PartitionRegistration, Topic, Topology};
+use strandline_metadata::{Metadata, PartitionRegistration, Topic, Topology, resource_type};
 use strandline_metrics::Metrics;
 use strandline_protocol::codec::Uuid;
 use strandline_protocol::{TopicPartition, panics};
@@ -22,9 +22,6 @@ use super::partitions::Partitions;
 use super::replica::AssignedRole;
 use super::replication::Replication;
 use super::topic::{TopicHandle, log_options};
-
-/// The number of the resource type broker in DescribeConfigs.
-const BROKER_RESOURCE: i8 = 4;
 
 /// The largest batch that brokers from before level 4 replicate.
 const LEVEL_3_BATCH_BYTES_MAX: usize = 32 << 20;
@@ -194,12 +191,11 @@ impl Applier {
 
     /// Applies settings that were changed at run time. Returns whether topics need an update.
     fn apply_settings(&mut self, topology: &Topology) -> bool {
-        let of = |name: &str| topology.configs(BROKER_RESOURCE, "", name).cloned();
+        let of = |name: &str| topology.configs(resource_type::BROKER, "", name).cloned();
         let now = (of(""), of(&self.node_id.to_string()));
-        let has_compacted_tier = topology.supports_compacted_tier();
-        let before = std::mem::replace(&mut self.has_compacted_tier, has_compacted_tier);
+        self.has_compacted_tier = topology.supports_compacted_tier();
         if now == self.dynamic {
-            return before != has_compacted_tier;
+            return topology.level != self.last.level;
         }
         let (cluster, broker) = (now.0.clone(), now.1.clone());
         self.dynamic = now;
@@ -385,21 +381,12 @@ impl Applier {
                 log.set_log_start_offset(state.log_start_offset, self.metadata.applied_index())?;
             }
         }
-        let leadership = Leadership {
-            node_id: self.node_id,
-            leader_epoch: registration.leader_epoch,
-            partition_epoch: registration.partition_epoch,
-            replicas: &registration.replicas,
-            isr: &registration.isr,
-            replication_factor: registration.replication_factor(),
-            reassignment: registration.reassignment.as_deref(),
-            successor: Some(registration.successor).filter(|successor| *successor != NO_BROKER),
-            // As in Kafka: a topic cannot have more in-sync replicas than replicas.
-            min_insync: config.min_insync_replicas.min(registration.replication_factor()),
-            lag_max: self.settings.get(&REPLICA_LAG_TIME_MAX_MS),
-        };
+        let (topology, lag_max) =
+            (self.metadata.topology(), self.settings.get(&REPLICA_LAG_TIME_MAX_MS));
+        let leadership =
+            Leadership::new(registration, config.min_insync_replicas, &topology, lag_max);
         // A standalone broker can never get more replicas.
-        let pending = self.metadata.topology().pending_replication_factor(&tp.topic_id);
+        let pending = topology.pending_replication_factor(&tp.topic_id);
         let needed = pending.filter(|_| self.replication.is_some()).unwrap_or(0);
         let needed = needed.min(config.min_insync_replicas);
         partition.set_lacks_replicas(registration.replication_factor() < needed);

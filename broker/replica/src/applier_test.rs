@@ -87,7 +87,11 @@ impl World {
 
     async fn fence(&self, broker_id: i32) {
         let incarnation = self.cluster.metadata.topology().brokers[&broker_id].incarnation;
-        self.cluster.metadata.propose(FenceBroker { broker_id, incarnation }).await.unwrap();
+        self.cluster
+            .metadata
+            .propose(FenceBroker { broker_id, incarnation, lost: Vec::new() })
+            .await
+            .unwrap();
     }
 
     async fn check_continues_behind_the_upload(&self, topic_id: Uuid) {

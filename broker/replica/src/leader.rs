@@ -4,7 +4,8 @@
 //! 1. (I6) The high watermark is at most the durable end of every replica in the committed ISR and
 //!    in a proposed one that may still be committed. That includes the leader: followers get
 //!    records while it writes them, and may be ahead of it.
-//! 2. (I6) It does not move while the committed ISR has fewer than `min.insync.replicas` members.
+//! 2. (I6) It does not move while the committed ISR has fewer than `min.insync.replicas` members,
+//!    or fewer than the minimum in the metadata, on which the eligibility of other replicas rests.
 //! 3. (I6) It never decreases within a leader epoch.
 //! 4. (I8) An acknowledgement counts only in the follower's most recent session, because its log
 //!    may have been truncated since an earlier one.
@@ -19,8 +20,9 @@
 
 use std::time::Duration;
 
-use strandline_metadata::Reassignment;
-use strandline_protocol::Uuid;
+use strandline_metadata::records::{AlterPartition, InSyncReplica};
+use strandline_metadata::{NO_BROKER, PartitionRegistration, Reassignment, Topology};
+use strandline_protocol::{TopicPartition, Uuid};
 
 use super::rules::{Rule, keeps};
 
@@ -38,8 +40,39 @@ pub struct Leadership<'a> {
     /// The replica that this broker is to transfer the leadership to.
     pub successor: Option<i32>,
     pub min_insync: usize,
+    /// The minimum that the metadata has; `None` at a level without one.
+    pub registered_min: Option<usize>,
+    /// Whether an unclean election has made this log the history, so that all of it is committed.
+    pub is_unclean: bool,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
+}
+
+impl<'a> Leadership<'a> {
+    /// What the leader of `registration` goes by, with `min.insync.replicas` as it is configured.
+    pub fn new(
+        registration: &'a PartitionRegistration,
+        min_insync: usize,
+        topology: &Topology,
+        lag_max: Duration,
+    ) -> Self {
+        let PartitionRegistration { leader, leader_epoch, unclean_epoch, .. } = *registration;
+        Self {
+            node_id: leader,
+            leader_epoch,
+            partition_epoch: registration.partition_epoch,
+            replicas: &registration.replicas,
+            isr: &registration.isr,
+            replication_factor: registration.replication_factor(),
+            reassignment: registration.reassignment.as_deref(),
+            successor: Some(registration.successor).filter(|successor| *successor != NO_BROKER),
+            // As in Kafka: a topic cannot have more in-sync replicas than replicas.
+            min_insync: min_insync.min(registration.replication_factor()),
+            registered_min: topology.supports_recovery().then_some(registration.min_isr),
+            is_unclean: unclean_epoch == leader_epoch && *registration.isr == [leader],
+            lag_max,
+        }
+    }
 }
 
 /// A session of a follower, never used again.
@@ -78,6 +111,30 @@ pub struct IsrProposal {
     pub leader_epoch: i32,
     pub partition_epoch: i32,
     pub isr: Vec<(i32, Option<Uuid>)>,
+    /// The minimum for the metadata, if that has another one.
+    pub min_isr: Option<usize>,
+    /// Replicas that lack committed records, and so must not become eligible.
+    pub incomplete: Vec<i32>,
+}
+
+impl IsrProposal {
+    /// Members without an incarnation get the one that `topology` has.
+    pub fn command(&self, tp: TopicPartition, topology: &Topology) -> AlterPartition {
+        let registered = |id: &i32| topology.brokers.get(id).map(|broker| broker.incarnation);
+        let member = |(broker_id, incarnation): &(i32, Option<Uuid>)| InSyncReplica {
+            broker_id: *broker_id,
+            incarnation: incarnation.or_else(|| registered(broker_id)).unwrap_or(Uuid::ZERO),
+        };
+        AlterPartition {
+            topic_id: tp.topic_id,
+            partition: tp.partition,
+            leader_epoch: self.leader_epoch,
+            partition_epoch: self.partition_epoch,
+            isr: self.isr.iter().map(member).collect(),
+            min_isr: self.min_isr.map_or(0, |min| i32::try_from(min).unwrap_or(i32::MAX)),
+            incomplete: self.incomplete.clone(),
+        }
+    }
 }
 
 /// The state of another replica.
@@ -125,6 +182,7 @@ pub struct Leader {
     staying: Vec<i32>,
     successor: Option<i32>,
     min_insync: usize,
+    registered_min: Option<usize>,
     lag_max: Duration,
     now: Duration,
     local_durable: i64,
@@ -156,10 +214,11 @@ impl Leader {
             staying: Vec::new(),
             successor: None,
             min_insync: leadership.min_insync,
+            registered_min: leadership.registered_min,
             lag_max: leadership.lag_max,
             now,
             local_durable: if keeps(Rule::OwnDurable) { durable_end } else { end },
-            high_watermark,
+            high_watermark: if leadership.is_unclean { durable_end } else { high_watermark },
         };
         leader.handle(Event::Registered(leadership));
         leader
@@ -238,7 +297,7 @@ impl Leader {
     }
 
     fn register(&mut self, leadership: Leadership<'_>) {
-        self.min_insync = leadership.min_insync;
+        (self.min_insync, self.registered_min) = (leadership.min_insync, leadership.registered_min);
         self.lag_max = leadership.lag_max;
         if leadership.partition_epoch <= self.partition_epoch {
             return;
@@ -339,10 +398,21 @@ impl Leader {
         self.replicas.iter().copied().filter(|replica| self.is_in_sync(*replica))
     }
 
-    /// Whether an ISR should be proposed: another one, or the same to end a change of the replicas.
+    /// Whether an ISR should be proposed.
     pub fn wants_proposal(&self) -> bool {
-        self.proposal_state == ProposalState::Over
-            && (self.ends_reassignment() || !self.is_current_isr(self.wanted_isr()))
+        self.proposal_state == ProposalState::Over && self.is_news(self.wanted_isr())
+    }
+
+    /// Whether a proposal of these replicas changes anything: the ISR, the replicas, or the minimum.
+    fn is_news(&self, isr: impl Iterator<Item = i32>) -> bool {
+        // Any proposal ends a reassignment that is ready, so the minimum waits for that.
+        let changes_min = self.wanted_min().is_some() && self.staying.is_empty();
+        changes_min || self.ends_reassignment() || !self.is_current_isr(isr)
+    }
+
+    fn wanted_min(&self) -> Option<usize> {
+        let own = self.min_insync.max(1);
+        self.registered_min.is_some_and(|registered| registered != own).then_some(own)
     }
 
     /// Whether the replicas that are to go can do so, as far as this leader knows.
@@ -380,7 +450,7 @@ impl Leader {
             })
             .collect();
         let members = isr.iter().map(|(replica, _)| *replica);
-        if self.is_current_isr(members.clone()) && !self.ends_reassignment() {
+        if !self.is_news(members.clone()) {
             self.proposal_state = ProposalState::Refused;
             return None;
         }
@@ -390,12 +460,24 @@ impl Leader {
         self.proposed.extend(members);
         self.proposal_state = ProposalState::InFlight;
         let (leader_epoch, partition_epoch) = (self.leader_epoch, self.partition_epoch);
-        Some(IsrProposal { leader_epoch, partition_epoch, isr })
+        let is_short = |p: &&Progress| (0..self.high_watermark).contains(&p.durable_end);
+        let was_in_sync =
+            |p: &&Progress| self.registered_min.is_some() && self.is_in_isr(p.replica);
+        let incomplete = self.others.iter().filter(was_in_sync).filter(is_short);
+        let incomplete = incomplete.map(|progress| progress.replica).collect();
+        Some(IsrProposal {
+            leader_epoch,
+            partition_epoch,
+            isr,
+            min_isr: self.wanted_min(),
+            incomplete,
+        })
     }
 
     /// Whether the committed ISR has `min.insync.replicas` members.
     pub fn has_min_isr(&self) -> bool {
-        self.committed.len() >= self.min_insync.max(1)
+        let registered = self.registered_min.filter(|_| keeps(Rule::RegisteredMinimum));
+        self.committed.len() >= self.min_insync.max(registered.unwrap_or(1))
     }
 
     /// Whether another replica can lead with every acknowledged record.
@@ -470,6 +552,8 @@ mod tests {
             reassignment: None,
             successor: None,
             min_insync,
+            registered_min: None,
+            is_unclean: false,
             lag_max: LAG_MAX,
         }
     }
@@ -500,6 +584,29 @@ mod tests {
         assert_eq!(leader.handle(Event::LocalDurable(20)), None);
         assert!(!leader.has_min_isr());
         assert_eq!(leader.handle(Event::Registered(leadership(0, &[1], 1))), Some(20));
+    }
+
+    #[test]
+    fn a_lower_minimum_counts_when_the_metadata_has_it() {
+        let with = |epoch, own, registered| Leadership {
+            registered_min: Some(registered),
+            ..leadership(epoch, &[1], own)
+        };
+        let mut leader = Leader::new(with(0, 1, 2), (10, 10), 0, Duration::ZERO);
+        assert_eq!(leader.high_watermark(), 0, "another replica may be eligible");
+        assert_eq!(leader.propose(ALL_ALIVE).unwrap().min_isr, Some(1));
+        assert_eq!(leader.handle(Event::Registered(with(1, 1, 1))), Some(10));
+        assert!(!leader.wants_proposal());
+    }
+
+    #[test]
+    fn a_follower_that_has_lost_records_is_named_as_incomplete() {
+        let registered = Leadership { registered_min: Some(2), ..leadership(0, &[1, 2], 2) };
+        let mut leader = Leader::new(registered, (10, 10), 10, Duration::ZERO);
+        assert!(leader.accept_session(2, session(1)));
+        leader.handle(acknowledged(2, 1, 5));
+        let proposal = leader.propose(ALL_ALIVE).unwrap();
+        assert_eq!((proposal.isr.len(), proposal.incomplete), (1, vec![2]));
     }
 
     #[test]

@@ -68,7 +68,7 @@ pub use balancer::Balancer;
 pub use broker_loads::{BrokerLoad, BrokerLoads};
 pub use high_watermarks::HighWatermarks;
 pub use leader::Leadership;
-pub use partition::{Acks, Isolation, Partition};
+pub use partition::{Acks, Isolation, Partition, RecoveringLog};
 pub use partitions::Partitions;
 pub use purgatory::{DelayedFetch, DelayedProduce};
 pub use replication::Replication;

@@ -22,6 +22,8 @@ impl Partition {
             reassignment: None,
             successor: None,
             min_insync: 1,
+            registered_min: None,
+            is_unclean: false,
             lag_max: Duration::ZERO,
         };
         self.lead(leadership, Duration::ZERO);

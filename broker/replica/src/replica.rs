@@ -295,6 +295,17 @@ impl Replica {
         }
     }
 
+    /// Gives the log to a recovery, which ends like a truncation without a session. False if this
+    /// broker has a role, or the log is already being changed.
+    pub fn begin_recovery(&mut self) -> bool {
+        self.is_idle() && !std::mem::replace(&mut self.is_truncating, true)
+    }
+
+    /// Whether this broker has no role, and waits for none.
+    pub fn is_idle(&self) -> bool {
+        matches!(self.role, Role::None) && !self.is_elected
+    }
+
     pub fn fail_truncation(&mut self) {
         self.is_truncating = false;
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use strandline_metadata::records::{AlterPartition, DisputeLeader, InSyncReplica};
+use strandline_metadata::records::DisputeLeader;
 use strandline_metadata::{Metadata, ProposeError};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -234,22 +234,15 @@ impl Replication {
     }
 
     async fn propose(&self, tp: TopicPartition, proposal: IsrProposal) {
-        let member = |(broker_id, incarnation): &(i32, Option<Uuid>)| InSyncReplica {
-            broker_id: *broker_id,
-            incarnation: incarnation.or_else(|| self.incarnation(*broker_id)).unwrap_or(Uuid::ZERO),
-        };
-        let command = AlterPartition {
-            topic_id: tp.topic_id,
-            partition: tp.partition,
-            leader_epoch: proposal.leader_epoch,
-            partition_epoch: proposal.partition_epoch,
-            isr: proposal.isr.iter().map(member).collect(),
-        };
+        let command = proposal.command(tp, &self.metadata.topology());
         let isr: Vec<i32> = proposal.isr.iter().map(|(id, _)| *id).collect();
         let partition_epoch = proposal.partition_epoch;
         let event = match self.metadata.propose(command).await {
             Ok(_) => {
-                tracing::info!(partition = %tp, ?isr, "changed the in-sync replicas");
+                // Every new partition registers its minimum.
+                if proposal.min_isr.is_none() {
+                    tracing::info!(partition = %tp, ?isr, "changed the in-sync replicas");
+                }
                 // The change itself comes with the metadata.
                 return;
             }

@@ -47,11 +47,13 @@ pub enum Rule {
     ProposeLive,
     /// A replica is deleted when another one has taken its place.
     DeleteReplaced,
+    /// Nothing is committed below the minimum that the metadata has.
+    RegisteredMinimum,
 }
 
 impl Rule {
     /// Every rule, for tests that break one after the other.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::AcknowledgeDurable,
         Self::RecordsInSession,
         Self::ShownIsThere,
@@ -74,6 +76,7 @@ impl Rule {
         Self::JoinsInEpoch,
         Self::ProposeLive,
         Self::DeleteReplaced,
+        Self::RegisteredMinimum,
     ];
 }
 

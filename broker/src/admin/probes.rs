@@ -49,6 +49,11 @@ fn serving(state: &AdminState) -> Result<&Metadata, String> {
         let text = "there is no majority of the metadata voters: see strandline cluster status\n";
         return Err(text.to_owned());
     }
+    if *metadata.refuses_clients().borrow() {
+        let text =
+            "other brokers have taken over, because this one is cut off or its disk is full\n";
+        return Err(text.to_owned());
+    }
     Ok(metadata)
 }
 

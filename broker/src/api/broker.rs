@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use strandline_activity::{Clients, LagWatch};
-use strandline_backup::RestorePoints;
+use strandline_backup::{PartitionRecovery, RestorePoints};
 use strandline_coordinator::GroupCoordinator;
 use strandline_coordinator::share::{SharePartitions, ShareSessions};
 use strandline_coordinator::transaction::TransactionCoordinator;
@@ -48,6 +48,7 @@ pub struct Broker {
     pub tier: Option<Arc<Tier>>,
     /// Empty without an object store that this broker writes to.
     pub restore_points: Arc<OnceLock<Arc<RestorePoints>>>,
+    pub recovery: Arc<PartitionRecovery>,
     /// `tier.read.only`.
     pub is_read_only: bool,
     pub fetch_sessions: FetchSessions,

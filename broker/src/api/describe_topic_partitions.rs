@@ -143,9 +143,8 @@ fn described(
             leader_epoch: partition.leader_epoch,
             replica_nodes: partition.replicas.to_vec(),
             isr_nodes: partition.isr.to_vec(),
-            // Nullable in the schema, but Kafka's admin client does not check for null.
-            eligible_leader_replicas: Some(Vec::new()),
-            last_known_elr: Some(Vec::new()),
+            eligible_leader_replicas: Some(partition.eligible.to_vec()),
+            last_known_elr: Some(partition.last_known.to_vec()),
             offline_replicas: partition.replicas.iter().filter(is_offline).copied().collect(),
         }
     };

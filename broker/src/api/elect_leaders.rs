@@ -1,5 +1,6 @@
 //! ElectLeaders (key 43). A preferred replica takes over when the current leader has handed over, so that clients notice
-//! no error. An unclean election gives a partition without a leader any live replica.
+//! no error. An unclean election recovers a partition without a leader from its best copies, and
+//! reports in the error message what it has done.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,6 +28,9 @@ const CONCURRENT_ELECTIONS: usize = 256;
 
 /// A partition by topic name and number.
 type Name = (StrBytes, i32);
+
+/// The outcome of an election, with the report of a recovery.
+type Elected = Result<Option<StrBytes>, ApiError>;
 
 pub async fn handle(
     broker: &Arc<Broker>,
@@ -59,23 +63,71 @@ pub async fn handle(
     };
     let unclean = election_type == UNCLEAN;
     let deadline = tokio::time::Instant::now() + timeout(timeout_ms);
+    let mut results = match unclean && topology.supports_recovery() {
+        true => recover(broker, context, names, deadline).await,
+        false => elect_all(broker, context, names, unclean, deadline).await,
+    };
+    if is_for_all {
+        // As in Kafka: partitions with the wanted leader are left out.
+        results.retain(|(_, elected)| !is_needless(elected));
+    }
+    response(ErrorCode::None, results)
+}
+
+async fn elect_all(
+    broker: &Broker,
+    context: &RequestContext,
+    names: Vec<Name>,
+    unclean: bool,
+    deadline: tokio::time::Instant,
+) -> Vec<(Name, Elected)> {
     let elections = names.into_iter().map(|name| async move {
         let elected = elect(broker, &context.tenant, &name, unclean);
         let elected = tokio::time::timeout_at(deadline, elected).await;
         (name, elected.unwrap_or_else(|_| Err(ApiError::plain(ErrorCode::RequestTimedOut))))
     });
     let asked: Vec<_> = stream::iter(elections).buffered(CONCURRENT_ELECTIONS).collect().await;
-    for ((topic, partition), _) in asked.iter().filter(|(_, elected)| elected.is_ok()) {
-        let kind = if unclean { "any" } else { "the preferred" };
-        let detail = format!("partition {partition} to {kind} replica");
-        authorization::changed(broker, context, Resource::topic(topic), &detail);
+    for (name, _) in asked.iter().filter(|(_, elected)| elected.is_ok()) {
+        audit(broker, context, name, unclean);
     }
-    let mut results = wait_for_leaders(broker, asked, unclean, deadline).await;
-    if is_for_all {
-        // As in Kafka: partitions with the wanted leader are left out.
-        results.retain(|(_, elected)| !is_needless(elected));
+    wait_for_leaders(broker, asked, unclean, deadline).await
+}
+
+async fn recover(
+    broker: &Broker,
+    context: &RequestContext,
+    names: Vec<Name>,
+    deadline: tokio::time::Instant,
+) -> Vec<(Name, Elected)> {
+    broker.metadata.catch_up().await;
+    let topology = broker.metadata.topology();
+    let (mut results, mut leaderless) = (Vec::new(), BTreeMap::new());
+    for name in names {
+        match find(&topology, &context.tenant, &name) {
+            Ok((tp, NO_BROKER)) => {
+                audit(broker, context, &name, true);
+                leaderless.insert(tp, name);
+            }
+            Ok(_) => results.push((name, Err(ApiError::plain(ErrorCode::ElectionNotNeeded)))),
+            Err(unknown) => results.push((name, Err(unknown))),
+        }
     }
-    response(ErrorCode::None, results)
+    let partitions: Vec<TopicPartition> = leaderless.keys().copied().collect();
+    let recovered = tokio::time::timeout_at(deadline, broker.recovery.recover(&partitions)).await;
+    // The new leaders may have proposed their elections through another broker.
+    broker.metadata.catch_up().await;
+    let unavailable = |reason| ApiError::new(ErrorCode::EligibleLeadersNotAvailable, reason);
+    let outcomes = recovered.unwrap_or_default().into_iter();
+    let outcomes = outcomes.map(|outcome| outcome.map(|it| Some(it.into())).map_err(unavailable));
+    let late = std::iter::repeat(Err(ApiError::plain(ErrorCode::RequestTimedOut)));
+    results.extend(leaderless.into_values().zip(outcomes.chain(late)));
+    results
+}
+
+fn audit(broker: &Broker, context: &RequestContext, (topic, partition): &Name, unclean: bool) {
+    let kind = if unclean { "any" } else { "the preferred" };
+    let detail = format!("partition {partition} to {kind} replica");
+    authorization::changed(broker, context, Resource::topic(topic), &detail);
 }
 
 fn names(topics: Vec<TopicPartitions>) -> Vec<Name> {
@@ -85,7 +137,7 @@ fn names(topics: Vec<TopicPartitions>) -> Vec<Name> {
     topics.into_iter().flat_map(partitions).collect()
 }
 
-fn is_needless(elected: &Result<(), ApiError>) -> bool {
+fn is_needless(elected: &Elected) -> bool {
     elected.as_ref().is_err_and(|refused| refused.code == ErrorCode::ElectionNotNeeded)
 }
 
@@ -101,19 +153,27 @@ fn every_partition(topology: &Topology, tenant: &Tenant) -> Vec<Name> {
 async fn elect(
     broker: &Broker,
     tenant: &Tenant,
-    (name, partition): &Name,
+    name: &Name,
     unclean: bool,
 ) -> Result<TopicPartition, ApiError> {
-    let unknown = |text: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, text);
-    let topology = broker.metadata.topology();
-    let topic = Namespace.administered_topic(&topology, tenant, name);
-    let topic = topic.ok_or_else(|| unknown(format!("No such topic as {name}")))?;
-    if topic.partition(*partition).is_none() {
-        return Err(unknown(format!("No such partition as {name}-{partition}")));
-    }
-    let (topic_id, partition) = (topic.id, *partition);
+    let (tp @ TopicPartition { topic_id, partition }, _) =
+        find(&broker.metadata.topology(), tenant, name)?;
     proposed(broker.metadata.propose(ElectLeader { topic_id, partition, unclean }).await)?;
-    Ok(TopicPartition { topic_id, partition })
+    Ok(tp)
+}
+
+/// A partition and its leader.
+fn find(
+    topology: &Topology,
+    tenant: &Tenant,
+    (name, partition): &Name,
+) -> Result<(TopicPartition, i32), ApiError> {
+    let unknown = |text: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, text);
+    let topic = Namespace.administered_topic(topology, tenant, name);
+    let topic = topic.ok_or_else(|| unknown(format!("No such topic as {name}")))?;
+    let found = topic.partition(*partition);
+    let found = found.ok_or_else(|| unknown(format!("No such partition as {name}-{partition}")))?;
+    Ok((TopicPartition { topic_id: topic.id, partition: *partition }, found.leader))
 }
 
 /// Waits until no leader has to hand over any more.
@@ -122,7 +182,7 @@ async fn wait_for_leaders(
     asked: Vec<(Name, Result<TopicPartition, ApiError>)>,
     unclean: bool,
     deadline: tokio::time::Instant,
-) -> Vec<(Name, Result<(), ApiError>)> {
+) -> Vec<(Name, Elected)> {
     let mut results = Vec::with_capacity(asked.len());
     let (mut waiting, mut changes) = (Vec::new(), broker.metadata.watch());
     for (name, elected) in asked {
@@ -136,7 +196,8 @@ async fn wait_for_leaders(
         waiting.retain(|(name, tp)| {
             let outcome = outcome(&topology, tp, unclean);
             let is_over = outcome.is_some();
-            results.extend(outcome.map(|outcome| (name.clone(), outcome.map_err(ApiError::plain))));
+            let elected = outcome.map(|outcome| outcome.map(|()| None).map_err(ApiError::plain));
+            results.extend(elected.map(|elected| (name.clone(), elected)));
             !is_over
         });
         let changed = tokio::time::timeout_at(deadline, changes.changed());
@@ -167,15 +228,15 @@ fn outcome(
     Some(Err(ErrorCode::PreferredLeaderNotAvailable))
 }
 
-fn response(code: ErrorCode, results: Vec<(Name, Result<(), ApiError>)>) -> ElectLeadersResponse {
+fn response(code: ErrorCode, results: Vec<(Name, Elected)>) -> ElectLeadersResponse {
     let mut topics: BTreeMap<StrBytes, Vec<PartitionResult>> = BTreeMap::new();
     for ((topic, partition_id), elected) in results {
-        let refused = elected.err();
-        topics.entry(topic).or_default().push(PartitionResult {
-            partition_id,
-            error_code: refused.as_ref().map_or(0, |refused| refused.code.code()),
-            error_message: refused.map(|refused| refused.message),
-        });
+        let (error_code, error_message) = match elected {
+            Ok(report) => (0, report),
+            Err(refused) => (refused.code.code(), Some(refused.message)),
+        };
+        let result = PartitionResult { partition_id, error_code, error_message };
+        topics.entry(topic).or_default().push(result);
     }
     let topic = |(topic, mut partition_result): (StrBytes, Vec<PartitionResult>)| {
         partition_result.sort_unstable_by_key(|result| result.partition_id);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use strandline_activity::LagWatch;
+use strandline_backup::{PartitionRecovery, RecoveryOptions};
 use strandline_coordinator::share::{DeadLetterWriter, SharePartitions, ShareSessions};
 use strandline_coordinator::transaction::{TransactionCoordinator, TransactionOptions};
 use strandline_coordinator::{GroupCoordinator, GroupCoordinatorOptions};
@@ -147,6 +148,22 @@ impl Parts {
         (users, authorizer)
     }
 
+    fn recover_partitions(
+        &self,
+        (metadata, journal, partitions): (&Metadata, &Arc<Journal>, &Arc<Partitions>),
+        (tier, link): (&Option<Arc<Tier>>, &Option<Arc<dyn Link>>),
+    ) -> Arc<PartitionRecovery> {
+        Arc::new(PartitionRecovery::new(RecoveryOptions {
+            metadata: metadata.clone(),
+            partitions: Arc::clone(partitions),
+            journal: Arc::clone(journal),
+            tier: tier.clone(),
+            store: Arc::clone(&self.services.store),
+            link: link.clone(),
+            clock: Arc::clone(&self.clock),
+        }))
+    }
+
     pub(super) fn broker(
         self,
         metadata: Metadata,
@@ -161,6 +178,7 @@ impl Parts {
     ) -> Arc<Broker> {
         let slots = self.settings.get(&MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS);
         let stopping = CancellationToken::new();
+        let recovery = self.recover_partitions((&metadata, &journal, &partitions), (&tier, &link));
         let tenancy = self.limit_tenants((&metadata, &partitions), (tier.clone(), link), &stopping);
         let sessions = self.settings.get(&GROUP_SHARE_MAX_SHARE_SESSIONS);
         let archived = self.metrics.share_archived_records.clone();
@@ -196,6 +214,7 @@ impl Parts {
             node_id: self.node_id,
             users,
             restore_points: self.services.restore_points,
+            recovery,
             is_read_only,
             settings: self.settings,
             metadata,

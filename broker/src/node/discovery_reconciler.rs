@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use strandline_metadata::Metadata;
 use strandline_protocol::Uuid;
+use strandline_replica::tier::TierInventory;
 use strandline_settings::Settings;
 use strandline_transport::Authority;
 use tokio::sync::watch;
@@ -36,6 +37,8 @@ pub(super) struct DiscoveryReconciler {
     node: u64,
     /// Empty until the metadata is there.
     metadata: Arc<OnceLock<Metadata>>,
+    /// Empty until the object store is open, and without one.
+    pub(super) inventory: Arc<OnceLock<TierInventory>>,
     /// All brokers that were ever seen, with the address of those that are members.
     nodes: BTreeMap<u64, String>,
 }
@@ -50,7 +53,15 @@ impl DiscoveryReconciler {
     ) -> Result<Self, StartError> {
         let own = open_certificates(&settings)?;
         let (cluster_id, node) = (own.cluster_id(), own.node());
-        Ok(Self { store, settings, cluster_id, node, metadata, nodes: BTreeMap::new() })
+        Ok(Self {
+            store,
+            settings,
+            cluster_id,
+            node,
+            metadata,
+            inventory: Arc::default(),
+            nodes: BTreeMap::new(),
+        })
     }
 
     /// Runs as long as the broker. While it starts, `join` gets the addresses of the others.
@@ -101,6 +112,14 @@ impl DiscoveryReconciler {
             }
             if founded.authority.has_issued(&dir) {
                 founded.authority.keep(&dir)?;
+            } else if let Ok(own) = Authority::open(&dir)
+                && let Some(inventory) = self.inventory.get()
+                && Box::pin(inventory.is_own()).await
+            {
+                // A restore takes the object store first, so `tier adopt` has undone that one.
+                self.store.take_over(self.node, &own).await?;
+                tracing::warn!("took {} back from a restored cluster", self.store.url);
+                return self.reconcile_nodes().await;
             }
         }
         if nodes || founded.is_none() {

@@ -14,9 +14,11 @@ use strandline_tiering::{ScrubOptions, Scrubber, TierDriver, TierHost};
 use super::Node;
 
 impl Node {
-    /// Starts retention, compaction, uploads and the backup.
+    /// Starts recoveries, retention, compaction, uploads and the backup.
     pub(super) fn maintain(&self, host: &BrokerTier) {
         let broker = &self.broker;
+        let recovery = Arc::clone(&broker.recovery).run();
+        self.background.spawn(broker.stopping.clone().run_until_cancelled_owned(recovery));
         let retention = UntieredRetention::new(host.clone(), &broker.settings);
         self.background.spawn(retention.run(self.stop_background.clone()));
         let compactor = Compactor::new(

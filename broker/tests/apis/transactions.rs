@@ -2,7 +2,12 @@
 //! producers, offsets.
 
 use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
 
+use futures::FutureExt as _;
+use strandline_metadata::records::{ConfigChange, SetConfigs};
+use strandline_metadata::resource_type;
 use strandline_protocol::codec::Records;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -20,7 +25,7 @@ use strandline_protocol::messages::write_txn_markers_request::{
 };
 use strandline_protocol::messages::*;
 use strandline_protocol::record_batch::RecordBatchBuilder;
-use strandline_protocol::{ErrorCode, Uuid};
+use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 use strandline_security::AllowAll;
 
 use crate::fixture::Node;
@@ -341,5 +346,64 @@ async fn an_abandoned_transaction_is_aborted_after_its_timeout() {
     // It may continue after it has aborted.
     assert_eq!(producer.end(false).await, ErrorCode::None);
     assert_eq!(producer.write().await, ErrorCode::None);
+    node.stop().await;
+}
+
+/// Sets configs of the topic, and waits until its local log starts at `offset`.
+async fn move_local_start(node: &Node, topic_id: Uuid, configs: &[(&str, &str)], offset: i64) {
+    let change = |(name, value): &(&str, &str)| ConfigChange {
+        name: (*name).into(),
+        value: Some((*value).into()),
+    };
+    let command = SetConfigs {
+        resource_type: resource_type::TOPIC,
+        resource_name: TOPIC.into(),
+        changes: configs.iter().map(change).collect(),
+        ..Default::default()
+    };
+    node.broker().metadata.propose(command).await.unwrap();
+    let partition =
+        node.broker().partitions.get(&TopicPartition { topic_id, partition: 0 }).unwrap();
+    let moved = async {
+        while partition.log().local_log_start_offset() != offset {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), moved).await.expect("the local log moves");
+}
+
+/// A fetch is held at each of its waits in turn, while its records are copied back from the store.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn aborted_records_are_reported_while_they_are_copied_back_from_the_store() {
+    let settings = ["log.retention.check.interval.ms=20", "tier.seal.max.age=1000"];
+    let mut node = Node::start(Arc::new(AllowAll), &settings).await;
+    let topic_id = node.create_topic(TOPIC, 1).await;
+    let mut producer = Producer::start(&node, topic_id, NEW).await;
+    assert_eq!(producer.write().await, ErrorCode::None);
+    assert_eq!(producer.end(false).await, ErrorCode::None);
+    settled(&node, topic_id, 2).await;
+    // The handler then runs in this task.
+    node.log_in("alice");
+    for waits in 1.. {
+        let evicted = [("tier.local.copy", "false"), ("local.retention.ms", "1")];
+        move_local_start(&node, topic_id, &evicted, 2).await;
+        let (mut fetching, mut polls) = (Box::pin(fetch(&node, topic_id, 0)), 0..waits);
+        let early = std::future::poll_fn(|cx| match polls.next() {
+            Some(_) => fetching.poll_unpin(cx).map(Some),
+            None => Poll::Ready(None),
+        });
+        let early = early.await;
+        move_local_start(&node, topic_id, &[("tier.local.copy", "true")], 0).await;
+        let has_ended = early.is_some();
+        let data = match early {
+            Some(data) => data,
+            None => fetching.await,
+        };
+        let aborted = data.aborted_transactions.map(|aborted| aborted.len());
+        assert_eq!((data.error_code, aborted), (0, Some(1)), "held after {waits} waits");
+        if has_ended {
+            break;
+        }
+    }
     node.stop().await;
 }

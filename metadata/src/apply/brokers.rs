@@ -75,11 +75,12 @@ impl Image {
         }
         let known = registered.map_or(Uuid::ZERO, |broker| broker.journal_id);
         let is_replaced = known != Uuid::ZERO && known != command.journal_id;
+        let can_recover = self.topology.supports_recovery() && self.topology.brokers.len() > 1;
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             if is_replaced || is_older {
-                controller::lose_records(partition, broker_id);
+                controller::lose_records(partition, broker_id, can_recover);
             } else if command.journal_damaged {
-                controller::leave_isr(partition, broker_id);
+                controller::suspect_records(brokers, partition, broker_id);
             }
             // No process appends under an epoch that was granted to another.
             let leads = partition.leader == broker_id && !repeated;
@@ -154,7 +155,7 @@ impl Image {
         let can_move = self.topology.supports_reassignment();
         let needed = |partition: &PartitionRegistration| {
             let needed = if can_move { &partition.isr } else { &partition.replicas };
-            needed.contains(&command.broker_id)
+            needed.contains(&command.broker_id) || partition.last_known.contains(&command.broker_id)
         };
         let is_needed = self.topology.topics().any(|topic| topic.partitions.iter().any(needed));
         let is_due = !command.is_automatic
@@ -168,13 +169,19 @@ impl Image {
                 && !self.topology.partitions().any(|(_, it)| it.replicas.contains(&id));
             self.topology.retire(id, RetiredBroker { slot: &slot, was_drained });
         }
+        if self.topology.partitions().any(|(_, it)| it.eligible.contains(&command.broker_id)) {
+            self.change_partitions(command.broker_id, |_, partition, _| {
+                controller::disqualify(partition, command.broker_id);
+            });
+        }
         self.topology.brokers.remove(&command.broker_id);
         self.proposers.retire_broker(command.broker_id);
         self.topology_changed = true;
         Ok(Reply::Done)
     }
 
-    /// Calls `change` for all partitions that `broker_id` is to hold, with whether an unclean election is allowed.
+    /// Calls `change` for all partitions that `broker_id` is to hold, with whether it may elect any
+    /// live replica.
     fn change_partitions(
         &mut self,
         broker_id: i32,
@@ -192,12 +199,13 @@ impl Image {
             .map(|topic| topic.id)
             .collect();
         let may_remove_copies = !self.topology.leader_ends_reassignment();
+        let elects_any = !self.topology.supports_recovery();
         let Topology { brokers, topics, .. } = &mut self.topology;
         for topic_id in concerned {
             let Some(topic) = topics.get_mut(&topic_id) else {
                 continue;
             };
-            let unclean = controller::allows_unclean(topic);
+            let unclean = elects_any && topic.allows_unclean_election();
             let topic = Arc::make_mut(topic);
             for partition in topic.partitions.iter_mut().filter(|partition| holds(partition)) {
                 change(brokers, partition, unclean);
@@ -208,7 +216,7 @@ impl Image {
 
     /// Gives coordinator shards to live brokers, evenly; those of `restarted` get a new epoch in any
     /// case.
-    fn assign_shards(&mut self, restarted: Option<i32>) {
+    pub(super) fn assign_shards(&mut self, restarted: Option<i32>) {
         let before = self.topology.shards;
         self.topology.shards = controller::assign_shards(&self.topology, restarted);
         for (number, (old, new)) in before.iter().zip(&self.topology.shards).enumerate() {

@@ -66,6 +66,9 @@ mod password_rotation;
 #[cfg(test)]
 mod producer_ids_test;
 mod proposers;
+mod recovery;
+#[cfg(test)]
+mod recovery_test;
 mod replicas;
 pub(crate) mod schemas;
 mod share_groups;
@@ -225,6 +228,7 @@ impl Image {
             Command::SetTierStore(c) => self.set_tier_store(&c),
             Command::SetTierLocation(c) => self.set_tier_location(&c),
             Command::RaiseLeaderEpoch(c) => self.raise_leader_epoch(&c),
+            Command::FenceBroker(c) if !c.lost.is_empty() => self.lose_majority(index, &c.lost),
             Command::FenceBroker(c) => self.fence_broker(&c),
             Command::RemoveBroker(c) => self.remove_broker(&c),
             Command::AlterPartition(c) => self.alter_partition(broker_id, &c),
@@ -233,6 +237,7 @@ impl Image {
             Command::ElectLeader(c) => self.elect_leader(&c),
             Command::NoteProgress(c) => self.note_progress(&c),
             Command::DisputeLeader(c) => self.dispute_leader(broker_id, &c),
+            Command::RecoverPartition(c) => self.recover_partition(broker_id, &c),
             Command::InitTransactionalId(c) => self.init_transactional_id(&c),
             Command::AddToTransaction(c) => self.add_to_transaction(c),
             Command::CommitTransactionalOffsets(c) => self.commit_transactional_offsets(c),

@@ -27,11 +27,17 @@ impl Image {
         if !is_alive || isr.len() != command.isr.len() || !isr.contains(&broker_id) {
             return Err(Refusal::IneligibleReplica);
         }
+        let min_isr = usize::try_from(command.min_isr).map_err(|_| Refusal::Malformed)?;
         self.change_partition(topic_id, number, true, |_, partition| {
-            partition.isr = match isr.len() == partition.replicas.len() {
+            let isr = match isr.len() == partition.replicas.len() {
                 true => partition.replicas.clone(),
                 false => Arc::from(isr),
             };
+            if min_isr > 0 {
+                controller::set_min_isr(partition, min_isr);
+            }
+            controller::set_isr(partition, isr);
+            command.incomplete.iter().for_each(|id| controller::disqualify(partition, *id));
             partition.partition_epoch += 1;
         });
         Ok(Reply::Done)
@@ -126,14 +132,18 @@ impl Image {
         Ok(Reply::Done)
     }
 
-    /// Elects leaders for partitions without one, if the settings of the topic allow any replica.
+    /// Below level 5, elects leaders for partitions without one, if the settings of the topic allow
+    /// any replica.
     pub(super) fn elect_missing_leaders(&mut self, topic_id: &Uuid) {
+        if self.topology.supports_recovery() {
+            return;
+        }
         let may_remove_copies = !self.topology.leader_ends_reassignment();
         let Topology { brokers, topics, .. } = &mut self.topology;
         let Some(topic) = topics.get_mut(topic_id) else {
             return;
         };
-        if !controller::allows_unclean(topic) {
+        if !topic.allows_unclean_election() {
             return;
         }
         let leaderless = |p: &&mut PartitionRegistration| !controller::has_leader(brokers, p);
@@ -158,7 +168,7 @@ impl Image {
     }
 
     /// Changes an existing partition, and what follows from it. `by_leader` tells whether its leader asks for that.
-    fn change_partition(
+    pub(super) fn change_partition(
         &mut self,
         topic_id: &Uuid,
         partition: i32,

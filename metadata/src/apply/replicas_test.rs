@@ -9,20 +9,27 @@ use crate::simulated::SimulatedMetadata;
 use crate::snapshot::reserve::AvailableSpace;
 use crate::snapshot::{Capture, SnapshotStore};
 
-const TOPIC: Uuid = Uuid([7; 16]);
+pub(super) const TOPIC: Uuid = Uuid([7; 16]);
 const BROKERS: std::ops::RangeInclusive<i32> = 1..=5;
 
-fn incarnation(broker: i32) -> Uuid {
+pub(super) fn incarnation(broker: i32) -> Uuid {
     Uuid([u8::try_from(broker).unwrap(); 16])
 }
 
 /// Five brokers, and a partition on three of them that the first one leads.
-fn cluster() -> SimulatedMetadata {
-    let mut metadata = SimulatedMetadata::default();
+pub(super) fn cluster() -> SimulatedMetadata {
+    cluster_of(SimulatedMetadata::default())
+}
+
+fn cluster_of(mut metadata: SimulatedMetadata) -> SimulatedMetadata {
     for broker_id in BROKERS {
         let incarnation = incarnation(broker_id);
-        let register =
-            RegisterBroker { broker_id, incarnation, level_max: 1, ..Default::default() };
+        let register = RegisterBroker {
+            broker_id,
+            incarnation,
+            level_max: crate::level::MAX,
+            ..Default::default()
+        };
         metadata.apply(broker_id, incarnation, register.into()).unwrap();
     }
     let create = CreateTopic {
@@ -35,11 +42,16 @@ fn cluster() -> SimulatedMetadata {
     metadata
 }
 
-fn partition(metadata: &SimulatedMetadata) -> PartitionRegistration {
+pub(super) fn partition(metadata: &SimulatedMetadata) -> PartitionRegistration {
     metadata.topology().partition(&TOPIC, 0).unwrap().clone()
 }
 
-fn alter(metadata: &mut SimulatedMetadata, by: i32, isr: &[i32], behind: i32) -> Outcome {
+pub(super) fn alter(
+    metadata: &mut SimulatedMetadata,
+    by: i32,
+    isr: &[i32],
+    behind: i32,
+) -> Outcome {
     let partition = partition(metadata);
     let member = |id: &i32| InSyncReplica { broker_id: *id, incarnation: incarnation(*id) };
     let command = AlterPartition {
@@ -48,6 +60,7 @@ fn alter(metadata: &mut SimulatedMetadata, by: i32, isr: &[i32], behind: i32) ->
         leader_epoch: partition.leader_epoch,
         partition_epoch: partition.partition_epoch - behind,
         isr: isr.iter().map(member).collect(),
+        ..Default::default()
     };
     metadata.apply(by, incarnation(by), command.into())
 }
@@ -62,13 +75,13 @@ fn only_the_leader_changes_the_replicas_in_sync_and_only_to_live_ones() {
     }
     assert_eq!(alter(&mut metadata, 1, &[2, 1], 0), Ok(Reply::Done));
     assert_eq!(*partition(&metadata).isr, [1, 2]);
-    let fence = FenceBroker { broker_id: 3, incarnation: incarnation(3) };
+    let fence = FenceBroker { broker_id: 3, incarnation: incarnation(3), lost: Vec::new() };
     metadata.apply(1, incarnation(1), fence.into()).unwrap();
     assert_eq!(alter(&mut metadata, 1, &[1, 2, 3], 0), Err(Refusal::IneligibleReplica));
 }
 
 /// Registers the next process of broker 1, whose journal ends at `journal_sequence`.
-fn restart(
+pub(super) fn restart(
     metadata: &mut SimulatedMetadata,
     journal_sequence: i64,
     continues: bool,
@@ -131,10 +144,13 @@ fn a_follower_with_acknowledged_records_replaces_a_leader_without() {
 }
 
 #[test]
-fn a_setting_elects_a_replica_that_lacks_records_at_once() {
-    let mut metadata = cluster();
+fn below_level_5_a_setting_elects_a_replica_that_lacks_records_at_once() {
+    let mut metadata = SimulatedMetadata::default();
+    let init = InitCluster { cluster_id: Uuid([9; 16]), level: crate::level::FOURTH };
+    metadata.apply(1, incarnation(1), init.into()).unwrap();
+    let mut metadata = cluster_of(metadata);
     alter(&mut metadata, 1, &[1], 0).unwrap();
-    let fence = FenceBroker { broker_id: 1, incarnation: incarnation(1) };
+    let fence = FenceBroker { broker_id: 1, incarnation: incarnation(1), lost: Vec::new() };
     metadata.apply(2, incarnation(2), fence.into()).unwrap();
     let leader = |metadata: &SimulatedMetadata| {
         let partition = partition(metadata);
@@ -176,12 +192,12 @@ fn elect(metadata: &mut SimulatedMetadata, unclean: bool) -> Outcome {
     metadata.apply(4, incarnation(4), command.into())
 }
 
-fn fence(metadata: &mut SimulatedMetadata, broker_id: i32) {
-    let fence = FenceBroker { broker_id, incarnation: incarnation(broker_id) };
+pub(super) fn fence(metadata: &mut SimulatedMetadata, broker_id: i32) {
+    let fence = FenceBroker { broker_id, incarnation: incarnation(broker_id), lost: Vec::new() };
     metadata.apply(4, incarnation(4), fence.into()).unwrap();
 }
 
-fn come_back(metadata: &mut SimulatedMetadata, broker_id: i32) {
+pub(super) fn come_back(metadata: &mut SimulatedMetadata, broker_id: i32) {
     let incarnation = incarnation(broker_id);
     let register = RegisterBroker {
         broker_id,
@@ -338,7 +354,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// Writes and reads a snapshot.
-fn reread(metadata: &SimulatedMetadata) -> PartitionRegistration {
+pub(super) fn reread(metadata: &SimulatedMetadata) -> PartitionRegistration {
     let capture = Capture::take(metadata.image(), None, None, RaftMembership::default());
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("snapshot-00000000000000000000.slms");

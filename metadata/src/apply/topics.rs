@@ -11,16 +11,18 @@ use crate::controller;
 use crate::image::tables::partition_shard;
 use crate::image::topology::{ResourceKey, TopicKey};
 use crate::image::{
-    DeletedTopic, EPOCHS_PER_LIFE, FormerTopic, ManifestRoot, NO_BROKER, PartitionRegistration,
+    DeletedTopic, EPOCHS_PER_LIFE, FormerTopic, ManifestRoot, PartitionRegistration,
     PartitionState, Topic,
 };
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{
     ConfigChange, CreatePartitions, CreateStoredTopic, CreateTopic, DeleteTopic, ForgetTopic,
-    PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart,
+    PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart, TableStateRecord,
 };
 use crate::resource_type;
 use crate::{Limit, level};
+
+const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 impl Image {
     pub(super) fn create_topic(&mut self, index: u64, command: CreateTopic) -> Outcome {
@@ -107,15 +109,8 @@ impl Image {
             }
             let replicas = lists[replicas].clone();
             let mut partition = PartitionRegistration {
-                leader: NO_BROKER,
-                leader_epoch: -1,
-                partition_epoch: 0,
-                incarnation: Uuid::ZERO,
                 isr: self.live_replicas(&replicas),
-                replicas,
-                unclean_epoch: -1,
-                reassignment: None,
-                successor: NO_BROKER,
+                ..PartitionRegistration::new(replicas)
             };
             controller::elect(&self.topology.brokers, &mut partition, false);
             partition.partition_epoch = 0;
@@ -177,8 +172,9 @@ impl Image {
             deleted_timestamp: self.timestamp,
             partitions: tiered,
             origins: topic.origins.clone(),
-            former: may_come_back.then(|| former(&topic)),
+            former: may_come_back.then(|| former(&topic, self.topology.level)),
         };
+        self.topology.note_deleted_in_link(&topic);
         self.tables.change_deleted(|topics| topics.insert(topic.id, Arc::new(deleted)));
         Ok(Reply::Done)
     }
@@ -216,9 +212,8 @@ impl Image {
             return Err(Refusal::Malformed);
         }
         // Without the note its objects may be gone.
-        if !self.tables.deleted_topics().contains_key(&topic_id) {
-            return Err(Refusal::UnknownTopic);
-        }
+        let note = self.tables.deleted_topics().get(&topic_id).cloned();
+        let note = note.ok_or(Refusal::UnknownTopic)?;
         if origins.iter().chain([&topic_id]).any(|id| self.topology.is_erased(id)) {
             return Err(Refusal::UnknownTopic);
         }
@@ -228,6 +223,10 @@ impl Image {
         let topic = self.topology.topics.get_mut(&topic_id).expect("it was just created");
         let topic = Arc::make_mut(topic);
         topic.origins = Arc::from(origins);
+        // Another table may have taken its name meanwhile.
+        let table = note.former.as_ref().and_then(|former| former.table.as_deref());
+        topic.table = table
+            .map(|table| Arc::new(TableStateRecord { name: StrBytes::default(), ..table.clone() }));
         for (partition, history) in topic.partitions.iter_mut().zip(&histories) {
             // Above all epochs in the records (I10).
             partition.leader_epoch = history.leader_epoch.max(-1) + 1;
@@ -279,7 +278,12 @@ impl Image {
             let topic_id = topic.ok_or(Refusal::UnknownTopic)?.id;
             let topic = self.topology.topics.get_mut(&topic_id).expect("it was just found");
             let topic = Arc::make_mut(topic);
+            let min_isr = topic.configs.get(MIN_INSYNC_REPLICAS).cloned();
             change_configs(Arc::make_mut(&mut topic.configs), &command.changes);
+            if topic.configs.get(MIN_INSYNC_REPLICAS) != min_isr.as_ref() {
+                // A lower minimum applies at once. The leaders register the new one.
+                topic.partitions.iter_mut().for_each(|it| controller::set_min_isr(it, 1));
+            }
             self.elect_missing_leaders(&topic_id);
         } else {
             if command.changes.iter().any(|change| change.value.is_some()) {
@@ -329,11 +333,12 @@ impl Image {
     }
 }
 
-fn former(topic: &Topic) -> FormerTopic {
+fn former(topic: &Topic, level: i32) -> FormerTopic {
     FormerTopic {
         configs: topic.configs.clone(),
         leader_epochs: topic.partitions.iter().map(|partition| partition.leader_epoch).collect(),
         replication_factor: topic.replication_factor(),
+        table: topic.table.clone().filter(|_| level::allows(level, level::FIFTH)),
     }
 }
 

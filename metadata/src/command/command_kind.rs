@@ -117,6 +117,8 @@ commands! {
     NoteProgress,
     /// Replaces a leader that lacks acknowledged records.
     DisputeLeader,
+    /// Takes a step in the recovery of a partition without a leader.
+    RecoverPartition,
     /// Gives the producer of a transactional id its id or its next epoch.
     InitTransactionalId,
     /// Adds partitions or a group to a transaction.

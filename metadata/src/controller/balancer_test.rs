@@ -103,6 +103,7 @@ impl World {
                 leader_epoch: partition.leader_epoch,
                 partition_epoch: partition.partition_epoch,
                 isr: partition.replicas.iter().map(member).collect(),
+                ..Default::default()
             };
             self.apply(partition.leader, in_sync.into());
         }
@@ -188,7 +189,10 @@ fn moves_to_a_broker_that_is_down_do_not_hold_up_others() {
     }
     world.add(5, 0);
     assert_eq!(next(&world), []);
-    world.apply(1, FenceBroker { broker_id: 4, incarnation: incarnation(4) }.into());
+    world.apply(
+        1,
+        FenceBroker { broker_id: 4, incarnation: incarnation(4), lost: Vec::new() }.into(),
+    );
     assert_eq!(world.balance(), 9 - CONCURRENT_MOVES);
     assert_eq!(world.replicas()[&5], 9 - CONCURRENT_MOVES);
 }
@@ -214,7 +218,7 @@ fn nothing_moves_while_a_broker_is_unavailable_or_an_operator_moves_partitions()
         balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true).len(),
         CONCURRENT_MOVES
     );
-    let fence = FenceBroker { broker_id: 3, incarnation: incarnation(3) };
+    let fence = FenceBroker { broker_id: 3, incarnation: incarnation(3), lost: Vec::new() };
     world.apply(1, fence.into());
     assert_eq!(balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true), vec![]);
     // Its replicas are replaced when it is removed.
@@ -238,7 +242,8 @@ fn a_move_whose_target_was_removed_gets_another_one() {
     let target = first.replicas[0];
     world.apply(1, ReassignPartition::from(first).into());
     assert_eq!(next(&world), vec![]);
-    let fence = FenceBroker { broker_id: target, incarnation: incarnation(target) };
+    let fence =
+        FenceBroker { broker_id: target, incarnation: incarnation(target), lost: Vec::new() };
     world.apply(1, fence.into());
     world.apply(1, RemoveBroker { broker_id: target, is_automatic: false }.into());
     let again = next(&world).remove(0);

@@ -7,39 +7,45 @@ use strandline_protocol::codec::Uuid;
 
 use crate::image::{
     BrokerRegistration, Brokers, COORDINATOR_SHARDS, NO_BROKER, PartitionRegistration, ShardOwner,
-    Topic, Topology, live_broker,
+    Topology, live_broker,
 };
-
-/// The setting that lets a replica lead that may lack acknowledged records.
-const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
-
-/// Whether a topic prefers a leader that lacks records to none.
-pub(crate) fn allows_unclean(topic: &Topic) -> bool {
-    topic.configs.get(UNCLEAN_ELECTION).is_some_and(|allowed| allowed == "true")
-}
 
 /// Whether the leader of a partition is alive.
 pub(crate) fn has_leader(brokers: &Brokers, partition: &PartitionRegistration) -> bool {
     live_broker(brokers, partition.leader).is_some()
 }
 
-/// Elects a leader under a new epoch: the first in-sync replica that is alive, in the order of the replicas (I9).
-/// Without one the partition has no leader, or any live replica if `unclean` allows it.
+/// Elects a leader under a new epoch: the first in-sync replica that is alive, in the order of the
+/// replicas, or else the first eligible one (I9). Without one the partition has no leader, or any
+/// live replica if `unclean` allows it, as it does only below level 5.
 pub(crate) fn elect(brokers: &Brokers, partition: &mut PartitionRegistration, unclean: bool) {
     let alive = |id: &i32| live_broker(brokers, *id);
-    let mut in_sync = partition.replicas.iter().filter(|id| partition.isr.contains(id));
-    let leader = in_sync.find_map(alive);
-    if leader.is_some() || !unclean {
-        return appoint(partition, leader);
+    let first_of =
+        |ids: &[i32]| partition.replicas.iter().filter(|id| ids.contains(id)).find_map(alive);
+    if let Some(leader) = first_of(&partition.isr) {
+        return appoint(partition, Some(leader));
+    }
+    if let Some(leader) = first_of(&partition.eligible) {
+        set_isr(partition, Arc::from([leader.broker_id]));
+        return appoint(partition, Some(leader));
     }
     // A replica that is being added has less than the former ones.
     let former = partition.reassignment.iter().flat_map(|change| change.former.iter());
-    let leader = former.chain(partition.replicas.iter()).find_map(alive);
-    appoint(partition, leader);
-    if let Some(leader) = leader {
-        partition.isr = Arc::from([leader.broker_id]);
-        partition.unclean_epoch = partition.leader_epoch;
+    match former.chain(partition.replicas.iter()).find_map(alive).filter(|_| unclean) {
+        Some(leader) => appoint_unclean(partition, leader),
+        None => appoint(partition, None),
     }
+}
+
+/// Makes a broker the leader whose log defines the history from now on.
+pub(crate) fn appoint_unclean(
+    partition: &mut PartitionRegistration,
+    leader: &Arc<BrokerRegistration>,
+) {
+    appoint(partition, Some(leader));
+    partition.isr = Arc::from([leader.broker_id]);
+    (partition.eligible, partition.last_known) = Default::default();
+    partition.unclean_epoch = partition.leader_epoch;
 }
 
 /// Makes a broker the leader under a new epoch.
@@ -54,46 +60,82 @@ pub(crate) fn appoint(
     partition.successor = NO_BROKER;
 }
 
+/// Replaces the ISR. If it becomes too small to commit records, those that leave stay eligible.
+pub(crate) fn set_isr(partition: &mut PartitionRegistration, isr: Arc<[i32]>) {
+    partition.eligible = match isr.len() < partition.min_isr {
+        true => partition.complete_replicas().filter(|id| !isr.contains(id)).collect(),
+        false => Arc::default(),
+    };
+    partition.isr = isr;
+}
+
+/// Sets the size of the ISR that commits records. A change ends all eligibility.
+pub(crate) fn set_min_isr(partition: &mut PartitionRegistration, min_isr: usize) {
+    if partition.min_isr != min_isr {
+        (partition.min_isr, partition.eligible) = (min_isr, Arc::default());
+    }
+}
+
 /// Removes a broker from the in-sync replicas. The last one stays: nobody else has the records.
 pub(crate) fn leave_isr(partition: &mut PartitionRegistration, broker_id: i32) {
     if partition.isr.len() > 1 && partition.isr.contains(&broker_id) {
-        let others = partition.isr.iter().copied().filter(|id| *id != broker_id);
-        partition.isr = others.collect::<Arc<[i32]>>();
+        set_isr(partition, without(&partition.isr, broker_id));
         partition.partition_epoch += 1;
     }
 }
 
-/// Removes a broker whose records are gone from the in-sync replicas. As the last one it stays only where nobody else
-/// can have them.
-pub(crate) fn lose_records(partition: &mut PartitionRegistration, broker_id: i32) {
-    if *partition.replicas == [broker_id] {
+/// Ends the eligibility of a broker.
+pub(crate) fn disqualify(partition: &mut PartitionRegistration, broker_id: i32) {
+    if partition.eligible.contains(&broker_id) {
+        partition.eligible = without(&partition.eligible, broker_id);
+    }
+}
+
+/// Removes a broker whose records are gone from the in-sync and the eligible replicas. The only
+/// replica stays in sync unless the cluster `can_recover` its records from the store.
+pub(crate) fn lose_records(
+    partition: &mut PartitionRegistration,
+    broker_id: i32,
+    can_recover: bool,
+) {
+    if *partition.replicas == [broker_id] && !can_recover {
         // Its log began after the history in the store once, and must not do so again.
         partition.unclean_epoch = -1;
-    }
-    if *partition.isr == [broker_id] && partition.replicas.len() > 1 {
-        partition.isr = Arc::default();
+    } else if partition.isr.contains(&broker_id) {
+        partition.isr = without(&partition.isr, broker_id);
         partition.partition_epoch += 1;
     }
-    leave_isr(partition, broker_id);
+    disqualify(partition, broker_id);
+}
+
+/// A broker with a damaged journal may lack records. It stays the last in-sync replica only while
+/// no eligible one is alive.
+pub(crate) fn suspect_records(
+    brokers: &Brokers,
+    partition: &mut PartitionRegistration,
+    broker_id: i32,
+) {
+    disqualify(partition, broker_id);
+    let has_substitute = partition.eligible.iter().any(|id| live_broker(brokers, *id).is_some());
+    if partition.isr.len() > 1 || has_substitute {
+        lose_records(partition, broker_id, true);
+    }
 }
 
 /// Replaces a leader that lacks acknowledged records which `witness` has. What the leader may have
 /// acknowledged alone since is discarded.
 pub(crate) fn depose(brokers: &Brokers, partition: &mut PartitionRegistration, witness: i32) {
-    lose_records(partition, partition.leader);
-    let is_alone = partition.isr.is_empty();
-    if is_alone {
-        partition.isr = Arc::from([witness]);
-    }
-    if partition.isr.contains(&witness) {
+    lose_records(partition, partition.leader, false);
+    match live_broker(brokers, witness) {
+        Some(witness) if partition.isr.is_empty() => appoint_unclean(partition, witness),
         // The others may have cut their logs for that leader already.
-        appoint(partition, live_broker(brokers, witness));
-    } else {
-        elect(brokers, partition, false);
+        leader if partition.isr.contains(&witness) => appoint(partition, leader),
+        _ => elect(brokers, partition, false),
     }
-    if is_alone {
-        partition.unclean_epoch = partition.leader_epoch;
-    }
+}
+
+fn without(ids: &[i32], broker_id: i32) -> Arc<[i32]> {
+    ids.iter().copied().filter(|id| *id != broker_id).collect()
 }
 
 /// Owners of the coordinator shards: live brokers only, each with nearly the same number. A shard moves only if it has
@@ -194,11 +236,8 @@ mod tests {
             leader_epoch: 4,
             partition_epoch: 7,
             incarnation: Uuid([2; 16]),
-            replicas: Arc::from([2, 1, 3]),
             isr: Arc::from([2, 3]),
-            unclean_epoch: -1,
-            reassignment: None,
-            successor: NO_BROKER,
+            ..PartitionRegistration::new(Arc::from([2, 1, 3]))
         };
         leave_isr(&mut partition, 2);
         elect(&all.brokers, &mut partition, true);
@@ -211,7 +250,7 @@ mod tests {
         elect(&topology(&[1]).brokers, &mut partition, false);
         assert_eq!((partition.leader, &*partition.isr), (NO_BROKER, &[3][..]));
         // It comes back without them: another leads only if the topic allows it.
-        lose_records(&mut partition, 3);
+        lose_records(&mut partition, 3, false);
         elect(&all.brokers, &mut partition, false);
         assert_eq!((partition.leader, &*partition.isr), (NO_BROKER, &[][..]));
         elect(&all.brokers, &mut partition, true);

@@ -22,7 +22,8 @@ pub use balancer::{Disk, Load, Move, balance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks};
 pub use following::{follow, restore_access};
 pub(crate) use leadership::{
-    allows_unclean, appoint, assign_shards, depose, elect, has_leader, leave_isr, lose_records,
+    appoint, appoint_unclean, assign_shards, depose, disqualify, elect, has_leader, leave_isr,
+    lose_records, set_isr, set_min_isr, suspect_records,
 };
 pub(crate) use liveness::{Liveness, Suspicion};
 pub use placement::{PlacementError, assign_replicas, place_on_live, place_partitions};

@@ -11,6 +11,7 @@
 
 use std::sync::Arc;
 
+use super::leadership::set_min_isr;
 use crate::image::{
     Brokers, MoveReason, NO_BROKER, PartitionRegistration, Reassignment, live_broker,
 };
@@ -56,6 +57,12 @@ pub(crate) fn settle(
             successor = next.unwrap_or(NO_BROKER);
         }
     }
+    // A replica that was removed deletes its log.
+    for ids in [&mut partition.eligible, &mut partition.last_known] {
+        if !ids.is_empty() {
+            *ids = ids.iter().copied().filter(|id| partition.replicas.contains(id)).collect();
+        }
+    }
     if !can_lead(brokers, partition, successor) {
         successor = NO_BROKER;
     }
@@ -77,5 +84,6 @@ fn complete(partition: &mut PartitionRegistration, target: &Arc<[i32]>) {
     partition.isr = if isr.len() == target.len() { Arc::clone(target) } else { Arc::from(isr) };
     partition.replicas = Arc::clone(target);
     partition.reassignment = None;
+    set_min_isr(partition, partition.min_isr.min(target.len()));
     partition.partition_epoch += 1;
 }

@@ -47,7 +47,12 @@ impl World {
     }
 
     fn fence(&mut self, broker_id: i32) {
-        self.apply(FenceBroker { broker_id, incarnation: incarnation(broker_id) }).unwrap();
+        self.apply(FenceBroker {
+            broker_id,
+            incarnation: incarnation(broker_id),
+            lost: Vec::new(),
+        })
+        .unwrap();
     }
 
     fn replace(&mut self, broker_id: i32) -> Outcome {
@@ -70,6 +75,7 @@ impl World {
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
             isr: live.map(member).collect(),
+            ..Default::default()
         };
         self.0.apply(partition.leader, incarnation(partition.leader), in_sync.into()).unwrap();
     }

@@ -13,6 +13,7 @@ use crate::resource_type;
 /// The resource with the state of the store and of the last drill.
 const STATE: &str = "";
 const STORE_AHEAD: &str = "store.ahead";
+const MAJORITY_LOST_AT: &str = "majority.lost.at";
 const DRILL_TIME: &str = "drill.time";
 const DRILL_PASSED: &str = "drill.passed";
 
@@ -36,6 +37,17 @@ impl Topology {
     /// yet chosen between the two.
     pub fn is_store_ahead(&self) -> bool {
         self.backup_value(STATE, STORE_AHEAD).is_some()
+    }
+
+    /// The entry with which the metadata continued after its last loss of a majority. The lost
+    /// brokers may have had other entries from there on.
+    pub fn majority_lost_at(&self) -> Option<i64> {
+        self.backup_value(STATE, MAJORITY_LOST_AT)?.parse().ok()
+    }
+
+    pub(crate) fn set_majority_lost_at(&mut self, index: u64) {
+        let state = self.configs_mut(resource_type::BACKUP, STATE);
+        state.insert(MAJORITY_LOST_AT.to_owned(), index.to_string());
     }
 
     /// The retention settings of the broker that made the last restore point.

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::topology::{Topic, Topology};
-use crate::level;
+use super::topology::{ResourceKey, Topic, Topology};
 use crate::records::{LinkNoteRecord, LinkStateRecord, config_values};
+use crate::{level, resource_type};
 
 /// The topic config that names the link. It is empty once the topic is writable.
 pub(crate) const LINK_NAME: &str = "link.name";
@@ -104,6 +104,33 @@ impl LinkNoteKind {
     #[must_use]
     pub fn is_blocking(self) -> bool {
         matches!(self, Self::Diverged | Self::Forbidden | Self::BatchTooLarge | Self::Stalled)
+    }
+}
+
+/// Begins the names of the settings in which a link remembers topics that were made writable and
+/// then deleted. The name of the topic follows.
+pub const LINK_DELETED_PREFIX: &str = "link.deleted.";
+
+impl Topology {
+    /// Whether a topic of this name has left a link and was then deleted.
+    pub fn was_deleted_after_link(&self, tenant: &str, link: &str, topic: &str) -> bool {
+        let configs = self.configs(resource_type::LINK, tenant, link);
+        configs
+            .is_some_and(|configs| configs.contains_key(&format!("{LINK_DELETED_PREFIX}{topic}")))
+    }
+
+    /// Keeps the link that a deleted topic has left from copying it again.
+    pub(crate) fn note_deleted_in_link(&mut self, topic: &Topic) {
+        let state = topic.link_state().filter(|state| state.phase == LinkPhase::Open);
+        let Some(state) = state.filter(|_| level::allows(self.level, level::FIFTH)) else {
+            return;
+        };
+        let (tenant, name) = (topic.tenant.clone(), state.link.as_str().into());
+        let key = ResourceKey { resource_type: resource_type::LINK, tenant, name };
+        if let Some(configs) = self.configs.get_mut(&key) {
+            let name = format!("{LINK_DELETED_PREFIX}{}", &*topic.name);
+            Arc::make_mut(configs).insert(name, "true".to_owned());
+        }
     }
 }
 

@@ -66,6 +66,8 @@ pub struct FormerTopic {
     pub leader_epochs: Vec<i32>,
     /// Replicas of a partition.
     pub replication_factor: usize,
+    /// From level 5: the state of its Iceberg table, if it ever had one.
+    pub table: Option<Arc<crate::records::TableStateRecord>>,
 }
 
 /// The groups, transactional ids and partition states whose keys hash into one shard.

@@ -32,6 +32,9 @@ pub const NO_BROKER: i32 = -1;
 /// The setting of a broker whose partitions are to move to others.
 const DRAIN: &str = "broker.drain";
 
+/// The setting that lets a replica lead that may lack acknowledged records.
+const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
 /// Registered brokers by id.
 pub type Brokers = BTreeMap<i32, Arc<BrokerRegistration>>;
 
@@ -161,6 +164,15 @@ pub struct PartitionRegistration {
     pub replicas: Arc<[i32]>,
     /// Replicas that hold every acknowledged record.
     pub isr: Arc<[i32]>,
+    /// No leader commits a record while the ISR is smaller than this. Leaders keep it equal to their
+    /// `min.insync.replicas`, which the metadata does not know if it comes from a broker's file.
+    pub min_isr: usize,
+    /// Replicas that left the ISR when that was too small to commit records, and so have all
+    /// committed ones. They may lead (KIP-966).
+    pub eligible: Arc<[i32]>,
+    /// After the loss of a majority: the replicas that a recovery waits for, because the metadata
+    /// may have lost the knowledge of which are in sync.
+    pub last_known: Arc<[i32]>,
     /// The last leader epoch whose leader may have lacked acknowledged records, -1 for none:
     /// followers with an older epoch may have to discard records that were acknowledged.
     pub unclean_epoch: i32,
@@ -267,6 +279,12 @@ impl Topology {
     /// Whether replicas can leave a partition only when its leader asks for it. A broker that is alone has nobody to ask.
     pub(crate) fn leader_ends_reassignment(&self) -> bool {
         level::leader_ends_reassignment(self.level) && self.brokers.len() > 1
+    }
+
+    /// Whether partitions have eligible leader replicas, and an unclean election compares all copies.
+    /// Otherwise it takes the first live replica.
+    pub fn supports_recovery(&self) -> bool {
+        level::allows(self.level, level::FIFTH)
     }
 
     /// Whether compacted topics may be in the object store: brokers of an older version do not read them there.
@@ -409,6 +427,29 @@ pub(crate) fn live_broker(brokers: &Brokers, broker_id: i32) -> Option<&Arc<Brok
 }
 
 impl PartitionRegistration {
+    /// A partition whose replicas are all in sync, before its first election.
+    pub(crate) fn new(replicas: Arc<[i32]>) -> Self {
+        Self {
+            leader: NO_BROKER,
+            leader_epoch: -1,
+            partition_epoch: 0,
+            incarnation: Uuid::ZERO,
+            isr: Arc::clone(&replicas),
+            replicas,
+            min_isr: 1,
+            eligible: Arc::default(),
+            last_known: Arc::default(),
+            unclean_epoch: -1,
+            reassignment: None,
+            successor: NO_BROKER,
+        }
+    }
+
+    /// The replicas that are known to have all committed records.
+    pub fn complete_replicas(&self) -> impl Iterator<Item = i32> {
+        self.isr.iter().chain(self.eligible.iter()).copied()
+    }
+
     /// How many replicas it has when all of them are in sync. Until the end of a change that is the former number.
     pub fn replication_factor(&self) -> usize {
         self.reassignment.as_ref().map_or(&self.replicas, |change| &change.former).len()
@@ -416,6 +457,11 @@ impl PartitionRegistration {
 }
 
 impl Topic {
+    /// Whether it prefers a leader that lacks records to none.
+    pub fn allows_unclean_election(&self) -> bool {
+        self.configs.get(UNCLEAN_ELECTION).is_some_and(|allowed| allowed == "true")
+    }
+
     /// Replicas of the partition that has the most.
     pub fn replication_factor(&self) -> usize {
         let factors = self.partitions.iter().map(PartitionRegistration::replication_factor);

@@ -23,6 +23,7 @@ use crate::controller::{Clocks, Liveness, Suspicion, exchange_voter, may_vote, m
 use crate::deletion_clock::comparison;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
+use crate::level;
 use crate::published::Published;
 use crate::records::*;
 
@@ -83,14 +84,28 @@ impl ActiveController {
         let index = i64::try_from(self.published.topology().index).unwrap_or(i64::MAX);
         let journal = (beat.incarnation, beat.journal_sequence);
         self.journals.lock().insert(beat.broker_id, journal);
-        let mut full = self.full.lock();
-        if beat.full {
-            full.insert(beat.broker_id);
-        } else {
-            full.remove(&beat.broker_id);
+        let (full, withdraws) = self.weigh_space(beat);
+        BeatAnswer { accepted: true, full, withdraws, index, ..self.compare_clocks(beat, now) }
+    }
+
+    /// Whether the metadata must stop growing, and whether the sender is to withdraw instead because
+    /// the voters with space are a majority.
+    fn weigh_space(&self, beat: &BeatRequest) -> (bool, bool) {
+        let (topology, mut full) = (self.published.topology(), self.full.lock());
+        full.retain(|id| *id != beat.broker_id && topology.is_live(*id, None));
+        full.extend(beat.full.then_some(beat.broker_id));
+        if full.is_empty() {
+            return (false, false);
         }
-        let compared = self.compare_clocks(beat, now);
-        BeatAnswer { accepted: true, full: !full.is_empty(), index, ..compared }
+        let has_space = |id: &&u64| {
+            i32::try_from(**id).is_ok_and(|id| topology.is_live(id, None) && !full.contains(&id))
+        };
+        let has_majority =
+            |voters: &BTreeSet<u64>| voters.iter().filter(has_space).count() > voters.len() / 2;
+        // A broker of an earlier version would not withdraw.
+        let can_continue = level::allows(topology.level, level::FIFTH)
+            && self.leadership.voters().iter().all(has_majority);
+        (!can_continue, can_continue && beat.full)
     }
 
     /// The disk of a broker stalls. The leader fences it; any node can tell it that this has happened.
@@ -320,7 +335,8 @@ impl ActiveController {
             reason,
             "fencing a broker: others take over its partitions and groups"
         );
-        self.write_unnumbered(&FenceBroker { broker_id, incarnation }.into()).await;
+        self.write_unnumbered(&FenceBroker { broker_id, incarnation, lost: Vec::new() }.into())
+            .await;
         self.liveness.lock().end_fencing(broker_id, incarnation);
     }
 

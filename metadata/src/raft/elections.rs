@@ -74,7 +74,11 @@ impl Elections {
             if self.contact.leader_end().is_none() {
                 successions = 0;
             }
-            let wait = match rank {
+            if self.contact.is_withdrawn() {
+                // It must not depose the leader when it returns.
+                self.contact.hear_leader();
+            }
+            let wait = match rank.filter(|_| !self.contact.is_withdrawn()) {
                 Some(rank) if !self.leadership.is_own() => {
                     let timeout = self.timeout(rank, attempts, successions);
                     timeout.saturating_sub(self.contact.leader_silence())

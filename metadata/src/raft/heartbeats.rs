@@ -68,7 +68,10 @@ impl Heartbeats {
                 known = membership;
             }
             let leader = self.leadership.leader();
-            if self.is_disk_stalled() {
+            if self.contact.is_withdrawn() && self.trigger.lock().has_room(0) {
+                self.contact.set_withdrawn(false);
+            }
+            if self.is_disk_stalled() || self.contact.is_withdrawn() {
                 self.request_takeover().await;
             } else {
                 let answered = match leader {
@@ -141,9 +144,13 @@ impl Heartbeats {
         });
         let told = futures::future::join_all(asked).await;
         if (own.fenced || told.contains(&true)) && !self.contact.is_fenced_by_disk_stall() {
+            let cause = if self.contact.is_withdrawn() {
+                "the disk is full"
+            } else {
+                "a disk write is stalled"
+            };
             tracing::error!(
-                "a disk write is stalled: other brokers have taken over, and clients are \
-                 redirected to them"
+                "{cause}: other brokers have taken over, and clients are redirected to them"
             );
             self.contact.set_fenced_by_disk_stall(true);
         }
@@ -179,6 +186,7 @@ impl Heartbeats {
             answer
         };
         self.cluster_is_full.store(answer.full, Ordering::Relaxed);
+        self.contact.set_withdrawn(answer.withdraws);
         if answer.accepted {
             self.deletion_clock.hear(&answer);
         }

@@ -91,6 +91,8 @@ pub(crate) struct LeaderContact {
     changed: Notify,
     /// This broker was fenced because its disk stalls. Its own image may not show that.
     fenced_by_disk_stall: AtomicBool,
+    /// This node takes no part in Raft, because its disk has no space for the log.
+    withdrawn: AtomicBool,
     /// Other brokers may have taken over, and cannot tell this one.
     isolated: AtomicBool,
     /// Either of those two, which only the metadata thread changes.
@@ -118,6 +120,7 @@ impl LeaderContact {
             ready_term: AtomicU64::new(0),
             changed: Notify::new(),
             fenced_by_disk_stall: AtomicBool::new(false),
+            withdrawn: AtomicBool::new(false),
             isolated: AtomicBool::new(false),
             refuses_clients: watch::Sender::new(false),
         }
@@ -230,6 +233,14 @@ impl LeaderContact {
     pub(crate) fn set_fenced_by_disk_stall(&self, is_fenced: bool) {
         self.fenced_by_disk_stall.store(is_fenced, Ordering::Relaxed);
         self.publish_refusal();
+    }
+
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.withdrawn.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_withdrawn(&self, is_withdrawn: bool) {
+        self.withdrawn.store(is_withdrawn, Ordering::Relaxed);
     }
 
     pub(crate) fn is_isolated(&self) -> bool {

@@ -76,6 +76,9 @@ pub(crate) async fn ask<A: strandline_protocol::codec::Message>(
 
 impl PeerClient {
     fn link(&self) -> Result<&Arc<dyn Link>, Unreachable> {
+        if self.network.contact.is_withdrawn() {
+            return Err(Unreachable::new(&std::io::Error::other("the disk of this node is full")));
+        }
         let message = format!("node {} is not part of this single-node group", self.target);
         let alone = || Unreachable::new(&std::io::Error::other(message));
         self.network.link.as_ref().ok_or_else(alone)

@@ -4,7 +4,7 @@
 //! Raft has no safe way to do this, because entries that only the lost members had are gone. It is
 //! therefore an operator's decision, applied to the log of a stopped node: the last entry becomes a
 //! membership in which this node is the only voter. The lost members are not part of it, and are
-//! rejected if they ever return.
+//! rejected if they ever return. The entry before it makes the cluster recover every partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,12 +17,16 @@ use strandline_protocol::clock::Clock;
 
 use super::bootstrap::failed;
 use super::node::Storage;
-use super::types::{Entry, LogId, Membership, Vote};
+use super::types::{Entry, EntryBytes, LogId, Membership, Vote};
+use crate::command::ProposerId;
+use crate::command::batch::{self, NumberedCommand};
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
+use crate::image::NO_BROKER;
+use crate::records::FenceBroker;
 use crate::snapshot::reserve::AvailableSpace;
 
-/// Chunks of the log while nothing but one entry is written.
+/// Chunks of the log while only two entries are written.
 const CHUNK_BYTES: usize = 8 << 20;
 
 /// Elections that the lost members may have held without this node.
@@ -87,11 +91,21 @@ impl QuorumRecovery {
         log.save_vote(&vote).await.map_err(|error| failed(&error))?;
         let nodes = self.membership.nodes().filter(|(id, _)| !lost.contains(id));
         let nodes: BTreeMap<_, _> = nodes.map(|(id, member)| (*id, member.clone())).collect();
-        let entry = Entry {
-            log_id: LogId::new(CommittedLeaderId::new(term, own), self.last_index() + 1),
-            payload: EntryPayload::Membership(Membership::new(vec![BTreeSet::from([own])], nodes)),
-        };
+        let lost = lost.iter().filter_map(|id| i32::try_from(*id).ok()).collect();
+        let fence = FenceBroker { broker_id: NO_BROKER, incarnation: Uuid::ZERO, lost }.into();
+        let proposer = ProposerId::Unnumbered { incarnation: Uuid::ZERO };
+        let fence = batch::encode(vec![NumberedCommand::new(proposer, 0, &fence)]);
+        let fence = fence.expect("a list of members is far below the limit of an entry");
+        let payloads = [
+            EntryPayload::Normal(EntryBytes(batch::with_timestamp(0.into(), &fence))),
+            EntryPayload::Membership(Membership::new(vec![BTreeSet::from([own])], nodes)),
+        ];
+        let entries = (self.last_index() + 1..).zip(payloads).map(|(index, payload)| Entry {
+            log_id: LogId::new(CommittedLeaderId::new(term, own), index),
+            payload,
+        });
+        let entries: Vec<Entry> = entries.collect();
         let log = &mut self.storage.log;
-        log.blocking_append([entry]).await.map_err(|error| failed(&error))
+        log.blocking_append(entries).await.map_err(|error| failed(&error))
     }
 }

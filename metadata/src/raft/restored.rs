@@ -17,7 +17,7 @@ use super::convert;
 use super::directory;
 use super::log_store::LogStore;
 use super::types::{LogId, Member, Membership, Vote};
-use crate::apply::{Image, LAST_EPOCH};
+use crate::apply::Image;
 use crate::controller::skip_schema_ids;
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
@@ -25,14 +25,13 @@ use crate::image::group_offsets::GroupOffsets;
 use crate::image::sharded::SHARDS;
 use crate::image::tables::{GroupEntry, TableShard, partition_shard};
 use crate::image::{
-    BrokerRegistration, COORDINATOR_SHARDS, EPOCHS_PER_LIFE, Erasure, NO_BROKER,
-    PartitionRegistration, ShardOwner, Tables, Topology, TransactionState,
+    BrokerRegistration, EPOCHS_PER_LIFE, Erasure, NO_BROKER, PartitionRegistration, ShardOwner,
+    Tables, Topology,
 };
 use crate::level;
 use crate::outcome::Refusal;
 use crate::records::{
-    CreateStoredTopic, DeleteTopic, EndTransaction, GroupRecord, PartitionAssignment, ReserveTopic,
-    SnapshotHeader, TransactionRecord,
+    CreateStoredTopic, DeleteTopic, GroupRecord, PartitionAssignment, ReserveTopic, SnapshotHeader,
 };
 use crate::resource_type;
 use crate::snapshot::reserve::AvailableSpace;
@@ -231,8 +230,9 @@ impl RestoredMetadata {
             |(tp, log): (&TopicPartition, &RestoredOffsets)| log.is_tiered.then_some(tp.topic_id);
         self.keep_tiered(&offsets.iter().filter_map(is_tiered).collect());
         self.image.next_producer_id += PRODUCER_IDS * i64::from(lives);
-        self.abort_transactions();
-        self.retire_producers();
+        // Above every decision in the logs.
+        self.image.abort_transactions(self.index() + 1);
+        self.image.retire_producers();
         let io = |source| MetadataError::Io { dir: dir.to_path_buf(), source };
         let _lock = DirectoryLock::take(dir)?;
         let directory_id = directory::open(dir, broker.directory_id).map_err(io)?;
@@ -255,53 +255,6 @@ impl RestoredMetadata {
         log.save_vote(&vote).await.map_err(|error| failed(&error))?;
         let purged = LogId::new(CommittedLeaderId::new(last.term, last.node_id), last.index);
         log.purge(purged).await.map_err(|error| failed(&error))
-    }
-
-    /// Aborts ongoing transactions: records of these transactions may be lost, so that nobody may
-    /// commit the rest.
-    fn abort_transactions(&mut self) {
-        let ongoing =
-            |record: &TransactionRecord| record.current_state() == TransactionState::Ongoing;
-        let shards = 0..i32::try_from(COORDINATOR_SHARDS).unwrap_or(i32::MAX);
-        let tables = self.image.tables.clone();
-        let records = shards.flat_map(|shard| {
-            let records = tables.transactions_of_shard(shard, ongoing);
-            records.into_iter().map(move |record| (shard, record))
-        });
-        // Above every decision in the logs.
-        let index = self.index() + 1;
-        for (shard, record) in records {
-            let abort = EndTransaction {
-                shard,
-                transactional_id: record.transactional_id.clone(),
-                producer_id: record.producer_id,
-                producer_epoch: record.producer_epoch,
-                committed: false,
-                epoch_change: EndTransaction::FENCES,
-                ..EndTransaction::default()
-            };
-            // It is ongoing, so that nothing speaks against it.
-            let _ = self.image.end_transaction(index, &abort);
-        }
-    }
-
-    /// Gives every transactional id another producer: logs may have later epochs of the former ones.
-    fn retire_producers(&mut self) {
-        let next_producer_id = &mut self.image.next_producer_id;
-        for shard in 0..SHARDS {
-            self.image.tables.change(shard, |shard| {
-                for record in shard.transactions.values_mut() {
-                    let record = Arc::make_mut(record);
-                    (record.previous_producer_id, record.previous_producer_epoch) = (-1, -1);
-                    if record.has_ended() {
-                        record.producer_epoch = LAST_EPOCH;
-                    } else if record.next_producer_id < 0 {
-                        record.next_producer_id = *next_producer_id;
-                        *next_producer_id += 1;
-                    }
-                }
-            });
-        }
     }
 
     /// Sets what topics may have had from a default of the former brokers.
@@ -352,15 +305,10 @@ impl RestoredMetadata {
             };
             for partition in &mut Arc::make_mut(topic).partitions {
                 *partition = PartitionRegistration {
-                    leader: NO_BROKER,
                     leader_epoch,
                     partition_epoch: partition.partition_epoch + ELECTIONS,
-                    incarnation: Uuid::ZERO,
-                    replicas: Arc::clone(&replicas),
-                    isr: Arc::clone(&replicas),
                     unclean_epoch: partition.unclean_epoch,
-                    reassignment: None,
-                    successor: NO_BROKER,
+                    ..PartitionRegistration::new(Arc::clone(&replicas))
                 };
             }
         }

@@ -83,7 +83,7 @@ impl PeerService {
         };
         let request = Request::decode(frame)?;
         let Some(answer) = self.handle(request).await? else {
-            // The stream breaks: the group stops.
+            // The stream breaks: the group stops, or this node has withdrawn.
             return Ok(());
         };
         stream.sender.send(answer).await?;
@@ -93,6 +93,12 @@ impl PeerService {
 
     async fn handle(&self, request: Request) -> Result<Option<Bytes>, LinkError> {
         let answer = match request {
+            // Each of these would be written to the log.
+            Request::AppendRequest(_) | Request::VoteRequest(_) | Request::ProposeRequest(_)
+                if self.contact.is_withdrawn() =>
+            {
+                return Ok(None);
+            }
             Request::AppendRequest(request) => {
                 let request = messages::append_entries(request);
                 let request = request.map_err(|error| LinkError::Frame(error.to_string()))?;
@@ -159,6 +165,9 @@ impl PeerService {
     /// Receives a snapshot. It is durable before Raft knows of it, so that a crash at any moment finds either the old log
     /// or the new snapshot.
     async fn snapshot(&self, stream: &mut Stream) -> Result<(), LinkError> {
+        if self.contact.is_withdrawn() {
+            return Ok(());
+        }
         let _one = self.receiving.lock().await;
         let broken = || LinkError::Frame("an incomplete snapshot".to_owned());
         let offer = stream.receiver.receive().await?.ok_or_else(broken)?;

@@ -1650,6 +1650,7 @@ impl SetTierStore {
 pub struct FenceBroker {
     pub broker_id: i32,
     pub incarnation: Uuid,
+    pub lost: Vec<i32>,
 }
 
 impl FenceBroker {
@@ -1658,7 +1659,15 @@ impl FenceBroker {
         let mut s = Self::default();
         s.broker_id = r.i32()?;
         s.incarnation = r.uuid()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.lost = r.array(f, "lost", |r| Ok(r.i32()?))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -1667,7 +1676,10 @@ impl FenceBroker {
         let s = self;
         w.i32(s.broker_id);
         w.uuid(s.incarnation);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(!s.lost.is_empty()));
+            if !s.lost.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.lost, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -1678,6 +1690,7 @@ impl FenceBroker {
         let mut s = Self::default();
         s.broker_id = g.i32();
         s.incarnation = g.uuid();
+        s.lost = (0..g.count()).map(|_| g.i32()).collect();
         let _ = (g, v);
         s
     }
@@ -1786,6 +1799,8 @@ pub struct AlterPartition {
     pub leader_epoch: i32,
     pub partition_epoch: i32,
     pub isr: Vec<InSyncReplica>,
+    pub min_isr: i32,
+    pub incomplete: Vec<i32>,
 }
 
 impl AlterPartition {
@@ -1797,7 +1812,16 @@ impl AlterPartition {
         s.leader_epoch = r.i32()?;
         s.partition_epoch = r.i32()?;
         s.isr = r.array(f, "isr", |r| Ok(InSyncReplica::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.min_isr = r.i32()?,
+                    1 => s.incomplete = r.array(f, "incomplete", |r| Ok(r.i32()?))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -1809,7 +1833,11 @@ impl AlterPartition {
         w.i32(s.leader_epoch);
         w.i32(s.partition_epoch);
         w.array(f, &s.isr, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.min_isr != 0) + u32::from(!s.incomplete.is_empty()));
+            if s.min_isr != 0 { w.tagged_field(0, |w| { w.i32(s.min_isr); Ok(()) })?; }
+            if !s.incomplete.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.incomplete, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -1823,6 +1851,8 @@ impl AlterPartition {
         s.leader_epoch = g.i32();
         s.partition_epoch = g.i32();
         s.isr = (0..g.count()).map(|_| InSyncReplica::sample(g, v)).collect();
+        s.min_isr = g.i32();
+        s.incomplete = (0..g.count()).map(|_| g.i32()).collect();
         let _ = (g, v);
         s
     }
@@ -4465,6 +4495,87 @@ impl AbortTransaction {
     pub const KIND: u16 = 107;
 }
 
+#[derive(Debug, Clone, PartialEq)]
+pub struct RecoverPartition {
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub leader_epoch: i32,
+    pub reserved_epoch: i32,
+}
+
+impl Default for RecoverPartition {
+    fn default() -> Self {
+        Self {
+            topic_id: Default::default(),
+            partition: Default::default(),
+            leader_epoch: Default::default(),
+            reserved_epoch: -1,
+        }
+    }
+}
+
+impl RecoverPartition {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.partition = r.i32()?;
+        s.leader_epoch = r.i32()?;
+        s.reserved_epoch = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.i32(s.partition);
+        w.i32(s.leader_epoch);
+        w.i32(s.reserved_epoch);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RecoverPartition {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.partition = g.i32();
+        s.leader_epoch = g.i32();
+        s.reserved_epoch = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for RecoverPartition {
+    const NAME: &'static str = "RecoverPartition";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl RecoverPartition {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 108;
+}
+
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct RaftLogId {
     pub term: i64,
@@ -5317,6 +5428,7 @@ pub struct BeatAnswer {
     pub clocks: i8,
     pub wrong_clocks: Vec<WrongClock>,
     pub fenced: bool,
+    pub withdraws: bool,
 }
 
 impl BeatAnswer {
@@ -5332,6 +5444,7 @@ impl BeatAnswer {
                     1 => s.clocks = r.i8()?,
                     2 => s.wrong_clocks = r.array(f, "wrong_clocks", |r| Ok(WrongClock::read(r, v)?))?,
                     3 => s.fenced = r.bool()?,
+                    4 => s.withdraws = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -5346,11 +5459,12 @@ impl BeatAnswer {
         w.bool(s.accepted);
         w.bool(s.full);
         if f {
-            w.unsigned_varint(u32::from(s.index != 0) + u32::from(s.clocks != 0) + u32::from(!s.wrong_clocks.is_empty()) + u32::from(s.fenced));
+            w.unsigned_varint(u32::from(s.index != 0) + u32::from(s.clocks != 0) + u32::from(!s.wrong_clocks.is_empty()) + u32::from(s.fenced) + u32::from(s.withdraws));
             if s.index != 0 { w.tagged_field(0, |w| { w.i64(s.index); Ok(()) })?; }
             if s.clocks != 0 { w.tagged_field(1, |w| { w.i8(s.clocks); Ok(()) })?; }
             if !s.wrong_clocks.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.wrong_clocks, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.fenced { w.tagged_field(3, |w| { w.bool(s.fenced); Ok(()) })?; }
+            if s.withdraws { w.tagged_field(4, |w| { w.bool(s.withdraws); Ok(()) })?; }
         }
         Ok(())
     }
@@ -5366,6 +5480,7 @@ impl BeatAnswer {
         s.clocks = g.i8();
         s.wrong_clocks = (0..g.count()).map(|_| WrongClock::sample(g, v)).collect();
         s.fenced = g.bool();
+        s.withdraws = g.bool();
         let _ = (g, v);
         s
     }
@@ -6883,6 +6998,9 @@ pub struct SnapshotPartition {
     pub reason: i8,
     pub change_index: i64,
     pub successor: i32,
+    pub min_isr: i32,
+    pub eligible: Vec<i32>,
+    pub last_known: Vec<i32>,
 }
 
 impl Default for SnapshotPartition {
@@ -6900,6 +7018,9 @@ impl Default for SnapshotPartition {
             reason: Default::default(),
             change_index: Default::default(),
             successor: -1,
+            min_isr: 1,
+            eligible: Default::default(),
+            last_known: Default::default(),
         }
     }
 }
@@ -6923,6 +7044,9 @@ impl SnapshotPartition {
                     3 => s.reason = r.i8()?,
                     4 => s.change_index = r.i64()?,
                     5 => s.successor = r.i32()?,
+                    6 => s.min_isr = r.i32()?,
+                    7 => s.eligible = r.array(f, "eligible", |r| Ok(r.i32()?))?,
+                    8 => s.last_known = r.array(f, "last_known", |r| Ok(r.i32()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -6941,13 +7065,16 @@ impl SnapshotPartition {
         w.i32(s.replicas);
         w.i32(s.isr);
         if f {
-            w.unsigned_varint(u32::from(s.unclean_epoch != -1) + u32::from(s.former != -1) + u32::from(s.target != -1) + u32::from(s.reason != 0) + u32::from(s.change_index != 0) + u32::from(s.successor != -1));
+            w.unsigned_varint(u32::from(s.unclean_epoch != -1) + u32::from(s.former != -1) + u32::from(s.target != -1) + u32::from(s.reason != 0) + u32::from(s.change_index != 0) + u32::from(s.successor != -1) + u32::from(s.min_isr != 1) + u32::from(!s.eligible.is_empty()) + u32::from(!s.last_known.is_empty()));
             if s.unclean_epoch != -1 { w.tagged_field(0, |w| { w.i32(s.unclean_epoch); Ok(()) })?; }
             if s.former != -1 { w.tagged_field(1, |w| { w.i32(s.former); Ok(()) })?; }
             if s.target != -1 { w.tagged_field(2, |w| { w.i32(s.target); Ok(()) })?; }
             if s.reason != 0 { w.tagged_field(3, |w| { w.i8(s.reason); Ok(()) })?; }
             if s.change_index != 0 { w.tagged_field(4, |w| { w.i64(s.change_index); Ok(()) })?; }
             if s.successor != -1 { w.tagged_field(5, |w| { w.i32(s.successor); Ok(()) })?; }
+            if s.min_isr != 1 { w.tagged_field(6, |w| { w.i32(s.min_isr); Ok(()) })?; }
+            if !s.eligible.is_empty() { w.tagged_field(7, |w| { w.array(f, &s.eligible, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
+            if !s.last_known.is_empty() { w.tagged_field(8, |w| { w.array(f, &s.last_known, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -6969,6 +7096,9 @@ impl SnapshotPartition {
         s.reason = g.i8();
         s.change_index = g.i64();
         s.successor = g.i32();
+        s.min_isr = g.i32();
+        s.eligible = (0..g.count()).map(|_| g.i32()).collect();
+        s.last_known = (0..g.count()).map(|_| g.i32()).collect();
         let _ = (g, v);
         s
     }
@@ -7467,6 +7597,7 @@ pub struct SnapshotDeletedTopic {
     pub configs: Vec<ConfigValue>,
     pub leader_epochs: Vec<i32>,
     pub replication_factor: i32,
+    pub table_state: TableStateRecord,
 }
 
 impl SnapshotDeletedTopic {
@@ -7485,6 +7616,7 @@ impl SnapshotDeletedTopic {
                     1 => s.configs = r.array(f, "configs", |r| Ok(ConfigValue::read(r, v)?))?,
                     2 => s.leader_epochs = r.array(f, "leader_epochs", |r| Ok(r.i32()?))?,
                     3 => s.replication_factor = r.i32()?,
+                    4 => s.table_state = TableStateRecord::read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -7502,11 +7634,12 @@ impl SnapshotDeletedTopic {
         w.i64(s.deleted_timestamp);
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(!s.configs.is_empty()) + u32::from(!s.leader_epochs.is_empty()) + u32::from(s.replication_factor != 0));
+            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(!s.configs.is_empty()) + u32::from(!s.leader_epochs.is_empty()) + u32::from(s.replication_factor != 0) + u32::from(s.table_state != TableStateRecord::default()));
             if !s.origins.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.origins, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
             if !s.configs.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.configs, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if !s.leader_epochs.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.leader_epochs, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
             if s.replication_factor != 0 { w.tagged_field(3, |w| { w.i32(s.replication_factor); Ok(()) })?; }
+            if s.table_state != TableStateRecord::default() { w.tagged_field(4, |w| { s.table_state.write(w, v)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -7525,6 +7658,7 @@ impl SnapshotDeletedTopic {
         s.configs = (0..g.count()).map(|_| ConfigValue::sample(g, v)).collect();
         s.leader_epochs = (0..g.count()).map(|_| g.i32()).collect();
         s.replication_factor = g.i32();
+        s.table_state = TableStateRecord::sample(g, v);
         let _ = (g, v);
         s
     }

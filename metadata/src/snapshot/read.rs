@@ -345,6 +345,8 @@ impl Builder {
             let number = usize::try_from(number).ok();
             number.and_then(|n| lists.get(n)).cloned().ok_or_else(|| invalid("a replica list"))
         };
+        // These are nearly always empty, and an empty default is not allocated.
+        let shared = |ids: &[i32]| if ids.is_empty() { Arc::default() } else { Arc::from(ids) };
         let mut partitions = Vec::with_capacity(record.partitions.len());
         for partition in record.partitions {
             let incarnation = usize::try_from(partition.incarnation).ok();
@@ -366,6 +368,9 @@ impl Builder {
                 incarnation: incarnation.ok_or_else(|| invalid("an incarnation"))?,
                 replicas: list(partition.replicas)?,
                 isr: list(partition.isr)?,
+                min_isr: usize::try_from(partition.min_isr).map_err(|_| invalid("a minimum"))?,
+                eligible: shared(&partition.eligible),
+                last_known: shared(&partition.last_known),
                 unclean_epoch: partition.unclean_epoch,
                 reassignment: reassignment.map(Arc::new),
                 successor: partition.successor,
@@ -454,6 +459,7 @@ impl Builder {
             configs: Arc::new(config_map(&record.configs)),
             leader_epochs: record.leader_epochs,
             replication_factor: usize::try_from(record.replication_factor).unwrap_or(0),
+            table: (record.table_state.version > 0).then(|| Arc::new(record.table_state)),
         };
         let topic = DeletedTopic {
             origins: Arc::from(record.origins),

@@ -304,6 +304,9 @@ fn topic_record(topic: &Topic) -> SnapshotTopic {
             incarnation: incarnations.number(&partition.incarnation),
             replicas: lists.number(&partition.replicas),
             isr: lists.number(&partition.isr),
+            min_isr: i32::try_from(partition.min_isr).unwrap_or(i32::MAX),
+            eligible: partition.eligible.to_vec(),
+            last_known: partition.last_known.to_vec(),
             unclean_epoch: partition.unclean_epoch,
             former: change.map_or(-1, |change| lists.number(&change.former)),
             target: change.map_or(-1, |change| lists.number(&change.target)),
@@ -423,6 +426,7 @@ fn deleted_record(topic: &DeletedTopic) -> SnapshotDeletedTopic {
         leader_epochs: former.map_or_else(Vec::new, |former| former.leader_epochs.clone()),
         replication_factor: former
             .map_or(0, |former| i32::try_from(former.replication_factor).unwrap_or(i32::MAX)),
+        table_state: former.and_then(|former| former.table.as_deref()).cloned().unwrap_or_default(),
     }
 }
 

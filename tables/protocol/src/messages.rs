@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// Raise it with every change of this file.
-pub const PROTOCOL: u32 = 1;
+pub const PROTOCOL: u32 = 2;
 
 /// The answer to a call. An error is expected to pass.
 pub type Answer = Result<serde_json::Value, String>;
@@ -35,6 +35,8 @@ pub struct Setup {
     pub threads: usize,
     pub bytes_per_second: u64,
     pub catalog: Option<ExternalCatalog>,
+    /// How long removed rows stay in the store.
+    pub trash_retention: Duration,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -62,7 +64,8 @@ pub struct Assignment {
     pub tenant: String,
     pub topic: String,
     pub partitions: usize,
-    /// Changes whenever offsets may have been given to other records than before.
+    /// Changes whenever offsets may have been given to other records than before. It begins with
+    /// the id of the store and a slash.
     pub history: String,
     /// The number of times that the table was dropped.
     pub generation: i32,
@@ -128,6 +131,8 @@ pub struct Stored {
     /// The number of the last commit.
     pub commit: i64,
     pub start: Start,
+    /// The URL of the directory in which it was made.
+    pub location: String,
     /// The external catalog that owns the table, and the table's name there; empty for none.
     pub catalog: String,
     pub catalog_name: String,

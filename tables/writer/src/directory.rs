@@ -27,6 +27,12 @@ impl Directory {
         Self { store, prefix: format!("{prefix}/{name}"), url: format!("{url}/{name}") }
     }
 
+    /// The same folder of the topic `other`, if this is one of the topic `own`.
+    pub(crate) fn of_topic(&self, own: &str, other: &str) -> Self {
+        let (prefix, url) = (self.prefix.replace(own, other), self.url.replace(own, other));
+        Self { store: Arc::clone(&self.store), prefix, url }
+    }
+
     pub(crate) fn url(&self) -> &str {
         &self.url
     }

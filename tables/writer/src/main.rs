@@ -43,6 +43,7 @@ mod sink;
 mod sweep;
 mod table;
 mod task;
+mod trash;
 mod upsert;
 
 use std::os::fd::AsFd as _;

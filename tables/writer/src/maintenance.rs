@@ -64,15 +64,17 @@ impl Session<'_> {
         }
         let interval = definition.snapshot_retention.clamp(SWEEP_INTERVAL_MIN, SWEEP_INTERVAL_MAX);
         let is_due = self.swept.is_none_or(|(at, next)| {
-            at.elapsed() >= if next == self.next_commit { IDLE_SWEEP_INTERVAL } else { interval }
+            at.elapsed()
+                >= if next == Some(self.next_commit) { IDLE_SWEEP_INTERVAL } else { interval }
         });
-        if is_due && time.deletion_ms.is_some() {
+        if is_due && let Some(now_ms) = time.deletion_ms {
             // In the built-in catalog, one commit decides about both tables.
             let rejected_commit =
                 if self.shared.catalog.is_some() { self.rejected.commit } else { self.rows.commit };
-            sweep(&self.rows, self.rows.commit).await?;
-            sweep(&self.rejected, rejected_commit).await?;
-            self.swept = Some((Instant::now(), self.next_commit));
+            let retention = self.shared.trash_retention;
+            let has_trash = sweep(&self.rows, self.rows.commit, now_ms, retention).await?
+                | sweep(&self.rejected, rejected_commit, now_ms, retention).await?;
+            self.swept = Some((Instant::now(), (!has_trash).then_some(self.next_commit)));
         }
         Ok(())
     }
@@ -111,6 +113,7 @@ impl Session<'_> {
                 let mut change =
                     rewrite(self.shared, table, (partly, self.next_commit), keep).await?;
                 change.removed.extend(whole);
+                self.keep_in_trash(table, &change).await?;
                 return Ok(Some(change));
             }
         }

@@ -2,7 +2,9 @@
 
 use anyhow::{Result, bail};
 use iceberg::spec::TableMetadata;
-use strandline_table_protocol::{Assignment, Definition, Mode, Start, Stored, commit_of_file};
+use strandline_table_protocol::{
+    Assignment, Call, Definition, Mode, Start, Stored, Time, commit_of_file,
+};
 
 use crate::catalog::{CLUSTER, Catalog, TOPIC};
 use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
@@ -12,6 +14,11 @@ use crate::position::Position;
 use crate::rest_catalog::RestCatalog;
 use crate::table::{Seal, Table};
 use crate::task::{Blocked, Shared};
+use crate::trash;
+
+/// The property with which an operator hands a table in an external catalog to a cluster whose store
+/// is a copy of the table's. Its value is the table's location there.
+const NEXT_LOCATION: &str = "strandline.location";
 
 #[derive(Debug)]
 pub(crate) struct Opened {
@@ -26,6 +33,7 @@ struct Opening<'a> {
     catalog: Catalog<'a>,
     assignment: &'a Assignment,
     stored: &'a Stored,
+    now_ms: i64,
     rows: Directory,
     rejected: Directory,
 }
@@ -42,6 +50,7 @@ pub(crate) async fn open(
         catalog,
         assignment,
         stored,
+        now_ms: shared.broker.call::<Time>(Call::Time).await?.now_ms,
         rows: directory("rows"),
         rejected: directory("rejected"),
     };
@@ -49,9 +58,13 @@ pub(crate) async fn open(
     if has_existed && stored.catalog != catalog.external.map_or("", |of| &of.options.url) {
         let owner =
             if stored.catalog.is_empty() { "the built-in catalog" } else { &stored.catalog };
-        return Err(Blocked::until_dropped(format_args!(
-            "the table belongs to {owner}; set table.catalog.url as it was"
-        )));
+        let remedy = match opening.may_be_copy() && !stored.catalog.is_empty() {
+            true => {
+                ", and was written to another store. If this cluster is a copy, leave that to the original"
+            }
+            false => "; set table.catalog.url as it was",
+        };
+        return Err(Blocked::until_dropped(format_args!("the table belongs to {owner}{remedy}")));
     }
     // A new table's files must not be taken for those of a former one in the same directory.
     let files = if matches!(stored.start, Start::At(_)) {
@@ -77,6 +90,11 @@ pub(crate) async fn open(
         }
         (Some(opened), _) => opened,
         (None, Some(definition)) if !matches!(stored.start, Start::At(_)) => {
+            if let Some((commit, url)) =
+                files.iter().rfind(|(_, url)| url.ends_with(METADATA_SUFFIX))
+            {
+                opening.keep_replaced(url, *commit).await?;
+            }
             opening.create(definition, has_existed).await?
         }
         (None, _) => {
@@ -99,6 +117,44 @@ impl Opened {
 }
 
 impl Opening<'_> {
+    /// Whether the last known commit was made by another life of the cluster, in another store.
+    fn may_be_copy(&self) -> bool {
+        matches!(self.stored.start, Start::Search { .. })
+            && self.stored.location != self.assignment.location
+    }
+
+    /// Whether a table in the external catalog is this cluster's. A copy of the cluster has the same
+    /// ids, so only the store tells them apart. The table is elsewhere after `tier move`.
+    fn is_in_own_store(&self, metadata: &TableMetadata) -> bool {
+        let is_below = |location: &str, topic_location: &str| {
+            let tables = topic_location.strip_suffix(&self.assignment.topic_id);
+            tables.is_some_and(|tables| location.starts_with(tables))
+        };
+        let own = &self.assignment.location;
+        is_below(metadata.location(), own)
+            || metadata.properties().get(NEXT_LOCATION).is_some_and(|next| is_below(next, own))
+            || (!self.may_be_copy() && is_below(metadata.location(), &self.stored.location))
+    }
+
+    /// Keeps the tables of the built-in catalog that new ones replace. `url` is a metadata file of
+    /// their rows.
+    async fn keep_replaced(&self, url: &str, commit: i64) -> Result<()> {
+        let Opened { rows, rejected, .. } = match self.read(url).await {
+            Err(error) if error.is::<Blocked>() => {
+                // A table that is altered or has lost files may still have the only copy of some rows.
+                let metadata =
+                    serde_json::from_slice(&self.rows.find(url).await?.unwrap_or_default());
+                let Ok(metadata) = metadata else { return Ok(()) };
+                return trash::keep(&self.rows, &metadata, commit, self.now_ms).await.map(drop);
+            }
+            read => read?,
+        };
+        for table in [rows, rejected].iter().filter(|table| table.files().next().is_some()) {
+            trash::keep(&table.directory, &table.metadata, commit, self.now_ms).await?;
+        }
+        Ok(())
+    }
+
     /// The commit numbers and URLs of the files in the folder `metadata`, oldest first.
     async fn metadata_files(&self) -> Result<Vec<(i64, String)>> {
         let keys = self.rows.list("metadata").await?;
@@ -161,7 +217,9 @@ impl Opening<'_> {
         name: &str,
     ) -> Result<Option<Table>> {
         let Assignment { namespace, topic_id, .. } = self.assignment;
-        let is_own = |metadata: &TableMetadata| metadata.properties().get(TOPIC) == Some(topic_id);
+        let is_own = |metadata: &TableMetadata| {
+            metadata.properties().get(TOPIC) == Some(topic_id) && self.is_in_own_store(metadata)
+        };
         let former = format!("{}{}", self.stored.catalog_name, &name[self.assignment.name.len()..]);
         if !self.stored.catalog_name.is_empty()
             && former != name
@@ -170,7 +228,7 @@ impl Opening<'_> {
                 .await?
                 .is_some_and(|(_, metadata)| is_own(&metadata))
         {
-            self.free_name(external, name).await?;
+            self.free_name(external, directory, name).await?;
             external.rename(namespace, &former, name).await?;
         }
         match external.load(namespace, name).await? {
@@ -186,10 +244,34 @@ impl Opening<'_> {
     }
 
     /// Removes what a deleted topic or a dropped table of this cluster has left under a name.
-    async fn free_name(&self, external: &RestCatalog, name: &str) -> Result<()> {
-        let Assignment { namespace, cluster_id, .. } = self.assignment;
+    async fn free_name(
+        &self,
+        external: &RestCatalog,
+        directory: &Directory,
+        name: &str,
+    ) -> Result<()> {
+        let Assignment { namespace, cluster_id, topic_id, .. } = self.assignment;
         match external.load(namespace, name).await? {
             Some((_, metadata)) if metadata.properties().get(CLUSTER) == Some(cluster_id) => {
+                if !self.is_in_own_store(&metadata) {
+                    bail!(Blocked(format!(
+                        "the catalog's table {namespace}.{name} is in another store, so it may belong \
+                         to a cluster that this one is a copy of; set table.name to a free name. If \
+                         that cluster is gone, set the table's property {NEXT_LOCATION} to {}",
+                        directory.url()
+                    )));
+                }
+                let owner = metadata.properties().get(TOPIC).unwrap_or(topic_id);
+                let commit = Seal::of(&metadata).ok().flatten().map_or(0, |seal| seal.number);
+                if metadata.current_snapshot().is_some() {
+                    trash::keep(
+                        &directory.of_topic(topic_id, owner),
+                        &metadata,
+                        commit,
+                        self.now_ms,
+                    )
+                    .await?;
+                }
                 external.drop_table(namespace, name).await
             }
             Some(_) => bail!(Blocked(format!(
@@ -203,8 +285,8 @@ impl Opening<'_> {
         let (Assignment { name, rejected_name, .. }, layout) =
             (self.assignment, layout(definition));
         if let Some(external) = self.catalog.external {
-            self.free_name(external, name).await?;
-            self.free_name(external, rejected_name).await?;
+            self.free_name(external, &self.rows, name).await?;
+            self.free_name(external, &self.rejected, rejected_name).await?;
         }
         let lost = "the table was not found after a restore, and was built again from the topic";
         Ok(Opened {

@@ -22,6 +22,7 @@ use crate::position::Position;
 use crate::rewrite::without_offsets;
 use crate::table::{Change, CommitOptions, Table};
 use crate::task::Shared;
+use crate::trash;
 
 const CONCURRENT_COMPARISONS: usize = 8;
 
@@ -39,8 +40,9 @@ pub(crate) struct Session<'a> {
     pub(crate) next_commit: i64,
     /// What the last round has met. Other commits keep reporting it.
     pub(crate) problem: Option<Problem>,
-    /// When unused files were last deleted, and the number of the next commit then.
-    pub(crate) swept: Option<(Instant, i64)>,
+    /// When unused files were last deleted, and the number of the next commit then, unless the
+    /// trash had more to delete later.
+    pub(crate) swept: Option<(Instant, Option<i64>)>,
     /// When the tables were last found in their catalog and their store.
     pub(crate) probed: Instant,
 }
@@ -104,11 +106,14 @@ impl<'a> Session<'a> {
     pub(crate) async fn rewind(&mut self) -> Result<()> {
         let (client, topic, before) =
             (&*self.client, &*self.assignment.topic, self.checkpoint.ends());
+        // Within one life no branch is abandoned, even if an undelete has lost count of the commits.
+        let is_restored = store_id(&self.checkpoint.history) != store_id(&self.assignment.history);
+        let known = if is_restored { self.base } else { self.rows.commit };
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
             .zip(positions)
             .map(|(at, position)| {
-                common_end((client, &self.shared.limits), topic, at, position, self.base).boxed()
+                common_end((client, &self.shared.limits), topic, at, position, known).boxed()
             })
             .collect();
         let common: Vec<i64> =
@@ -135,10 +140,27 @@ impl<'a> Session<'a> {
         let rejected =
             without_offsets(self.shared, &self.rejected, &self.checkpoint.ends(), self.next_commit)
                 .await?;
+        self.keep_in_trash(&self.rejected, &rejected).await?;
+        if let Some(url) = self.keep_in_trash(&self.rows, &rows).await? {
+            self.checkpoint.note(format!("for tier.trash.retention, the former rows are in {url}"));
+        }
         self.checkpoint.positions.truncate(self.assignment.partitions);
-        self.checkpoint.renames.abandon_after(self.base);
+        self.checkpoint.renames.abandon_after(known);
         self.checkpoint.history.clone_from(&self.assignment.history);
         self.commit(rows, Some(rejected), None).await
+    }
+
+    /// Keeps the rows that `change` is about to remove recoverable. Returns the URL of their table.
+    pub(crate) async fn keep_in_trash(
+        &self,
+        table: &Table,
+        change: &Change,
+    ) -> Result<Option<String>> {
+        if change.removed.is_empty() {
+            return Ok(None);
+        }
+        let now_ms = self.time().await?.now_ms;
+        trash::keep(&table.directory, &table.metadata, self.next_commit, now_ms).await.map(Some)
     }
 
     pub(crate) fn columns(&self) -> Columns {
@@ -222,4 +244,9 @@ impl<'a> Session<'a> {
         (self.base, self.next_commit) = (self.next_commit, self.next_commit + 1);
         Ok(())
     }
+}
+
+/// The part of [`Assignment::history`] that changes with a restore.
+fn store_id(history: &str) -> &str {
+    history.split('/').next().unwrap_or_default()
 }

@@ -1,19 +1,30 @@
-//! Deletes the files that no snapshot needs: those of expired snapshots, of failed commits, and of a
+//! Deletes the files that neither a snapshot nor the trash needs: those of expired snapshots, of failed commits, and of a
 //! dropped table.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use anyhow::Result;
+use iceberg::spec::TableMetadata;
 use strandline_table_protocol::commit_of_file;
 
 use crate::directory::METADATA_SUFFIX;
 use crate::manifests::{parse_entries, parse_list};
 use crate::table::Table;
+use crate::trash;
 
 /// Deletes only files that were written for commits up to `commit`, which is one that was made. No
-/// writer can bring those back, so this is safe even if another one has taken over.
-pub(crate) async fn sweep(table: &Table, commit: i64) -> Result<()> {
+/// writer can bring those back, so this is safe even if another one has taken over. Returns whether
+/// the trash still holds a state.
+pub(crate) async fn sweep(
+    table: &Table,
+    commit: i64,
+    now_ms: i64,
+    trash_retention: Duration,
+) -> Result<bool> {
     let (directory, metadata) = (&table.directory, &table.metadata);
+    let mut unused = directory.list("").await?;
+    table.check_files(&unused)?;
     let mut needed: HashSet<String> = table.files().map(|file| file.url.clone()).collect();
     needed.extend(table.manifests.iter().map(|listed| listed.manifest.manifest_path.clone()));
     needed.extend(
@@ -23,7 +34,15 @@ pub(crate) async fn sweep(table: &Table, commit: i64) -> Result<()> {
             .map(|log| log.metadata_file.clone())
             .chain(table.url.clone()),
     );
-    for snapshot in metadata.snapshots() {
+    let mut snapshots: Vec<_> = metadata.snapshots().cloned().collect();
+    let kept: Vec<_> =
+        unused.extract_if(.., |key| trash::is_kept(key, now_ms, trash_retention)).collect();
+    for key in &kept {
+        let state = directory.find(&directory.url_of(key)).await?.unwrap_or_default();
+        let state = serde_json::from_slice::<TableMetadata>(&state).ok();
+        snapshots.extend(state.and_then(|state| state.current_snapshot().cloned()));
+    }
+    for snapshot in snapshots {
         needed.insert(snapshot.manifest_list().to_owned());
         // An old snapshot that has lost a file must not keep everything else from being deleted.
         let Some(list) = directory.find(snapshot.manifest_list()).await? else { continue };
@@ -40,8 +59,6 @@ pub(crate) async fn sweep(table: &Table, commit: i64) -> Result<()> {
         }
     }
     let needed: HashSet<_> = needed.iter().filter_map(|url| directory.key(url).ok()).collect();
-    let mut unused = directory.list("").await?;
-    table.check_files(&unused)?;
     unused.retain(|key| {
         !needed.contains(key)
             && key.filename().and_then(commit_of_file).is_some_and(|own| own <= commit)
@@ -49,5 +66,6 @@ pub(crate) async fn sweep(table: &Table, commit: i64) -> Result<()> {
     // After a restore the newest metadata file is taken for the table, so none may outlive its data.
     let (first, rest) = unused.into_iter().partition(|key| key.as_ref().ends_with(METADATA_SUFFIX));
     directory.delete(first).await?;
-    directory.delete(rest).await
+    directory.delete(rest).await?;
+    Ok(!kept.is_empty())
 }

@@ -45,6 +45,7 @@ pub(crate) struct Shared {
     pub(crate) broker: Broker,
     pub(crate) limits: Limits,
     pub(crate) catalog: Option<RestCatalog>,
+    pub(crate) trash_retention: Duration,
     stores: Mutex<HashMap<String, Arc<dyn ObjectStore>>>,
 }
 
@@ -69,6 +70,7 @@ pub(crate) async fn run_all(broker: Broker, setup: Setup) -> Result<()> {
         broker,
         limits: Limits::new(setup.threads, setup.bytes_per_second),
         catalog: setup.catalog.map(RestCatalog::new).transpose()?,
+        trash_retention: setup.trash_retention,
         stores: Mutex::default(),
     });
     // By topic id. Dropping a set stops its task.

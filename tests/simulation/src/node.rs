@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use strandline_metadata::{NO_BROKER, PartitionRegistration};
+use strandline_metadata::{PartitionRegistration, Topology};
 use strandline_protocol::Uuid;
 use strandline_replica::epoch_history::Resumption;
 use strandline_replica::follower::Follower;
@@ -48,6 +48,8 @@ pub(crate) struct Node {
     pub(crate) applied: usize,
     /// The index of that image.
     pub(crate) metadata_index: u64,
+    /// Its `min.insync.replicas`, on which brokers need not agree.
+    pub(crate) min_insync: usize,
     pub(crate) log: Log,
     /// The process starts that its data directory remembers.
     pub(crate) starts: Vec<Uuid>,
@@ -71,13 +73,14 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn new(id: i32, sabotage: Option<Sabotage>) -> Self {
+    pub(crate) fn new(id: i32, min_insync: usize, sabotage: Option<Sabotage>) -> Self {
         Self {
             id,
             incarnation: Uuid::ZERO,
             is_alive: false,
             applied: 0,
             metadata_index: 0,
+            min_insync,
             log: Log::default(),
             starts: Vec::new(),
             backup: None,
@@ -115,22 +118,16 @@ impl Node {
     }
 
     /// Leads, follows or does neither, as the metadata says.
-    pub(crate) fn assign(&mut self, partition: &PartitionRegistration, min: usize, now: Duration) {
+    pub(crate) fn assign(
+        &mut self,
+        partition: &PartitionRegistration,
+        topology: &Topology,
+        now: Duration,
+    ) {
         let former = self.replica.follower().copied();
         match AssignedRole::of(partition, self.id, self.incarnation) {
             AssignedRole::Lead => {
-                let leadership = Leadership {
-                    node_id: self.id,
-                    leader_epoch: partition.leader_epoch,
-                    partition_epoch: partition.partition_epoch,
-                    replicas: &partition.replicas,
-                    isr: &partition.isr,
-                    replication_factor: partition.replication_factor(),
-                    reassignment: partition.reassignment.as_deref(),
-                    successor: Some(partition.successor).filter(|id| *id != NO_BROKER),
-                    min_insync: min.min(partition.replication_factor()),
-                    lag_max: LAG_MAX,
-                };
+                let leadership = Leadership::new(partition, self.min_insync, topology, LAG_MAX);
                 if self.replica.can_lead() {
                     self.replica.lead(leadership, self.ends(), now);
                 }

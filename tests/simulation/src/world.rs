@@ -9,7 +9,7 @@ use rand::{Rng, SeedableRng};
 use strandline_metadata::records::*;
 use strandline_metadata::simulated::SimulatedMetadata;
 use strandline_metadata::{Command, NO_BROKER, PartitionRegistration, Topology};
-use strandline_protocol::Uuid;
+use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::leader::{Event, IsrProposal};
 
 use crate::clocks::Clocks;
@@ -68,7 +68,6 @@ pub struct World {
     stalled: BTreeSet<(i32, i32)>,
     /// Proposals whose proposer has given up waiting.
     late: Vec<(i32, Uuid, AlterPartition)>,
-    min_insync: usize,
     /// Everything that was below a high watermark once.
     committed: Vec<Record>,
     written: HashMap<(i64, i32), u64>,
@@ -94,13 +93,12 @@ impl World {
             now: Duration::ZERO,
             metadata: SimulatedMetadata::default(),
             images: Vec::new(),
-            nodes: (1..=3).map(|id| Node::new(id, sabotage)).collect(),
+            nodes: (1..=3).map(|id| Node::new(id, min_insync, sabotage)).collect(),
             has_several_connections: seed % 2 == 1,
             wires: BTreeMap::new(),
             ghosts: Vec::new(),
             stalled: BTreeSet::new(),
             late: Vec::new(),
-            min_insync,
             committed: Vec::new(),
             written: HashMap::new(),
             next_value: 0,
@@ -186,7 +184,7 @@ impl World {
         let Some(partition) = topology.partition(&TOPIC, 0) else {
             return;
         };
-        node.assign(partition, self.min_insync, self.now);
+        node.assign(partition, topology, self.now);
     }
 
     fn send(&mut self, from: i32, to: i32, message: Message) {
@@ -274,7 +272,8 @@ impl World {
             }
             48..50 => self.decide_late(),
             _ if !is_alive => {}
-            55..120 => self.write(node)?,
+            55..57 => self.change_minimum(node),
+            57..120 => self.write(node)?,
             120..250 => self.flush(node),
             250..260 => self.note_progress(),
             260..350 => self.follow_metadata(node, 1),
@@ -293,6 +292,12 @@ impl World {
         self.check()
     }
 
+    /// One broker gets another `min.insync.replicas`, which the metadata does not see.
+    fn change_minimum(&mut self, node: usize) {
+        self.nodes[node].min_insync = self.random.random_range(1..=2);
+        self.follow_metadata(node, 0);
+    }
+
     /// The leader of the metadata writes down how far the brokers have come.
     fn note_progress(&mut self) {
         let alive = self.nodes.iter().filter(|node| node.is_alive);
@@ -307,7 +312,7 @@ impl World {
     }
 
     /// The backup of a dead broker takes the place of its data directory. It lacks something that was written down since,
-    /// and another in-sync replica has everything: nobody could help otherwise.
+    /// and another in-sync or eligible replica has everything: nobody could help otherwise.
     fn restore(&mut self, node: usize) {
         let Some(backup) = self.nodes[node].backup.clone() else {
             return;
@@ -320,10 +325,8 @@ impl World {
         let progress = image.brokers[&id].progress.unwrap_or_default();
         let is_older = !backup.starts.contains(&image.brokers[&id].incarnation)
             || backup.log.groups < progress.journal_sequence;
-        let has_all = |other: &i32| *other != id && !self.nodes[index(*other)].is_restored;
-        let partition = self.registration();
-        let is_needed =
-            partition.is_some_and(|p| p.isr.contains(&id) && !p.isr.iter().any(has_all));
+        let has_all = |other: i32| other != id && !self.nodes[index(other)].is_restored;
+        let is_needed = self.registration().is_some_and(|p| !p.complete_replicas().any(has_all));
         if !is_older || is_needed {
             return;
         }
@@ -345,7 +348,10 @@ impl World {
         for restored in 0..NODES {
             let Node { id: broker_id, incarnation, is_restored, .. } = self.nodes[restored];
             if is_restored {
-                let _ = self.propose(restored, FenceBroker { broker_id, incarnation }.into());
+                let _ = self.propose(
+                    restored,
+                    FenceBroker { broker_id, incarnation, lost: Vec::new() }.into(),
+                );
             }
         }
     }
@@ -357,7 +363,7 @@ impl World {
         if self.sabotage == Some(Sabotage::DeadInSync) {
             return self.forget_to_leave_isr(node);
         }
-        let fence = FenceBroker { broker_id, incarnation };
+        let fence = FenceBroker { broker_id, incarnation, lost: Vec::new() };
         // It may be fenced already.
         let _ = self.propose(node, fence.into());
     }
@@ -371,20 +377,10 @@ impl World {
 
     /// A controller that elects another leader from all replicas, in sync or not.
     fn forget_to_leave_isr(&mut self, node: usize) {
-        let allow = |value: Option<&str>| SetConfigs {
-            resource_type: 2,
-            resource_name: "t".into(),
-            changes: vec![ConfigChange {
-                name: "unclean.leader.election.enable".into(),
-                value: value.map(Into::into),
-            }],
-            ..SetConfigs::default()
-        };
         let (broker_id, incarnation) = (self.nodes[node].id, self.nodes[node].incarnation);
-        if self.images.last().is_some_and(|image| image.topic(&TOPIC).is_some()) {
-            let _ = self.propose(node, allow(Some("true")).into());
-        }
-        let _ = self.propose(node, FenceBroker { broker_id, incarnation }.into());
+        let _ = self.propose(node, FenceBroker { broker_id, incarnation, lost: Vec::new() }.into());
+        let elect = ElectLeader { topic_id: TOPIC, partition: 0, unclean: true };
+        let _ = self.propose((node + 1) % NODES, elect.into());
     }
 
     /// A live broker that was fenced registers again.
@@ -516,17 +512,7 @@ impl World {
 
     fn command(&self, proposal: &IsrProposal) -> AlterPartition {
         let image = self.images.last().expect("brokers are registered");
-        let member = |(broker_id, incarnation): &(i32, Option<Uuid>)| InSyncReplica {
-            broker_id: *broker_id,
-            incarnation: incarnation.unwrap_or(image.brokers[broker_id].incarnation),
-        };
-        AlterPartition {
-            topic_id: TOPIC,
-            partition: 0,
-            leader_epoch: proposal.leader_epoch,
-            partition_epoch: proposal.partition_epoch,
-            isr: proposal.isr.iter().map(member).collect(),
-        }
+        proposal.command(TopicPartition { topic_id: TOPIC, partition: 0 }, image)
     }
 
     /// A proposal is carried out after its proposer has given up waiting, or never.
@@ -556,12 +542,16 @@ impl World {
             return Ok(());
         };
         // A restored broker is found out when it registers.
-        for replica in partition.isr.iter().filter(|id| !self.nodes[index(**id)].is_restored) {
-            let log = &self.nodes[index(*replica)].log;
+        for replica in
+            partition.complete_replicas().filter(|id| !self.nodes[index(*id)].is_restored)
+        {
+            let log = &self.nodes[index(replica)].log;
             let durable = &log.records[..log.durable.min(self.committed.len())];
             if *durable != self.committed[..] {
                 let (has, all) = (offset(durable.len()), offset(self.committed.len()));
-                return Err(format!("I1: in-sync replica {replica} has {has} of {all} records"));
+                return Err(format!(
+                    "I1: in-sync or eligible replica {replica} has {has} of {all} records"
+                ));
             }
         }
         Ok(())
@@ -609,6 +599,31 @@ impl World {
                 "broker {} is dead, and others are not in sync: {partition:?}",
                 dead + 1
             )),
+            false => Ok(()),
+        }
+    }
+
+    /// With a minimum of two, the brokers stop one after another, and the last one never returns. The
+    /// others must continue without it.
+    ///
+    /// # Errors
+    /// If they do not, or an invariant does not hold any more.
+    pub fn lose_last(&mut self) -> Result<(), String> {
+        self.nodes.iter_mut().for_each(|node| node.min_insync = 2);
+        self.heal()?;
+        let first = self.random.random_range(0..NODES);
+        let order = [0, 1, 2].map(|turn| (first + turn) % NODES);
+        for node in order {
+            (0..NODES).try_for_each(|node| self.write(node))?;
+            (0..4).try_for_each(|_| self.go_on())?;
+            self.crash(node);
+            self.fence(node);
+        }
+        order[..2].iter().for_each(|node| self.start(*node));
+        (0..20).try_for_each(|_| self.go_on())?;
+        let partition = self.registration().ok_or("no partition")?;
+        match partition.leader == NO_BROKER && partition.replicas.len() > 1 {
+            true => Err(format!("a complete replica is alive, and does not lead: {partition:?}")),
             false => Ok(()),
         }
     }

@@ -15,7 +15,8 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<(), String> {
         world.step().map_err(|error| format!("step {step}: {error}"))?;
     }
     world.heal()?;
-    world.lose_one()
+    world.lose_one()?;
+    world.lose_last()
 }
 
 #[test]

@@ -1298,6 +1298,7 @@ pub struct RestoreEnd {
     pub is_tiered: bool,
     pub start_offset: i64,
     pub segments: Vec<NamedSegment>,
+    pub is_uncertain: bool,
 }
 
 impl RestoreEnd {
@@ -1313,6 +1314,7 @@ impl RestoreEnd {
                 match tag {
                     0 => s.start_offset = r.i64()?,
                     1 => s.segments = r.array(f, "segments", |r| Ok(NamedSegment::read(r, v)?))?,
+                    2 => s.is_uncertain = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -1329,9 +1331,10 @@ impl RestoreEnd {
         w.i64(s.end_offset);
         w.bool(s.is_tiered);
         if f {
-            w.unsigned_varint(u32::from(s.start_offset != 0) + u32::from(!s.segments.is_empty()));
+            w.unsigned_varint(u32::from(s.start_offset != 0) + u32::from(!s.segments.is_empty()) + u32::from(s.is_uncertain));
             if s.start_offset != 0 { w.tagged_field(0, |w| { w.i64(s.start_offset); Ok(()) })?; }
             if !s.segments.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.segments, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+            if s.is_uncertain { w.tagged_field(2, |w| { w.bool(s.is_uncertain); Ok(()) })?; }
         }
         Ok(())
     }
@@ -1347,6 +1350,7 @@ impl RestoreEnd {
         s.is_tiered = g.bool();
         s.start_offset = g.i64();
         s.segments = (0..g.count()).map(|_| NamedSegment::sample(g, v)).collect();
+        s.is_uncertain = g.bool();
         let _ = (g, v);
         s
     }

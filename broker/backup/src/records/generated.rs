@@ -414,3 +414,229 @@ impl CompareAnswer {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 181;
 }
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct RecoveryRequest {
+    pub metadata_index: i64,
+    pub leads: bool,
+    pub is_availability_first: bool,
+    pub partitions: Vec<LeaderlessPartition>,
+}
+
+impl RecoveryRequest {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.metadata_index = r.i64()?;
+        s.leads = r.bool()?;
+        s.is_availability_first = r.bool()?;
+        s.partitions = r.array(f, "partitions", |r| Ok(LeaderlessPartition::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.metadata_index);
+        w.bool(s.leads);
+        w.bool(s.is_availability_first);
+        w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RecoveryRequest {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.metadata_index = g.i64();
+        s.leads = g.bool();
+        s.is_availability_first = g.bool();
+        s.partitions = (0..g.count()).map(|_| LeaderlessPartition::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct LeaderlessPartition {
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub highest_epoch: i32,
+    pub committed_end: i64,
+}
+
+impl LeaderlessPartition {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.partition = r.i32()?;
+        s.highest_epoch = r.i32()?;
+        s.committed_end = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.i32(s.partition);
+        w.i32(s.highest_epoch);
+        w.i64(s.committed_end);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl LeaderlessPartition {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.partition = g.i32();
+        s.highest_epoch = g.i32();
+        s.committed_end = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for RecoveryRequest {
+    const NAME: &'static str = "RecoveryRequest";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl RecoveryRequest {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 182;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct RecoveryAnswer {
+    pub logs: Vec<ReplicaLog>,
+}
+
+impl RecoveryAnswer {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.logs = r.array(f, "logs", |r| Ok(ReplicaLog::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.array(f, &s.logs, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl RecoveryAnswer {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.logs = (0..g.count()).map(|_| ReplicaLog::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ReplicaLog {
+    pub failure: StrBytes,
+    pub epoch: i32,
+    pub end_offset: i64,
+    pub highest_epoch: i32,
+    pub committed_end: i64,
+    pub report: StrBytes,
+}
+
+impl ReplicaLog {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.failure = r.string(f, "failure")?;
+        s.epoch = r.i32()?;
+        s.end_offset = r.i64()?;
+        s.highest_epoch = r.i32()?;
+        s.committed_end = r.i64()?;
+        s.report = r.string(f, "report")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.failure)?;
+        w.i32(s.epoch);
+        w.i64(s.end_offset);
+        w.i32(s.highest_epoch);
+        w.i64(s.committed_end);
+        w.string(f, &s.report)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ReplicaLog {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.failure = g.string();
+        s.epoch = g.i32();
+        s.end_offset = g.i64();
+        s.highest_epoch = g.i32();
+        s.committed_end = g.i64();
+        s.report = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for RecoveryAnswer {
+    const NAME: &'static str = "RecoveryAnswer";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl RecoveryAnswer {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 183;
+}

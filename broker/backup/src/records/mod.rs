@@ -1,7 +1,8 @@
-//! The messages that brokers exchange for restore points and drills, generated from `schema/`.
+//! The messages that brokers exchange for restore points, drills and recoveries, generated from `schema/`.
 
 mod generated;
 
 pub(crate) use self::generated::{
-    CompareAnswer, CompareRequest, LostTail, Sample, StoreAnswer, StoreRequest, StoredEnd,
+    CompareAnswer, CompareRequest, LeaderlessPartition, LostTail, RecoveryAnswer, RecoveryRequest,
+    ReplicaLog, Sample, StoreAnswer, StoreRequest, StoredEnd,
 };

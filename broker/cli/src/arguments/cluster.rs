@@ -117,7 +117,8 @@ pub(crate) enum ClusterCommand {
     Replace {
         /// The broker's node.id
         node: i32,
-        /// Discard records that only this broker has
+        /// Recover those partitions from other replicas and the object store, and give up the
+        /// records that only this broker has
         #[arg(long)]
         unclean: bool,
         #[command(flatten)]

@@ -24,6 +24,7 @@ use crate::ends;
 use crate::links::Inner;
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::states::Linked;
+use crate::verify::{Difference, DifferenceKind};
 
 /// The last version with topic names.
 const COMMIT_VERSION: i16 = 9;
@@ -91,10 +92,52 @@ impl Session {
             return false;
         };
         // Members of the group write metadata of their own.
-        let has_run_here = || tables.group(&key).is_some() || tables.modern_group(&key).is_some();
         own.offset > offset.offset
             || (own.offset == offset.offset
-                && (*own.metadata == *offset.metadata || has_run_here()))
+                && (*own.metadata == *offset.metadata || self.has_run_here(&key)))
+    }
+
+    fn has_run_here(&self, key: &str) -> bool {
+        let tables = self.inner.options.metadata.tables();
+        tables.group(key).is_some() || tables.modern_group(key).is_some()
+    }
+
+    /// A difference for each offset in a linked topic that is ahead of the source's, although its
+    /// group has had no member here. The group was then probably moved back in the source.
+    pub(crate) async fn offsets_ahead(&self, topics: &[Linked]) -> Result<Vec<Difference>> {
+        let names = self.source_names(topics).into_iter();
+        let topics: BTreeMap<&str, &Linked> = names.zip(topics).collect();
+        let own = |group: &SourceGroup, name: &str, partition| {
+            let key = Namespace.group_key(&self.inner.tenant, &group.id);
+            let linked = topics.get(name).filter(|it| !it.is_open() && !self.has_run_here(&key))?;
+            let tables = self.inner.options.metadata.tables();
+            Some(tables.committed_offset(&key, &linked.topic.id, partition)?.offset)
+        };
+        let mut ahead = BTreeMap::new();
+        for group in self.source_groups().await?.iter().filter(|group| !group.is_share) {
+            for (name, Offset { partition, offset, .. }) in &group.offsets {
+                let own = own(group, name, *partition).filter(|own| own > offset);
+                ahead.extend(own.map(|own| ((group.id.clone(), name.clone(), *partition), own)));
+            }
+        }
+        // The link may have copied newer offsets since the source was asked.
+        let groups = if ahead.is_empty() { Vec::new() } else { self.source_groups().await? };
+        let mut found = Vec::new();
+        for SourceGroup { id, offsets, .. } in groups.iter().filter(|group| !group.is_share) {
+            for (name, Offset { partition, offset, .. }) in offsets {
+                let own = ahead.get(&(id.clone(), name.clone(), *partition));
+                if let Some(own) = own.filter(|own| *own > offset) {
+                    let detail = format!(
+                        "group {id} is at offset {own}, and at {offset} in the source. Unless it has \
+                         consumed here, it would skip records: move it with `strandline group reset`"
+                    );
+                    let difference =
+                        Difference::new(DifferenceKind::Groups, topics[&**name].name(), detail);
+                    found.push(difference.at(*partition).of(id));
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Commits the offsets that groups lack in `topics`. Returns those that were refused, as they are

@@ -88,6 +88,7 @@ impl Session {
         let behind = self.compare_groups(&groups, &topics);
         report.groups += behind.len();
         report.differences.extend(group_differences(&groups, &behind));
+        report.differences.extend(self.offsets_ahead(&topics).await?);
         report.warnings.extend(self.hidden_groups().await);
         for linked in &topics {
             report.warnings.extend(linked.notes(|kind| kind == LinkNoteKind::Skipped));

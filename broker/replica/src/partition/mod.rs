@@ -1,6 +1,7 @@
 //! One partition of this broker.
 
 mod following;
+mod recovering;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
@@ -16,6 +17,7 @@ use strandline_metrics::Measure;
 use strandline_protocol::record_batch::BatchHeader;
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 
+pub use self::recovering::RecoveringLog;
 use super::epoch_history::{EpochHistory, Resumption};
 use super::follower::Follower;
 use super::follower_session::FollowerSession;

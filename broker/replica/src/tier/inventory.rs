@@ -122,6 +122,12 @@ impl TierInventory {
         self.tier.adopt().await.map_err(|error| error.explain())
     }
 
+    /// Whether the store confirms now that it belongs to this life of the cluster.
+    pub async fn is_own(&self) -> bool {
+        let backup = self.tier.backup();
+        backup.owner().await.is_ok_and(|owner| owner == backup.store_id())
+    }
+
     /// What each topic has in the store, and writes there.
     ///
     /// # Errors

@@ -6,7 +6,9 @@ use std::fmt::Write as _;
 use strandline_admin::availability::below_min_isr;
 use strandline_admin_api::types::{Fault, FaultKind};
 use strandline_metadata::controller::{Replacement, replacements};
-use strandline_metadata::{BrokerRegistration, MemberStatus, Topology};
+use strandline_metadata::{
+    BrokerRegistration, MemberStatus, NO_BROKER, PartitionRegistration, Topology,
+};
 use strandline_protocol::TopicPartition;
 use strandline_replica::BrokerLoad;
 
@@ -41,8 +43,13 @@ pub(super) async fn find(
 
 /// Names the partitions that nobody serves.
 fn offline(cx: &Session, topology: &Topology, loads: &Loads) -> Vec<String> {
-    let leaderless: Vec<_> = topology.leaderless().collect();
-    let leaderless = describe(cx, topology, &leaderless, "have no leader; start their brokers");
+    let mut by_remedy = BTreeMap::<_, Vec<_>>::new();
+    for (tp, partition) in topology.partitions().filter(|(_, it)| it.leader == NO_BROKER) {
+        by_remedy.entry(remedy(topology, partition)).or_default().push(tp);
+    }
+    let leaderless = by_remedy.iter().filter_map(|(remedy, partitions)| {
+        Some(format!("{}. {remedy}", describe(cx, topology, partitions, "have no leader")?))
+    });
     let refused = loads.iter().filter_map(|(id, load)| {
         let text = format!(
             "lack records on broker {id}, which does not serve them; see that broker's log for \
@@ -50,7 +57,30 @@ fn offline(cx: &Session, topology: &Topology, loads: &Loads) -> Vec<String> {
         );
         describe(cx, topology, &load.refused, &text)
     });
-    leaderless.into_iter().chain(refused).collect()
+    leaderless.chain(refused).collect()
+}
+
+/// How a partition without a leader gets one.
+fn remedy(topology: &Topology, partition: &PartitionRegistration) -> String {
+    let known = partition.complete_replicas().chain(partition.last_known.iter().copied());
+    let has_replica = partition.replicas.iter().any(|id| topology.is_live(*id, None));
+    let all = partition.replicas.iter().copied().filter(|_| !has_replica);
+    let down = known.chain(all.filter(|_| partition.isr.is_empty()));
+    let unclean = "strandline topic alter TOPIC --set unclean.leader.election.enable=true";
+    match down.filter(|id| !topology.is_live(*id, None)).last() {
+        Some(id) => format!(
+            "Start broker {id}. If its disk is lost, continue with the best other copy: strandline \
+             cluster replace {id} --unclean"
+        ),
+        None if partition.last_known.is_empty() => format!(
+            "No replica is known to have all their records. Start all brokers, and then continue \
+             with the best copy: {unclean}"
+        ),
+        None => format!(
+            "They are being recovered, which needs the object store; the brokers' logs show any \
+             obstacle. To continue without the store's newest records: {unclean}"
+        ),
+    }
 }
 
 fn refusing_writes(cx: &Session, topology: &Topology, loads: &Loads) -> Vec<String> {
@@ -77,8 +107,8 @@ fn lost_brokers(cx: &Session, topology: &Topology) -> Vec<String> {
             None => format!("{start} replaces it once no other broker is being replaced"),
             Some(text) => format!(
                 "{start} cannot replace it: {text}. Start the brokers that have them. If the disk \
-                 of broker {lost} is lost, discard its records with: strandline cluster replace \
-                 {lost} --unclean"
+                 of broker {lost} is lost, continue with the best other copies: strandline cluster \
+                 replace {lost} --unclean"
             ),
         }
     };

@@ -141,7 +141,7 @@ impl Model {
 
     fn fence(&mut self, broker: i32, stale: bool) -> Proposed {
         let incarnation = if stale { uuid(9, 9) } else { self.incarnation(broker) };
-        let command = FenceBroker { broker_id: broker, incarnation }.into();
+        let command = FenceBroker { broker_id: broker, incarnation, lost: Vec::new() }.into();
         if !self.incarnations.contains_key(&broker) {
             return (UNNUMBERED, command, Err(Refusal::UnknownBroker));
         }

@@ -9,7 +9,7 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-const COMMIT: &str = "d8dcc2b477179064c4236c5bf53a9667d4c68748";
+const COMMIT: &str = "3d9bda2bfd3afb0622950051c0c7c179092648f8";
 
 /// A program that supports only the former level.
 ///

@@ -9,7 +9,7 @@ use strandline_protocol::ErrorCode;
 
 use super::node::{Node, strandline};
 use super::site::{Objects, Site};
-use super::topic::{self, NOT_TIERED, SEALED, Topic};
+use super::topic::{self, NOT_TIERED, ONE_IN_SYNC, SEALED, Topic};
 use super::{eventually, links, manual};
 
 const BROKERS: usize = 3;
@@ -84,20 +84,9 @@ pub(super) fn committed_late(site: &mut Site) -> Result<()> {
     let mut nodes = found(site)?;
     site.wait_for_new("point", &Objects::new())?;
     let ids = nodes.iter().map(Node::id).collect::<Result<Vec<_>>>()?;
-    let create = |name: &str, replicas: &[i32]| {
-        let minimum = replicas.len().to_string();
-        eventually(|| {
-            let (mut wire, configs) = (nodes[0].wire()?, [("min.insync.replicas", &*minimum)]);
-            let exists = wire.placements(name).map(drop);
-            exists.or_else(|_| wire.create_topic_at(name, &[replicas], &configs))
-        })
-    };
-    create("held", &ids)?;
-    create("free", &ids[..1])?;
+    Topic::create_at(&nodes[0], "held", &ids, &[("min.insync.replicas", "3")])?;
+    Topic::create_at(&nodes[0], "free", &ids[..1], &[ONE_IN_SYNC])?;
     Topic("held").write(&nodes[0], "first")?;
-    let is_stored = |text| {
-        eventually(|| site.find(text)?.pop().with_context(|| format!("the store lacks `{text}`")))
-    };
     nodes[2].kill()?;
     eventually(|| {
         nodes[0].with_client(async |client| {
@@ -105,9 +94,9 @@ pub(super) fn committed_late(site: &mut Site) -> Result<()> {
         })
     })?;
     Topic("free").write(&nodes[0], "witness")?;
-    is_stored("witness-0")?;
+    site.wait_for_text("witness-0")?;
     nodes[2].start()?;
-    is_stored("late-0").map(drop)
+    site.wait_for_text("late-0")
 }
 
 /// The only broker that is left was down while the others uploaded more records.
@@ -179,7 +168,7 @@ pub(super) fn locked_out(site: &mut Site) -> Result<()> {
 /// All brokers stop at once while a producer writes, an hour before their next tails.
 pub(super) fn stopped(site: &mut Site) -> Result<()> {
     site.set("tier.tail.interval", "3600000");
-    let nodes = found(site)?;
+    let mut nodes = found(site)?;
     let orders = Topic::create(&nodes[0], "orders", &[])?;
     orders.wait_for_replicas(&nodes)?;
     nodes[0].snapshot()?;
@@ -187,7 +176,7 @@ pub(super) fn stopped(site: &mut Site) -> Result<()> {
     let mut produce = || wire.produce_anywhere(orders.0, 0, &topic::batch("order")?);
     let mut last = eventually(&mut produce)?;
     std::thread::scope(|scope| {
-        let stops: Vec<_> = nodes.into_iter().map(|node| scope.spawn(|| node.stop())).collect();
+        let stops: Vec<_> = nodes.iter_mut().map(|node| scope.spawn(|| node.stop())).collect();
         while let Ok(offset) = produce() {
             last = offset;
         }
@@ -217,14 +206,14 @@ fn start_first(site: &mut Site) -> Result<Node> {
 }
 
 /// Starts three such brokers.
-fn found(site: &mut Site) -> Result<Vec<Node>> {
+pub(super) fn found(site: &mut Site) -> Result<Vec<Node>> {
     let mut nodes = vec![start_first(site)?];
     grow(site, &mut nodes)?;
     Ok(nodes)
 }
 
 /// Adds brokers until there are three, and waits until the metadata survives the loss of any.
-fn grow(site: &mut Site, nodes: &mut Vec<Node>) -> Result<()> {
+pub(super) fn grow(site: &mut Site, nodes: &mut Vec<Node>) -> Result<()> {
     while nodes.len() < BROKERS {
         nodes.push(site.start()?);
     }
@@ -242,7 +231,7 @@ fn grow(site: &mut Site, nodes: &mut Vec<Node>) -> Result<()> {
 }
 
 /// None of them is ready before a majority runs.
-fn start_all(nodes: &mut [Node]) -> Result<()> {
+pub(super) fn start_all(nodes: &mut [Node]) -> Result<()> {
     nodes.iter_mut().try_for_each(Node::spawn)?;
     nodes.iter().try_for_each(Node::wait_until_ready)
 }

@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 
 use super::eventually;
 use super::node::Node;
+use super::promises::expect_failure;
 use super::site::Site;
 use super::topic::Topic;
 use crate::records::{self, Isolation};
@@ -17,7 +18,8 @@ pub(super) fn link(site: &Site, node: &Node) -> Result<(Node, Topic)> {
     let source = other.start()?;
     let orders = Topic::create(&source, "orders", &[])?;
     let records = orders.write(&source, "order")?;
-    let create = format!("link create old --from {} --topics orders*", source.bootstrap());
+    let create =
+        format!("link create old --from {} --topics orders* --groups *", source.bootstrap());
     node.admin(&create)?.output()?;
     orders.expect(node, &records)?;
     Ok((source, orders))
@@ -82,4 +84,35 @@ pub(super) fn recreated_source(site: &mut Site) -> Result<()> {
         later.expect(&node, &later.write(&source, "later")?)?;
     }
     orders.expect(&node, &records)
+}
+
+/// A group is moved back in the source, a topic is cut over and deleted, and the source is lost.
+pub(super) fn leaving(site: &mut Site) -> Result<()> {
+    let node = site.start()?;
+    let (mut source, orders) = link(site, &node)?;
+    let reset = |to| {
+        source.client(&format!("group reset app --topic orders --to {to} --execute"))?.output()
+    };
+    reset(20)?;
+    eventually(|| {
+        ensure!(node.wire()?.committed_offsets("app", orders.0)?.get(&0) == Some(&20), "no offset");
+        Ok(())
+    })?;
+    reset(5)?;
+    expect_failure(&node.admin("link verify --full")?.finish()?, "group app is at offset 20")?;
+    let said = node.admin("link cutover orders")?.finish()?.succeeded()?.all();
+    ensure!(said.contains("group app"), "the cutover says: {said}");
+
+    node.client("topic delete orders")?.output()?;
+    // The second of these is linked only after a whole synchronization has ended.
+    for name in ["orders-1", "orders-2"] {
+        let later = Topic::create(&source, name, &[])?;
+        later.expect(&node, &later.write(&source, "later")?)?;
+    }
+    ensure!(node.wire()?.placements(orders.0).is_err(), "the deleted topic is back");
+
+    source.kill()?;
+    let said = node.admin("link promote orders-*")?.finish()?.succeeded()?.all();
+    ensure!(said.contains("a transaction that was committed"), "the promotion says: {said}");
+    Ok(())
 }

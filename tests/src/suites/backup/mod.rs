@@ -10,6 +10,7 @@ mod links;
 pub(super) mod manual;
 mod node;
 mod promises;
+mod remedies;
 mod site;
 mod topic;
 
@@ -37,6 +38,10 @@ type Check = fn(&mut Site) -> Result<()>;
 /// The longest come first.
 const CHECKS: &[(&str, Check)] = &[
     ("a destroyed cluster gets its replicas back", clusters::destroyed),
+    ("the last broker in sync loses its disk", remedies::last_disk),
+    ("a survivor continues with the tails after the last point", remedies::lost_majority),
+    ("a cluster takes its bucket back from a rehearsal", remedies::rehearsal),
+    ("a point without a leader is reported", remedies::uncertain_point),
     ("older disks reject writes until they are adopted", clusters::older_disks),
     ("a stale survivor recovers what was uploaded", clusters::stale_survivor),
     ("a former cluster without segments is locked out", clusters::locked_out),
@@ -47,6 +52,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("the number of objects levels off", growth::levels_off),
     ("an undeleted copy keeps a transaction of the source", links::undeleted),
     ("a recreated source does not empty its copy", links::recreated_source),
+    ("a link names what a move would skip, and revives nothing", links::leaving),
     ("a cutover is restored", links::cut_over),
     ("a restore that is too early keeps later points", going_back::too_early),
     ("a compacted topic is restored as it was", going_back::compacted),

@@ -115,7 +115,7 @@ impl Node {
     }
 
     /// Stops the broker cleanly.
-    pub(super) fn stop(mut self) -> Result<()> {
+    pub(super) fn stop(&mut self) -> Result<()> {
         let status = self.process.take().context("the broker is down")?.stop(TIMEOUT)?;
         ensure!(status.success(), "the broker stopped with {status}");
         Ok(())

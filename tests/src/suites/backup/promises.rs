@@ -156,7 +156,7 @@ fn damage(site: &Site) -> Result<()> {
 }
 
 /// Checks that a command has exited with 1, and has named what is damaged.
-fn expect_failure(finished: &Finished, name: &str) -> Result<()> {
+pub(super) fn expect_failure(finished: &Finished, name: &str) -> Result<()> {
     let (code, said) = (finished.status.and_then(|status| status.code()), finished.all());
     ensure!(code == Some(1) && said.contains(name), "it exits with {code:?}, and says: {said}");
     Ok(())

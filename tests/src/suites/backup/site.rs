@@ -128,6 +128,14 @@ impl Site {
         Ok(self.all_objects()?.into_iter().filter_map(position).collect())
     }
 
+    /// Waits until an object contains `text`.
+    pub(super) fn wait_for_text(&self, text: &str) -> Result<()> {
+        eventually(|| {
+            ensure!(!self.find(text)?.is_empty(), "the store lacks `{text}`");
+            Ok(())
+        })
+    }
+
     /// Waits for objects of a kind that are not in `before`, and returns them.
     pub(super) fn wait_for_new(&self, kind: &str, before: &Objects) -> Result<Objects> {
         eventually(|| {

@@ -19,6 +19,8 @@ pub(super) const SEALED: (&str, &str) = ("tier.seal.max.age", "1000");
 
 pub(super) const NOT_TIERED: (&str, &str) = ("remote.storage.enable", "false");
 
+pub(super) const ONE_IN_SYNC: (&str, &str) = ("min.insync.replicas", "1");
+
 /// Records of a batch. Every batch has the same keys.
 const RECORDS: i64 = 20;
 
@@ -49,6 +51,21 @@ impl Topic {
             let mut wire = node.wire()?;
             // An attempt that has timed out may still have succeeded.
             wire.placements(name).map(drop).or_else(|_| wire.create_topic(name, 1, configs))
+        })?;
+        Ok(Self(name))
+    }
+
+    /// The same on these brokers.
+    pub(super) fn create_at(
+        node: &Node,
+        name: &'static str,
+        replicas: &[i32],
+        configs: &[(&str, &str)],
+    ) -> Result<Self> {
+        eventually(|| {
+            let mut wire = node.wire()?;
+            let exists = wire.placements(name).map(drop);
+            exists.or_else(|_| wire.create_topic_at(name, &[replicas], configs))
         })?;
         Ok(Self(name))
     }

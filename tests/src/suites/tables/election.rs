@@ -1,4 +1,4 @@
-//! An unclean election loses records and the markers of transactions, which then end the other way.
+//! An unclean election loses records and the markers of transactions, which are then aborted.
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_harness::cluster::{Cluster, NODES};
@@ -22,7 +22,7 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
         anyhow::Ok(Site { bootstrap, admin })
     };
     let site = site_of(NODES[0])?;
-    let configs = "table.mode=raw unclean.leader.election.enable=true min.insync.replicas=1";
+    let configs = "table.mode=raw remote.storage.enable=false unclean.leader.election.enable=true min.insync.replicas=1";
     site.create("events", 1, configs)?;
     let partition = Api::new(&site.admin).get("/v1/topics/events/partitions")?["items"][0].take();
     let replicas: Vec<i32> = serde_json::from_value(partition["replicas"].clone())?;
@@ -57,6 +57,6 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     site.set("events", "table.mode=raw")?;
     let table = site.caught_up("events")?;
     let records = site.run("consume events --isolation read_committed --output json")?;
-    ensure!(table["rows"] == 6 && records.lines().count() == 6, "{table}\n{records}");
+    ensure!(table["rows"] == 2 && records.lines().count() == 2, "{table}\n{records}");
     cluster.stop()
 }

@@ -1,7 +1,10 @@
 //! Tables in an external catalog, which fails, has other writers, and lets people alter tables.
 
+use std::path::Path;
+
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use strandline_harness::broker::Broker;
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
 use strandline_harness::tools::table_program;
@@ -18,11 +21,12 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     )?;
     process.wait_for("it listens", TIMEOUT, |line| (line == "listening").then_some(()))?;
     let catalog = Api::new(&format!("127.0.0.1:{port}"));
-    let mut broker = options(setting.dir)
-        .set("table.catalog.url", format!("http://127.0.0.1:{port}"))
-        .set("table.catalog.credential", "writer:secret")
-        .allow("a table is blocked")
-        .start()?;
+    let with_catalog = |dir: &Path| {
+        options(dir)
+            .set("table.catalog.url", format!("http://127.0.0.1:{port}"))
+            .set("table.catalog.credential", "writer:secret")
+    };
+    let mut broker = with_catalog(setting.dir).allow("a table is blocked").start()?;
     let site = Site::of(&broker);
     site.create("proto", 2, "table.mode=schema")?;
     site.caught_up("proto")?;
@@ -75,5 +79,31 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     site.has_values("raw", &values)?;
     let former = catalog.send("GET /v1/lake/namespaces/topics/tables/raw", "")?;
     ensure!(former.status == 404, "the former name has {former:?}");
+
+    outlive_the_topic(&site, &values)?;
+    let copy = setting.dir.join("copy");
+    restore_copy(setting, &site, &copy)?;
+    let mut copy = with_catalog(&copy).allow_warnings().start()?;
+    Site::of(&copy).produce("raw", "key:only a test")?;
+    Site::of(&copy).wait_until_blocked("raw", "is in another store")?;
+    site.has_values("raw", &values)?;
+    copy.stop()?;
     broker.stop()
+}
+
+/// The rows stay when the records have expired, and the topic is deleted and undeleted.
+fn outlive_the_topic(site: &Site, values: &[&str]) -> Result<()> {
+    for words in ["topic empty raw", "tier snapshot", "topic delete raw", "topic undelete raw"] {
+        site.run(words)?;
+    }
+    site.has_values("raw", values)
+}
+
+fn restore_copy(setting: Setting<'_>, site: &Site, copy: &Path) -> Result<()> {
+    site.run("tier snapshot")?;
+    let restore = Broker::command_line()?
+        .args(["cluster", "restore", "--yes", "--copy-of"])
+        .args([setting.dir.join("store"), "--to".into(), copy.join("store")])
+        .args(["--set", &format!("data.dir={}", copy.join("data").display())]);
+    restore.output().map(drop)
 }

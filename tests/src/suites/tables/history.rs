@@ -1,8 +1,9 @@
 //! Tables whose topics or stores go back in time, or elsewhere.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::broker::Broker;
+use strandline_harness::tools::table_program;
 use strandline_harness::wait::wait_until;
 
 use super::Setting;
@@ -47,7 +48,17 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
     site.has_values("off", &["early"])?;
     let table = site.table("events")?;
     ensure!(table["notes"].to_string().contains("went back"), "{table}");
+    let former = former_values(&table)?;
+    ensure!(former.iter().any(|value| value == "lost too"), "the trash has {former:?}");
     broker.stop()
+}
+
+/// The values in the state of a table that its notes name as being in the trash.
+fn former_values(table: &Value) -> Result<Vec<String>> {
+    let notes = table["notes"].to_string();
+    let start = notes.find("file://").with_context(|| format!("no URL in {notes}"))?;
+    let url = notes[start..].split('"').next().unwrap_or_default();
+    Ok(serde_json::from_str(&table_program("trash", "pyiceberg")?.arg(url).output()?)?)
 }
 
 /// Replaces the broker with one that is restored to `point`.
@@ -128,6 +139,8 @@ pub(super) fn topics(setting: Setting<'_>) -> Result<()> {
     site.produce("copy", "a:only in the copy")?;
     site.has_values("copy", &["first", "only in the copy"])?;
 
+    // From now on, only the table has the first record.
+    site.run("topic empty orders")?;
     site.run("tier snapshot")?;
     site.run("topic delete orders")?;
     site.run("topic undelete orders")?;
@@ -173,7 +186,8 @@ pub(super) fn failback(setting: Setting<'_>) -> Result<()> {
 }
 
 pub(super) fn tier_move(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).allow("tier.url").start()?;
+    let mut broker =
+        options(setting.dir).set("tier.trash.retention", 3_000).allow("tier.url").start()?;
     let (site, target) = (Site::of(&broker), setting.dir.join("new store"));
     for topic in ["on", "off"] {
         site.create(topic, 1, "table.mode=raw")?;

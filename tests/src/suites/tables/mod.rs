@@ -50,7 +50,7 @@ type Check = fn(Setting<'_>) -> Result<()>;
 const CHECKS: [(&str, Check); 19] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
-    ("an unclean election reopens transactions", election::run),
+    ("an unclean election loses markers", election::run),
     ("an external catalog", external::run),
     ("a restore to before the table's end", history::restore),
     ("a restore to an earlier point, and then to a later one", history::back_and_forth),

@@ -52,7 +52,12 @@ pub(super) fn create_drawn(
     topic: Topic,
 ) -> Result<()> {
     world.note(format_args!("create {name} with {} replicas: {:?}", topic.replicas, topic.configs));
-    persist(|| world.cluster.address().create_topic(name, &topic))?;
+    let mut asked = topic.clone();
+    // The brokers' setting is the same.
+    if topic.config("retention.ms") == "-1" && !name.contains('/') && random.random_bool(0.5) {
+        asked.configs.remove("retention.ms");
+    }
+    persist(|| world.cluster.address().create_topic(name, &asked))?;
     world.put_topic(name, topic)?;
     write_some(world, random, name)
 }

@@ -10,7 +10,7 @@ use strandline_protocol::messages::delete_records_request::{
 };
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Topic, split};
+use crate::suites::model::reference::{Log, Topic, split};
 use crate::suites::model::world::{Address, TIMEOUT_MS, To, World, check, persist};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -34,15 +34,28 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         topic.logs.iter_mut().for_each(|log| log.start = log.end());
         return Ok(Done::Yes);
     }
+    let offset = |log: &Log| {
+        if deletes_all { log.end() } else { random.random_range(log.start..=log.end()) }
+    };
+    delete_each(world, &name, &topic, offset)?;
+    Ok(Done::Yes)
+}
+
+/// Deletes the records of each partition before the offset that is chosen for it.
+pub(super) fn delete_each(
+    world: &mut World,
+    name: &str,
+    topic: &Topic,
+    mut choose: impl FnMut(&Log) -> i64,
+) -> Result<()> {
     for (log, partition) in topic.logs.iter().zip(0..) {
-        let offset =
-            if deletes_all { log.end() } else { random.random_range(log.start..=log.end()) };
+        let offset = choose(log);
         world.note(format_args!("delete {name}-{partition} before {offset}"));
-        persist(|| delete_before(&world.cluster.address(), &name, partition, offset))?;
-        let topic = world.timeline.change().topics.get_mut(&name).context("no topic")?;
+        persist(|| delete_before(&world.cluster.address(), name, partition, offset))?;
+        let topic = world.timeline.change().topics.get_mut(name).context("no topic")?;
         topic.logs[usize::try_from(partition)?].start = offset;
     }
-    Ok(Done::Yes)
+    Ok(())
 }
 
 /// Whether there is one partition, and no marker follows its last record. The reference knows

@@ -32,6 +32,8 @@ mod kill;
 mod limit;
 mod link;
 mod lose_disk;
+mod lose_last;
+mod lose_majority;
 mod move_tier;
 mod older_disks;
 mod pause;
@@ -45,6 +47,7 @@ mod restore_copy;
 mod restore_tenant;
 mod rolling_restart;
 mod schema;
+mod slow_store;
 mod snapshot;
 mod store_lost;
 mod store_outage;
@@ -98,6 +101,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     rolling_restart::OPERATION,
     schema::OPERATION,
     table::OPERATION,
+    undelete::OF_TABLE,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,
@@ -108,6 +112,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
     wrong_clock::OPERATION,
     older_disks::OPERATION,
     lose_disk::OPERATION,
+    lose_last::OPERATION,
+    lose_majority::OPERATION,
+    slow_store::OPERATION,
     // Checks.
     follow::OPERATION,
     inspect::OPERATION,

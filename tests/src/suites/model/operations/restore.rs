@@ -57,16 +57,21 @@ fn restore_newest(world: &mut World, random: &mut SmallRng) -> Result<()> {
     let checks_claim = random.random_bool(0.5);
     if checks_claim {
         world.heal()?;
-        for node in world.cluster.live() {
-            persist(|| {
-                let metrics = get_ok(&node.ports.admin(), "/metrics")?;
-                let age = metric_sum(&metrics, "strandline_tier_recovery_point_seconds", &[]);
-                ensure!(age == 0.0, "the recovery point of broker {} is {age} s", node.id);
-                Ok(())
-            })?;
-        }
+        wait_for_tails(world)?;
     }
     restore(world, None, checks_claim)
+}
+
+/// Waits until every broker claims that the store has all of its records.
+pub(super) fn wait_for_tails(world: &World) -> Result<()> {
+    world.cluster.live().try_for_each(|node| {
+        persist(|| {
+            let metrics = get_ok(&node.ports.admin(), "/metrics")?;
+            let age = metric_sum(&metrics, "strandline_tier_recovery_point_seconds", &[]);
+            ensure!(age == 0.0, "the recovery point of broker {} is {age} s", node.id);
+            Ok(())
+        })
+    })
 }
 
 /// `has_all_records` says that the brokers have reported a recovery point of zero.

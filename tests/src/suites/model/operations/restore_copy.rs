@@ -10,7 +10,9 @@ use serde_json::Value;
 use super::restore::usable_points;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::{Mismatch, Reference, Seen, Window};
-use crate::suites::model::world::{Node, Ports, World, now, persist, pick};
+use crate::suites::model::world::{
+    Node, OTHER_RETENTION, Ports, World, now, persist, pick, report_of, set,
+};
 
 pub(super) const OPERATION: Operation = Operation {
     name: "restore-copy",
@@ -59,11 +61,11 @@ pub(super) fn check_copy(
     world.note(format_args!("copy-{number} at {at:?}"));
     let (dir, store) = (world.dir.join(format!("copy-{number}")), world.dir.join("store-of-copy"));
     let mut node = Node::new(COPY_ID, world.ports.scratch, dir);
-    let command = node.command(&restore_words(at), &store)?;
-    let report = command.arg("--copy-of").arg(&world.cluster.store).output();
+    let command = node.command(&restore_words(at), &store)?.args(set(&[OTHER_RETENTION]));
+    let report = report_of(command.arg("--copy-of").arg(&world.cluster.store));
     if !at.map_or(Ok(false), |at| is_gone(world, at))? {
         let checked = report.and_then(|report| {
-            node.spawn(node.command("server", &store)?)?;
+            node.spawn(node.command("server", &store)?.args(set(&[OTHER_RETENTION])))?;
             node.wait_until_ready()?;
             identify(world, &world.timeline.window(at), node.ports, &report)
         });

@@ -29,7 +29,7 @@ pub(super) const EVERY_TABLE: Operation = Operation {
     run: compare_all,
 };
 
-fn has_table(topic: &Topic) -> bool {
+pub(super) fn has_table(topic: &Topic) -> bool {
     topic.configs.contains_key("table.mode")
 }
 
@@ -85,6 +85,13 @@ fn compare_all(world: &mut World, _: &mut SmallRng) -> Result<Done> {
         })
     })?;
     Ok(Done::Yes)
+}
+
+/// The ids of the records that a topic's table has, once it has caught up.
+pub(super) fn row_ids(world: &World, name: &str) -> Result<BTreeSet<String>> {
+    let node = world.cluster.live().next().context("no broker is up")?;
+    let rows = rows_of(&node.table_lines()?, &[caught_up(world, name)?])?.concat();
+    rows.iter().map(|row| text(&row["headers"][0]["value"])).collect()
 }
 
 /// The committed records of each partition.

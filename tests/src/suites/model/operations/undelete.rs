@@ -1,16 +1,31 @@
 //! `topic undelete`, of a topic that an earlier step has deleted or that is deleted for it.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
+use rand::Rng as _;
 use rand::rngs::SmallRng;
 
 use super::clone::{create_from_store, is_too_old};
 use super::delete::delete;
+use super::delete_records::{allows_deletion, delete_each};
+use super::produce::write_some;
+use super::table::{has_table, is_upsert, row_ids};
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::Topic;
-use crate::suites::model::world::{World, pick};
+use crate::suites::model::reference::{Log, Mismatch, Topic};
+use crate::suites::model::world::{World, persist, pick};
 
 pub(super) const OPERATION: Operation =
     Operation { name: "undelete", role: Role::Optional, needs: Needs::Store, after: None, run };
+
+/// The table of the topic has rows whose records are gone.
+pub(super) const OF_TABLE: Operation = Operation {
+    name: "undelete-table",
+    role: Role::Optional,
+    needs: Needs::Everything,
+    after: Some("table"),
+    run: run_with_table,
+};
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if candidates(world).is_empty()
@@ -19,17 +34,45 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         world.heal()?;
         delete(world, &name)?;
     }
-    let Some((name, (topic, time))) = pick(random, candidates(world)) else {
+    match pick(random, candidates(world)) {
+        Some((name, deleted)) => undelete(world, &name, deleted),
+        None => Ok(Done::NotApplicable),
+    }
+}
+
+fn run_with_table(world: &mut World, random: &mut SmallRng) -> Result<Done> {
+    let keeps_rows =
+        |it: &Topic| has_table(it) && !is_upsert(it) && it.is_tiered() && allows_deletion(it);
+    let Some((name, topic)) = world.pick_topic(random, keeps_rows) else {
         return Ok(Done::NotApplicable);
     };
-    if !create_from_store(world, &format!("topic undelete {name}"), &name, Some(time))? {
+    let before = persist(|| row_ids(world, &name))?;
+    delete_each(world, &name, &topic, Log::end)?;
+    if random.random_bool(0.5) {
+        write_some(world, random, &name)?;
+    }
+    world.snapshot()?;
+    delete(world, &name)?;
+    let Some((_, deleted)) = candidates(world).into_iter().find(|(other, _)| *other == name) else {
+        return Ok(Done::NotApplicable);
+    };
+    let done = undelete(world, &name, deleted)?;
+    if done == Done::Yes {
+        let lost = &before - &persist(|| row_ids(world, &name))?;
+        Mismatch::unless_equal("an undelete removes rows", &name, &BTreeSet::new(), &lost)?;
+    }
+    Ok(done)
+}
+
+fn undelete(world: &mut World, name: &str, (topic, time): (Topic, i64)) -> Result<Done> {
+    if !create_from_store(world, &format!("topic undelete {name}"), name, Some(time))? {
         return Ok(Done::NotApplicable);
     }
     let topic = topic.copy(world.next_number());
     let reference = world.timeline.change();
-    reference.deleted.remove(&name);
-    reference.topics.insert(name.clone(), topic);
-    world.wait_for_brokers(&name)?;
+    reference.deleted.remove(name);
+    reference.topics.insert(name.to_owned(), topic);
+    world.wait_for_brokers(name)?;
     Ok(Done::Yes)
 }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use strandline_harness::command::Cmd;
 
 use super::node::{set, write_settings};
-use super::{Address, Node, Ports, persist, strandline};
+use super::{Address, Node, OTHER_RETENTION, Ports, persist, strandline};
 
 const BROKERS: usize = 3;
 
@@ -26,8 +26,19 @@ pub(crate) struct Cluster {
     /// The data directory with the key of the cluster's certificate authority.
     founder: PathBuf,
     is_store_away: bool,
+    is_restored: bool,
     /// Clients and commands go to the brokers in turn.
     turn: Cell<usize>,
+}
+
+/// The output of a command that may be a restore. That exits with 1 if a partition had no leader at
+/// its point, which faults can cause at any routine one.
+pub(crate) fn report_of(command: Cmd) -> Result<String> {
+    let finished = command.finish()?;
+    let rows: Vec<Value> = serde_json::from_str(&finished.stdout).unwrap_or_default();
+    let is_uncertain = rows.iter().any(|row| row["uncertain"].as_u64() > Some(0));
+    ensure!(!(is_uncertain && finished.is_success()), "an uncertain restore exits with 0");
+    Ok(if is_uncertain { finished } else { finished.succeeded()? }.stdout)
 }
 
 impl Cluster {
@@ -45,6 +56,7 @@ impl Cluster {
             last_id: 0,
             founder: PathBuf::new(),
             is_store_away: false,
+            is_restored: false,
             turn: Cell::new(0),
         };
         std::fs::create_dir_all(&cluster.store)?;
@@ -56,13 +68,14 @@ impl Cluster {
     /// Destroys all brokers, and starts new ones. A command prepares the first data directory;
     /// returns what it printed.
     pub(crate) fn found(&mut self, words: &str) -> Result<String> {
+        self.is_restored = !self.nodes.is_empty();
         for mut node in std::mem::take(&mut self.nodes) {
             node.kill()?;
             std::fs::remove_dir_all(&node.dir)?;
         }
         let first = self.new_node()?;
         self.founder.clone_from(&self.nodes[first].dir);
-        let printed = self.command_of(first, words)?.output()?;
+        let printed = report_of(self.command_of(first, words)?)?;
         self.start_nodes()?;
         self.add_nodes(BROKERS - 1)?;
         Ok(printed)
@@ -178,13 +191,15 @@ impl Cluster {
         Ok(self.nodes.len() - 1)
     }
 
-    fn command_of(&self, index: usize, words: &str) -> Result<Cmd> {
+    /// A command that works on the data directory of a broker.
+    pub(crate) fn command_of(&self, index: usize, words: &str) -> Result<Cmd> {
         let node = &self.nodes[index];
         let mut settings = vec![
             format!("cluster.listener={}", node.ports.cluster()),
             format!("cluster.slot={}", node.ports.cluster().replace(':', "-")),
             format!("tier.trash.retention={}", self.retention_ms),
         ];
+        settings.extend(self.is_restored.then(|| OTHER_RETENTION.to_owned()));
         if node.dir != self.founder {
             let others = self.nodes.iter().filter(|other| other.id != node.id);
             let others: Vec<_> = others.map(|other| other.ports.cluster()).collect();

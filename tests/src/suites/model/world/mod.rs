@@ -23,8 +23,8 @@ use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
-pub(crate) use self::cluster::Cluster;
-pub(crate) use self::node::{Node, Ports, set, strandline};
+pub(crate) use self::cluster::{Cluster, report_of};
+pub(crate) use self::node::{Node, OTHER_RETENTION, Ports, set, strandline};
 pub(crate) use self::observer::{GROUPS, TENANT_ADMIN};
 pub(crate) use self::producer::{Batch, Producer, draw_records};
 pub(crate) use self::requests::{TIMEOUT_MS, TOPIC, configs};

@@ -19,6 +19,7 @@ tier.restore.interval = 4000
 tier.seal.max.age = 1000
 tier.orphan.retention = 3000
 tier.cache.size = 0
+log.retention.ms = -1
 log.retention.check.interval.ms = 500
 log.cleaner.backoff.ms = 500
 journal.file.size = "4MiB"
@@ -34,6 +35,9 @@ tenant.users = true
 connection.failed.authentication.delay.ms = 0
 console.enable = false
 "#;
+
+/// Restored brokers lack the retention of the former ones, as if their file had been lost too.
+pub(crate) const OTHER_RETENTION: &str = "log.retention.ms=604800000";
 
 /// The file with the settings that all brokers of a history share, next to their data directories.
 const SETTINGS_FILE: &str = "strandline.toml";

@@ -1,0 +1,51 @@
+//! Keeps the state of a table from before it lost rows, because the topic may no longer have their
+//! records.
+//!
+//! A state is a copy of the table's metadata file in the folder `trash`, which engines can open as
+//! a table. No file of its current snapshot is deleted before `tier.trash.retention` has passed.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use iceberg::spec::TableMetadata;
+use object_store::path::Path;
+
+use crate::directory::{Directory, METADATA_SUFFIX};
+
+const FOLDER: &str = "trash";
+
+/// Stores `metadata` for the commit that removes rows from it, and returns its URL.
+pub(crate) async fn keep(
+    directory: &Directory,
+    metadata: &TableMetadata,
+    commit: i64,
+    now_ms: i64,
+) -> Result<String> {
+    let url = directory.new_file(FOLDER, commit, &format!("-{now_ms}{METADATA_SUFFIX}"));
+    directory.put(&url, serde_json::to_vec(metadata)?.into()).await?;
+    Ok(url)
+}
+
+/// Whether `key` is a state that was stored less than `retention` ago.
+pub(crate) fn is_kept(key: &Path, now_ms: i64, retention: Duration) -> bool {
+    let mut parts = key.as_ref().rsplit('/');
+    let name = parts.next().filter(|_| parts.next() == Some(FOLDER));
+    let time = name.and_then(|name| name.strip_suffix(METADATA_SUFFIX)?.rsplit('-').next());
+    let stored_ms = time.and_then(|time| time.parse::<i64>().ok());
+    stored_ms.is_some_and(|ms| u128::try_from(now_ms - ms).unwrap_or(0) <= retention.as_millis())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_states_in_the_trash_are_kept_and_only_for_the_retention() {
+        let is_kept_at = |folder: &str, now_ms| {
+            let key = Path::from(format!("t/rows/{folder}/0000000007-00ff-5000.metadata.json"));
+            is_kept(&key, now_ms, Duration::from_secs(1))
+        };
+        assert!(is_kept_at("trash", 6_000) && is_kept_at("trash", 0));
+        assert!(!is_kept_at("trash", 6_001) && !is_kept_at("metadata", 5_000));
+    }
+}
