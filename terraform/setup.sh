@@ -32,13 +32,13 @@ mkdir -p /etc/strandline
 } >/etc/strandline/strandline.toml
 
 # Terraform marks a broker that is to go with a name in DNS. The broker gives its partitions to others, leaves the cluster
-# and ends the instance. Each step can be repeated.
+# and ends the instance. It begins again if a step fails before the broker has stopped.
 cat >/usr/local/sbin/strandline-leave <<'END'
 #!/bin/sh
 set -eu
 getent ahostsv4 "$1" >/dev/null || exit 0
 status=$(strandline cluster status)
-broker=$(echo "$status" | sed -n '1s/^broker \([0-9]*\) .*/\1/p')
+broker=$(echo "$status" | sed -n 's/^broker \([0-9]*\) of cluster .*/\1/p')
 others=$(echo "$status" | awk -v own="$broker" '$3 == "up" && $1 != own { print $2 }' | paste -s -d ,)
 strandline cluster drain "$broker"
 systemctl stop strandline.service
@@ -53,6 +53,8 @@ Description=End of a Strandline broker that Terraform has marked
 [Service]
 Type=oneshot
 ExecStart=/usr/local/sbin/strandline-leave $DRAINED.
+Restart=on-failure
+RestartSec=5s
 END
 cat >/etc/systemd/system/strandline-leave.timer <<'END'
 [Unit]

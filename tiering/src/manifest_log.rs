@@ -157,7 +157,8 @@ pub trait ManifestLog: Send + Sync {
     /// The manifest as this broker's metadata has it now; the default for a partition without one.
     fn state(&self, tp: TopicPartition) -> ManifestState;
 
-    /// True if the manifest of any partition refers to an object.
+    /// True if the manifest of any partition refers to an object, or if a partition without a leader
+    /// may have its only copy in tail objects.
     fn refers_to_objects(&self) -> bool;
 
     /// The other brokers of this cluster, which share the prefix. May wait until it is certain

@@ -10,12 +10,18 @@ use strandline_admin_api::types::{Progress, Unit};
 use strandline_admin_api::{Code, Reporter};
 use strandline_client::Client;
 use strandline_protocol::ErrorCode;
-use strandline_protocol::messages::UnregisterBrokerRequest;
+use strandline_protocol::codec::StrBytes;
+use strandline_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use strandline_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
+use strandline_protocol::messages::{DescribeTopicPartitionsRequest, UnregisterBrokerRequest};
 use strandline_settings::own_settings::BROKER_DRAIN;
 
 use crate::answer::check;
 use crate::configs;
 use crate::orphans::RemainingReplicas;
+
+/// The name with which DescribeTopicPartitions also lists the topics of tenants, as `TENANT/NAME`.
+pub const EVERY_TOPIC: &str = "*/*";
 
 /// Time between two progress checks, and between two attempts.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -164,9 +170,37 @@ pub async fn set_drain(client: &Client, node: i32, is_drained: bool) -> Result<(
 
 /// Replicas on a broker.
 pub async fn replicas(client: &Client, node: i32) -> Result<usize> {
-    let answer = client.metadata(None).await?;
-    let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
-    Ok(partitions.filter(|partition| partition.replica_nodes.contains(&node)).count())
+    Ok(partitions_on(client, node).await?.len())
+}
+
+/// The partitions with a replica on a broker, each with the name of its topic. Those of tenants are
+/// included.
+pub(crate) async fn partitions_on(
+    client: &Client,
+    node: i32,
+) -> Result<Vec<(StrBytes, DescribeTopicPartitionsResponsePartition)>> {
+    let mut request = DescribeTopicPartitionsRequest {
+        topics: vec![TopicRequest { name: EVERY_TOPIC.into() }],
+        response_partition_limit: i32::MAX,
+        cursor: None,
+    };
+    let mut found = Vec::new();
+    loop {
+        let answer = client.request(&request).await?;
+        // An earlier version takes it for a name, and can list only the caller's own topics.
+        if answer.topics.iter().any(|topic| topic.name.as_deref() == Some(EVERY_TOPIC)) {
+            request.topics.clear();
+            continue;
+        }
+        for topic in answer.topics {
+            let name = topic.name.unwrap_or_default();
+            let own = topic.partitions.into_iter().filter(|it| it.replica_nodes.contains(&node));
+            found.extend(own.map(|partition| (name.clone(), partition)));
+        }
+        let Some(next) = answer.next_cursor else { return Ok(found) };
+        request.cursor =
+            Some(Cursor { topic_name: next.topic_name, partition_index: next.partition_index });
+    }
 }
 
 /// Removes a stopped broker that has no replicas. The clients are those of [`Departing`].
@@ -204,10 +238,12 @@ enum Unregistered {
 }
 
 async fn unregister(client: &Client, node: i32) -> Result<Unregistered> {
-    for _ in 0..ATTEMPTS_MAX {
+    for attempt in 0..ATTEMPTS_MAX {
         let answer = client.request(&UnregisterBrokerRequest { broker_id: node }).await?;
         match ErrorCode::from_code(answer.error_code) {
             ErrorCode::None => return Ok(Unregistered::Removed),
+            // An attempt that has timed out may still have succeeded.
+            ErrorCode::BrokerIdNotRegistered if attempt > 0 => return Ok(Unregistered::Removed),
             ErrorCode::BrokerIdNotRegistered => return Ok(Unregistered::Unknown),
             ErrorCode::InvalidRequest => {
                 let reason = answer.error_message.unwrap_or_default();

@@ -10,17 +10,17 @@ use strandline_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
 use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use strandline_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use strandline_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use strandline_protocol::messages::elect_leaders_request::TopicPartitions;
 use strandline_protocol::messages::{
-    AlterPartitionReassignmentsRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest,
-    ElectLeadersRequest, ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, DescribeConfigsRequest, ElectLeadersRequest,
+    ListPartitionReassignmentsRequest,
 };
 use strandline_settings::own_settings::BROKER_DRAIN;
 
 use crate::answer::{TIMEOUT_MS, check};
 use crate::configs::BROKER;
-use crate::departure::Departing;
+use crate::departure::{Departing, partitions_on};
 
 /// Kafka's code for an unclean leader election.
 const UNCLEAN: i8 = 1;
@@ -42,6 +42,8 @@ pub(crate) struct Orphan {
     topic: StrBytes,
     partition: i32,
     replicas: Vec<i32>,
+    /// Another dead broker with a better copy.
+    holder: Option<i32>,
 }
 
 /// The replicas on a broker.
@@ -61,7 +63,7 @@ pub(crate) struct RemainingReplicas {
 impl RemainingReplicas {
     /// What is left on `node`.
     pub(crate) async fn on(client: &Client, node: i32, names_topics: bool) -> Result<Self> {
-        let answer = client.metadata(None).await?;
+        let partitions = partitions_on(client, node).await?;
         let request = ListPartitionReassignmentsRequest { topics: None, ..Default::default() };
         let moving = client.request(&request).await?;
         let moving: BTreeSet<(&str, i32)> = moving
@@ -70,23 +72,22 @@ impl RemainingReplicas {
             .flat_map(|topic| topic.partitions.iter().map(|p| (&*topic.name, p.partition_index)))
             .collect();
         let mut left = Self { names_topics, ..Self::default() };
-        for topic in &answer.topics {
-            let name = topic.name.clone().unwrap_or_default();
-            for partition in topic.partitions.iter().filter(|p| p.replica_nodes.contains(&node)) {
-                left.replicas += 1;
-                if partition.leader_id < 0 {
-                    left.orphans.push(Orphan {
-                        topic: name.clone(),
-                        partition: partition.partition_index,
-                        replicas: partition.replica_nodes.clone(),
-                    });
-                }
-                if !moving.contains(&(&*name, partition.partition_index)) {
-                    left.factor = left.factor.max(partition.replica_nodes.len());
-                }
+        for (topic, found) in partitions {
+            left.replicas += 1;
+            if !moving.contains(&(&*topic, found.partition_index)) {
+                left.factor = left.factor.max(found.replica_nodes.len());
+            }
+            if found.leader_id < 0 {
+                let (partition, holder) = (found.partition_index, other_holder(&found, node));
+                left.orphans.push(Orphan {
+                    topic,
+                    partition,
+                    replicas: found.replica_nodes,
+                    holder,
+                });
             }
         }
-        let live = answer.brokers.iter().map(|broker| broker.node_id);
+        let live = client.metadata(Some(&[])).await?.brokers.into_iter().map(|it| it.node_id);
         left.live = live.filter(|id| *id != node).collect();
         left.targets = targets(client, left.live.clone()).await?;
         Ok(left)
@@ -118,12 +119,12 @@ impl RemainingReplicas {
     }
 
     /// Gives leaders to the orphans, from the best copies that live brokers and the object store
-    /// have. Those for which a dead broker other than `node` has a better copy are left alone.
+    /// have. Those for which a dead broker other than the departing one has a better copy are left alone.
     pub(crate) async fn recover(&self, departing: &Departing<'_>) -> Result<()> {
-        let Departing { node, client, observer, reporter, .. } = *departing;
+        let Departing { client, reporter, .. } = *departing;
         let mut waiting = Vec::new();
         for (number, orphan) in self.orphans.iter().enumerate() {
-            if let Some(holder) = orphan.other_holder(observer, node).await? {
+            if let Some(holder) = orphan.holder {
                 reporter.note(format!(
                     "{} waits for broker {holder}, which has a better copy. Start it, or if its disk \
                      is lost too, run: strandline cluster replace {holder} --unclean",
@@ -210,27 +211,12 @@ impl RemainingReplicas {
     }
 }
 
-impl Orphan {
-    /// A broker other than `node` that has all committed records, or that a recovery waits for.
-    async fn other_holder(&self, client: &Client, node: i32) -> Result<Option<i32>> {
-        let request = DescribeTopicPartitionsRequest {
-            topics: vec![TopicRequest { name: self.topic.clone() }],
-            response_partition_limit: 1,
-            cursor: Some(Cursor {
-                topic_name: self.topic.clone(),
-                partition_index: self.partition,
-            }),
-        };
-        let answer = client.request(&request).await?;
-        let found = answer.topics.iter().flat_map(|topic| &topic.partitions).next();
-        let Some(found) = found.filter(|found| found.leader_id < 0) else {
-            return Ok(None);
-        };
-        let awaited = found.last_known_elr.as_deref().filter(|ids| !ids.contains(&node));
-        let others = found.eligible_leader_replicas.as_deref().into_iter().chain(awaited).flatten();
-        let mut holders = found.isr_nodes.iter().chain(others).copied();
-        Ok(holders.find(|id| *id != node && found.offline_replicas.contains(id)))
-    }
+/// A dead broker other than `node` that has all committed records, or that a recovery waits for.
+fn other_holder(partition: &DescribeTopicPartitionsResponsePartition, node: i32) -> Option<i32> {
+    let awaited = partition.last_known_elr.as_deref().filter(|ids| !ids.contains(&node));
+    let others = partition.eligible_leader_replicas.as_deref().into_iter().chain(awaited).flatten();
+    let mut holders = partition.isr_nodes.iter().chain(others).copied();
+    holders.find(|id| *id != node && partition.offline_replicas.contains(id))
 }
 
 impl std::fmt::Display for Orphan {

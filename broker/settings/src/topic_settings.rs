@@ -356,11 +356,12 @@ settings! {
             stored_data: "sealed segments stay. The active one is sealed when it has reached its new age.",
         };
     UNCLEAN_LEADER_ELECTION_ENABLE: bool = Topic "unclean.leader.election.enable",
-        "Whether a replica that may lack acknowledged records can become leader when no other is \
-         left. A replica that has lost its journal continues after the uploaded records." {
+        "Whether a partition continues without an operator when no replica with all acknowledged \
+         records is alive. It continues with the best log among the live replicas that answer in \
+         time, and with the newer records in the object store." {
             default: Fallback::Text("false"),
-            stored_data: "if it is now enabled, partitions without a leader elect one immediately, and \
-                 lose the records that the new leader lacks.",
+            stored_data: "if it is now enabled, partitions without a leader are recovered immediately, and \
+                 lose the records that only dead brokers have.",
         };
     LINK_NAME: Option<String> = Topic "link.name",
         "The link that writes to the topic; while it is set, producers are rejected. Only \

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use strandline_admin::departure::EVERY_TOPIC;
 use strandline_metadata::{Topic, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
@@ -25,7 +26,8 @@ pub async fn handle(
 ) -> DescribeTopicPartitionsResponse {
     let topology = broker.metadata.topology();
     let tenant = &context.tenant;
-    let all = request.topics.is_empty();
+    let of_all_tenants = matches!(&request.topics[..], [topic] if *topic.name == *EVERY_TOPIC);
+    let all = request.topics.is_empty() || of_all_tenants;
     if let Some(cursor) = &request.cursor {
         let is_named = all || request.topics.iter().any(|topic| topic.name == cursor.topic_name);
         if !is_named || cursor.partition_index < 0 {
@@ -37,7 +39,9 @@ pub async fn handle(
             };
         }
     }
-    let mut names: Vec<StrBytes> = if all {
+    let mut names: Vec<StrBytes> = if of_all_tenants {
+        Namespace.administered_topics(&topology, tenant).map(|(name, _)| name).collect()
+    } else if all {
         let own = Namespace.topics(&topology, tenant);
         own.map(|topic| topic.name.clone()).collect()
     } else {

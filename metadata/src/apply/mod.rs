@@ -67,8 +67,6 @@ mod password_rotation;
 mod producer_ids_test;
 mod proposers;
 mod recovery;
-#[cfg(test)]
-mod recovery_test;
 mod replicas;
 pub(crate) mod schemas;
 mod share_groups;

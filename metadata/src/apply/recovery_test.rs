@@ -1,12 +1,6 @@
 //! Eligible leader replicas, and the steps of a recovery.
 
-use super::replicas_test::{
-    TOPIC, alter, cluster, come_back, fence, incarnation, partition, reread, restart,
-};
 use super::*;
-use crate::image::NO_BROKER;
-use crate::records::*;
-use crate::simulated::SimulatedMetadata;
 
 /// The leader registers the size of the ISR that commits records.
 fn set_minimum(metadata: &mut SimulatedMetadata, min_isr: i32) {

@@ -9,15 +9,18 @@ use crate::simulated::SimulatedMetadata;
 use crate::snapshot::reserve::AvailableSpace;
 use crate::snapshot::{Capture, SnapshotStore};
 
-pub(super) const TOPIC: Uuid = Uuid([7; 16]);
+#[path = "recovery_test.rs"]
+mod recovery;
+
+const TOPIC: Uuid = Uuid([7; 16]);
 const BROKERS: std::ops::RangeInclusive<i32> = 1..=5;
 
-pub(super) fn incarnation(broker: i32) -> Uuid {
+fn incarnation(broker: i32) -> Uuid {
     Uuid([u8::try_from(broker).unwrap(); 16])
 }
 
 /// Five brokers, and a partition on three of them that the first one leads.
-pub(super) fn cluster() -> SimulatedMetadata {
+fn cluster() -> SimulatedMetadata {
     cluster_of(SimulatedMetadata::default())
 }
 
@@ -42,16 +45,11 @@ fn cluster_of(mut metadata: SimulatedMetadata) -> SimulatedMetadata {
     metadata
 }
 
-pub(super) fn partition(metadata: &SimulatedMetadata) -> PartitionRegistration {
+fn partition(metadata: &SimulatedMetadata) -> PartitionRegistration {
     metadata.topology().partition(&TOPIC, 0).unwrap().clone()
 }
 
-pub(super) fn alter(
-    metadata: &mut SimulatedMetadata,
-    by: i32,
-    isr: &[i32],
-    behind: i32,
-) -> Outcome {
+fn alter(metadata: &mut SimulatedMetadata, by: i32, isr: &[i32], behind: i32) -> Outcome {
     let partition = partition(metadata);
     let member = |id: &i32| InSyncReplica { broker_id: *id, incarnation: incarnation(*id) };
     let command = AlterPartition {
@@ -81,7 +79,7 @@ fn only_the_leader_changes_the_replicas_in_sync_and_only_to_live_ones() {
 }
 
 /// Registers the next process of broker 1, whose journal ends at `journal_sequence`.
-pub(super) fn restart(
+fn restart(
     metadata: &mut SimulatedMetadata,
     journal_sequence: i64,
     continues: bool,
@@ -192,12 +190,12 @@ fn elect(metadata: &mut SimulatedMetadata, unclean: bool) -> Outcome {
     metadata.apply(4, incarnation(4), command.into())
 }
 
-pub(super) fn fence(metadata: &mut SimulatedMetadata, broker_id: i32) {
+fn fence(metadata: &mut SimulatedMetadata, broker_id: i32) {
     let fence = FenceBroker { broker_id, incarnation: incarnation(broker_id), lost: Vec::new() };
     metadata.apply(4, incarnation(4), fence.into()).unwrap();
 }
 
-pub(super) fn come_back(metadata: &mut SimulatedMetadata, broker_id: i32) {
+fn come_back(metadata: &mut SimulatedMetadata, broker_id: i32) {
     let incarnation = incarnation(broker_id);
     let register = RegisterBroker {
         broker_id,
@@ -354,7 +352,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// Writes and reads a snapshot.
-pub(super) fn reread(metadata: &SimulatedMetadata) -> PartitionRegistration {
+fn reread(metadata: &SimulatedMetadata) -> PartitionRegistration {
     let capture = Capture::take(metadata.image(), None, None, RaftMembership::default());
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("snapshot-00000000000000000000.slms");

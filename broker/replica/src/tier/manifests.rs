@@ -64,7 +64,11 @@ impl ManifestLog for MetadataManifests {
     }
 
     fn refers_to_objects(&self) -> bool {
-        self.metadata.tables().has_tiered_partitions()
+        let topology = self.metadata.topology();
+        let may_need_tails = topology.tier_store_id != Uuid::ZERO
+            && topology.brokers.len() > 1
+            && topology.leaderless().next().is_some();
+        may_need_tails || self.metadata.tables().has_tiered_partitions()
     }
 
     async fn members(&self) -> Vec<Member> {

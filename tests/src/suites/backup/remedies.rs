@@ -34,6 +34,10 @@ pub(super) fn last_disk(site: &mut Site) -> Result<()> {
     let replace = format!("cluster replace {} --unclean", ids[2]);
     let status = nodes[0].admin("cluster status")?.finish()?.all();
     ensure!(status.contains(&replace), "the status names no remedy: {status}");
+    // A broker that is still claiming the store would write its owner object into the next one.
+    for node in &nodes {
+        eventually(|| node.admin("tier verify")?.output())?;
+    }
     // An empty mount point is not a store without tails.
     let aside = site.dir.join("aside");
     std::fs::rename(&site.store, &aside)?;
@@ -101,7 +105,8 @@ pub(super) fn rehearsal(site: &mut Site) -> Result<()> {
     let said = rehearsal.restore(None)?.succeeded()?.all();
     ensure!(said.contains("--copy-of"), "the restore says: {said}");
     rehearsal.start()?;
-    Topic::create(&rehearsal, "rehearsed", &[ONE_IN_SYNC])?.write(&rehearsal, "test")?;
+    let rehearsed = Topic::create_at(&rehearsal, "rehearsed", &[rehearsal.id()?], &[ONE_IN_SYNC])?;
+    rehearsed.write(&rehearsal, "test")?;
     rehearsal.snapshot()?;
     rehearsal.destroy()?;
 

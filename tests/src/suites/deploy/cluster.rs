@@ -174,8 +174,13 @@ pub(super) fn replace(site: &Site, machines: &mut Vec<Machine>, script: &str) ->
     let mut leaving = machines.remove(0);
     let mark = "sed -n 's/^ExecStart=.* //p' /etc/systemd/system/strandline-leave.service";
     leaving.run(&format!("echo 127.0.0.1 $({mark}) >>/etc/hosts")).output()?;
-    leaving.run("systemctl start --no-block strandline-leave.service").output()?;
-    leaving.wait_until_off(2 * TIMEOUT)?;
+    // A start would be merged with a run of the timer, which may not have seen the mark.
+    leaving.run("systemctl restart --no-block strandline-leave.service").output()?;
+    leaving.wait_until_off(2 * TIMEOUT).with_context(|| {
+        let journal =
+            leaving.run("journalctl --lines 60 --unit 'strandline*'; systemctl list-jobs");
+        journal.finish().map_or_else(|error| error.to_string(), |shown| shown.all())
+    })?;
     let status = machines[0].run("strandline cluster status").output()?;
     ensure!(status.matches(" up ").count() == machines.len(), "{status}");
     ensure!(!status.contains(leaving.address()), "{status}");

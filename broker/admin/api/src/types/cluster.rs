@@ -102,7 +102,8 @@ objects! {
     struct ReplaceBroker {
         /// The broker.
         broker: i32,
-        /// Discard the records that only this broker has.
+        /// Recover partitions that need this broker from other replicas and the object store, and
+        /// give up the records that only this broker has.
         unclean: bool = default,
     }
 
