@@ -77,9 +77,9 @@ impl Departing<'_> {
                 let left = self.left().await?;
                 self.reporter.update(|of| of.stranded_partitions = Some(left.orphans.len()));
                 bail!(Code::Conflict.because(format!(
-                    "all other replicas have moved, but only broker {node} has records of {}. \
-                     Start it again with its disk so that they can move, then remove it. If the \
-                     disk is lost, continue with the best other copies: strandline cluster replace \
+                    "all other replicas have moved, but no live broker has all records of {}. \
+                     If broker {node} can start again with its disk, start it so that they can \
+                     move, then remove it. If it is lost, continue with the best other copies: strandline cluster replace \
                      {node} --unclean",
                     left.orphan_names()
                 )));
@@ -113,10 +113,13 @@ impl Departing<'_> {
             return Ok(());
         }
         // If it is only eligible, its removal lets the broker that was last in sync be replaced.
-        unregister(self.client, node).await?;
+        let outcome = match unregister(self.client, node).await? {
+            Unregistered::InUse(_) => "is not replaced yet",
+            _ => "is removed and must not start again, but its replicas cannot move yet",
+        };
         self.reporter.update(|operation| operation.stranded_partitions = Some(left.orphans.len()));
         bail!(Code::Conflict.because(format!(
-            "cannot replace broker {node} while other brokers have better copies of {}",
+            "broker {node} {outcome}, because other dead brokers have better copies of {}",
             left.orphan_names()
         )))
     }

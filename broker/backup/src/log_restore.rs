@@ -31,7 +31,7 @@ pub(crate) struct LogRestore {
     pub(crate) tails: TailIndex,
     pub(crate) transactions: Arc<RestoredTransactions>,
     pub(crate) journal: Arc<Journal>,
-    /// The former journal of this broker, for topics that are not in the store.
+    /// The former journal of this broker, for records that are not in the store.
     pub(crate) superseded: Option<Arc<Journal>>,
     pub(crate) clock: Arc<dyn Clock>,
     /// Objects that cannot be read, with the reason.
@@ -121,8 +121,13 @@ impl LogRestore {
         let EmptyLog { log, start, mut first } = self.begin(&mut source).await?;
         let (mut skipped, now) = (0, self.clock.unix_millis());
         loop {
-            self.extend(&log, &mut source, first).await?;
+            self.extend(&log, &mut source, first.take()).await?;
             let end = log.log_end_offset();
+            let own = source.read_continuation(&log).await?;
+            self.extend(&log, &mut source, own).await?;
+            if log.log_end_offset() > end {
+                continue;
+            }
             let Some(next) = source.next_offset(end) else {
                 break;
             };

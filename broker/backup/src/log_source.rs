@@ -1,6 +1,10 @@
 //! Reads the batches of a partition that follow its manifest, from wherever they have survived.
 
+use std::ops::Range;
+use std::sync::Arc;
+
 use bytes::Bytes;
+use strandline_log::PartitionLog;
 use strandline_protocol::record_batch::batch_headers;
 
 use crate::error::RestoreError;
@@ -52,7 +56,8 @@ impl<'a> LogSource<'a> {
             return Ok(None);
         }
         if !self.wanted.is_tiered {
-            return self.read_superseded(offset).await;
+            // Only the journal of a surviving broker has its records.
+            return self.read_superseded(offset..self.known_end).await;
         }
         if let Some(batches) = self.read_tail(offset).await? {
             return Ok(Some(batches));
@@ -123,13 +128,34 @@ impl<'a> LogSource<'a> {
         }
     }
 
-    /// A topic that is not in the store has only what the journal of a surviving broker has.
-    async fn read_superseded(&self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
-        let journal = self.restore.superseded.as_ref();
-        let Some(log) = journal.and_then(|journal| journal.log(&self.wanted.tp)) else {
+    /// The batches after the end of `restored` in the journal of a surviving broker, if that has the
+    /// same history.
+    pub(crate) async fn read_continuation(
+        &self,
+        restored: &PartitionLog,
+    ) -> Result<Option<Bytes>, RestoreError> {
+        let end = restored.log_end_offset();
+        let continues = |own: Arc<PartitionLog>| {
+            // Two logs with the same epoch at one offset are equal up to there (I2).
+            let is_equal = own.leader_epoch_at(end - 1) == restored.leader_epoch_at(end - 1);
+            (is_equal || end == restored.log_start_offset())
+                && self.wanted.leader_epochs.contains(&own.latest_leader_epoch())
+        };
+        match self.superseded().is_some_and(continues) {
+            true => self.read_superseded(end..self.limit).await,
+            false => Ok(None),
+        }
+    }
+
+    fn superseded(&self) -> Option<Arc<PartitionLog>> {
+        self.restore.superseded.as_ref()?.log(&self.wanted.tp)
+    }
+
+    async fn read_superseded(&self, offsets: Range<i64>) -> Result<Option<Bytes>, RestoreError> {
+        let Some(log) = self.superseded() else {
             return Ok(None);
         };
-        let end = self.known_end.min(log.durable_end_offset());
-        blocking(move || Ok(log.batches(offset, end).next().and_then(Result::ok))).await
+        let end = offsets.end.min(log.durable_end_offset());
+        blocking(move || Ok(log.batches(offsets.start, end).next().and_then(Result::ok))).await
     }
 }

@@ -195,7 +195,7 @@ impl Restore {
     }
 
     /// Moves the data of a stopped broker aside, so that the restore can replace it. The restore
-    /// takes the records of topics that are not tiered from there.
+    /// takes the records that the store lacks from there.
     ///
     /// # Errors
     /// If the data directory cannot be written, or already has such data.

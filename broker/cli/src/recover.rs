@@ -57,7 +57,7 @@ async fn recover(
             "Broker {own} has the metadata up to entry {last}, and the object store has a newer \
              state. If other brokers remain, first try this command on them.\n\n\
              The cluster will be restored from the store, with this broker as its only member. \
-             Topics that are not tiered keep the records that this broker has. Its present data is \
+             Its own records are kept where they continue the store's. Its present data is \
              moved to {}, which you can delete afterwards. All other brokers must start again \
              with empty data directories. If the restore is interrupted, resume it with `strandline \
              cluster restore`.",
@@ -78,7 +78,8 @@ async fn recover(
          - changes to topics, groups and offsets that it had not received when the others were \
          lost;\n\
          - records that neither a remaining broker nor the object store has;\n\
-         - transactions that it does not know to be decided, which are aborted.\n\
+         - transactions that were open or began after that, which are aborted even if they were \
+         committed.\n\
          Brokers {lost_text} must never start again with their old data directories."
     ));
     if !is_confirmed(yes) {

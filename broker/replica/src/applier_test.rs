@@ -5,8 +5,8 @@ use std::sync::Arc;
 use strandline_log::{Journal, JournalOptions, OsDisk, PartitionLogOptions};
 use strandline_metadata::Registration;
 use strandline_metadata::records::{
-    CommitTier, ConfigChange, DeleteTopic, FenceBroker, ForgetTopic, HandOver, ReassignPartition,
-    SetConfigs, TierEntry,
+    CommitTier, ConfigChange, DeleteTopic, ElectLeader, FenceBroker, ForgetTopic, HandOver,
+    ReassignPartition, SetConfigs, TierEntry,
 };
 use strandline_metadata_fixture::Cluster;
 use strandline_metrics::Metrics;
@@ -159,6 +159,7 @@ async fn a_replicated_log_ends_below_the_uploaded_data_only_after_an_unclean_ele
     world.fence(1).await;
     metadata.register(Registration::default()).await.unwrap();
     world.fence(2).await;
+    metadata.propose(ElectLeader { topic_id, partition: 0, unclean: true }).await.unwrap();
     world.check_continues_behind_the_upload(topic_id).await;
 }
 

@@ -375,7 +375,8 @@ async fn move_local_start(node: &Node, topic_id: Uuid, configs: &[(&str, &str)],
 /// A fetch is held at each of its waits in turn, while its records are copied back from the store.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn aborted_records_are_reported_while_they_are_copied_back_from_the_store() {
-    let settings = ["log.retention.check.interval.ms=20", "tier.seal.max.age=1000"];
+    let settings =
+        ["tier.url=memory", "log.retention.check.interval.ms=20", "tier.seal.max.age=1000"];
     let mut node = Node::start(Arc::new(AllowAll), &settings).await;
     let topic_id = node.create_topic(TOPIC, 1).await;
     let mut producer = Producer::start(&node, topic_id, NEW).await;

@@ -141,3 +141,13 @@ fn after_a_lost_majority_no_replica_is_trusted() {
     assert_eq!(reread(&metadata), waiting);
     assert!(metadata.topology().shards.iter().all(|shard| [2, 3].contains(&shard.broker_id)));
 }
+
+#[test]
+fn an_eligible_replica_is_not_removed_while_the_partition_has_no_leader() {
+    let mut metadata = shrunk(2);
+    fence(&mut metadata, 1);
+    reassign(&mut metadata, Some(&[1])).unwrap();
+    assert_eq!(*partition(&metadata).eligible, [2]);
+    come_back(&mut metadata, 1);
+    assert_eq!(*partition(&metadata).replicas, [1]);
+}

@@ -48,7 +48,10 @@ pub(crate) fn settle(
     let mut successor = partition.successor;
     if let Some(change) = partition.reassignment.clone().filter(|c| c.is_ready(&partition.isr)) {
         if partition.leader == NO_BROKER || change.target.contains(&partition.leader) {
-            if may_remove_copies || !change.removes_copy(&partition.isr) {
+            // The last in-sync replica may return with less data than an eligible one.
+            let is_needed =
+                partition.leader == NO_BROKER && change.removes_copy(&partition.eligible);
+            if may_remove_copies || !(is_needed || change.removes_copy(&partition.isr)) {
                 complete(partition, &change.target);
                 successor = change.target[0];
             }

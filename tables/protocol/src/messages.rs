@@ -65,7 +65,7 @@ pub struct Assignment {
     pub topic: String,
     pub partitions: usize,
     /// Changes whenever offsets may have been given to other records than before. It begins with
-    /// the id of the store and a slash.
+    /// the id of the store and the number of the life, each followed by a slash.
     pub history: String,
     /// The number of times that the table was dropped.
     pub generation: i32,

@@ -107,7 +107,7 @@ impl<'a> Session<'a> {
         let (client, topic, before) =
             (&*self.client, &*self.assignment.topic, self.checkpoint.ends());
         // Within one life no branch is abandoned, even if an undelete has lost count of the commits.
-        let is_restored = store_id(&self.checkpoint.history) != store_id(&self.assignment.history);
+        let is_restored = !life(&self.checkpoint.history).eq(life(&self.assignment.history));
         let known = if is_restored { self.base } else { self.rows.commit };
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
@@ -246,7 +246,8 @@ impl<'a> Session<'a> {
     }
 }
 
-/// The part of [`Assignment::history`] that changes with a restore.
-fn store_id(history: &str) -> &str {
-    history.split('/').next().unwrap_or_default()
+/// The parts of [`Assignment::history`] that change with a restore. A cluster that takes its store
+/// back from a restored one has the same store id as that.
+fn life(history: &str) -> impl Iterator<Item = &str> {
+    history.split('/').take(2)
 }

@@ -49,7 +49,7 @@ impl Contents<'_> {
             Some((_, "trash")) => Kind::Trash,
             Some((_, "point")) => Kind::RestorePoint,
             Some((_, "usage")) => Kind::Usage,
-            // The record of a life is its name.
+            // The record of a life is its name, and the files of tables are written only once.
             _ => return Ok(true),
         };
         let stored = self.read(of, 0..of.bytes.min(POINT_BYTES_MAX as u64)).await?;

@@ -199,13 +199,17 @@ impl Planner {
 
     async fn judge(&self, history: &History) -> Result<Verdict, TierError> {
         let original = history.original();
+        let mut folders = original.key.split('/').skip(1).peekable();
+        let is_of_table = folders.next_if_eq(&"tables").is_some();
         let phase = match original.key.rsplit_once('.') {
             _ if original.is_latest => return Ok(Verdict::Leave),
             Some((_, "segment" | "page" | "tail" | "life" | "usage")) => Phase::Records,
             Some((_, "point" | "trash")) => Phase::References,
+            Some((_, "parquet" | "avro")) if is_of_table => Phase::Records,
+            Some((_, "json")) if is_of_table => Phase::References,
             _ => return Ok(Verdict::Leave),
         };
-        let topic_id = original.key.split('/').nth(1).and_then(|folder| folder.parse().ok());
+        let topic_id = folders.next().and_then(|folder| folder.parse().ok());
         if topic_id.is_some_and(|id| self.plan.erased_topics.contains(&id)) {
             return Ok(Verdict::Erased);
         }

@@ -186,9 +186,10 @@ impl PartitionRecovery {
         let used_end =
             partition.topic().config().active_link().is_none().then_some(asked.committed_end);
         let recovered = completion.extend(stored, used_end).await?;
+        let revoked = completion.transactions.revoked_commits();
         drop(lent);
         step(epoch, -1).await?;
-        Ok(Recovered { own_end, ..recovered })
+        Ok(Recovered { own_end, revoked, ..recovered })
     }
 }
 

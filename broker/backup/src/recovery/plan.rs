@@ -28,6 +28,8 @@ pub(super) struct Recovered {
     pub(super) lost: Vec<Range<i64>>,
     /// Transactions that had no marker, and that no coordinator would have ended.
     pub(super) aborted: usize,
+    /// Transactions that were committed by a majority that is lost.
+    pub(super) revoked: usize,
     /// Why the store was left out.
     pub(super) store_failure: Option<String>,
 }
@@ -85,7 +87,7 @@ pub(super) fn report(leader: i32, recovered: &str, silent: &[i32]) -> String {
 
 impl Display for Recovered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { own_end, end, lost, aborted, store_failure } = self;
+        let Self { own_end, end, lost, aborted, revoked, store_failure } = self;
         write!(f, "it ends at offset {end}")?;
         match end - own_end - lost.iter().map(|range| range.end - range.start).sum::<i64>() {
             ..=0 => f.write_str(", with the records of its own log")?,
@@ -96,6 +98,12 @@ impl Display for Recovered {
         }
         if *aborted > 0 {
             write!(f, "; {aborted} transactions have lost their outcome and are aborted")?;
+        }
+        if *revoked > 0 {
+            write!(
+                f,
+                "; {revoked} transactions were committed after the surviving metadata and are aborted"
+            )?;
         }
         store_failure
             .iter()

@@ -67,16 +67,23 @@ fn remedy(topology: &Topology, partition: &PartitionRegistration) -> String {
     let all = partition.replicas.iter().copied().filter(|_| !has_replica);
     let down = known.chain(all.filter(|_| partition.isr.is_empty()));
     let unclean = "strandline topic alter TOPIC --set unclean.leader.election.enable=true";
-    match down.filter(|id| !topology.is_live(*id, None)).last() {
-        Some(id) => format!(
-            "Start broker {id}. If its disk is lost, continue with the best other copy: strandline \
-             cluster replace {id} --unclean"
-        ),
-        None if partition.last_known.is_empty() => format!(
+    let down: BTreeSet<i32> = down.filter(|id| !topology.is_live(*id, None)).collect();
+    let names = down.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    match (down.is_empty(), partition.last_known.is_empty()) {
+        (false, _) => {
+            let commands =
+                down.iter().map(|id| format!("strandline cluster replace {id} --unclean"));
+            format!(
+                "They wait for broker {names}: first start each one that is not lost. For one that \
+                 is, continue with the best other copy: {}",
+                commands.collect::<Vec<_>>().join("; ")
+            )
+        }
+        (true, true) => format!(
             "No replica is known to have all their records. Start all brokers, and then continue \
              with the best copy: {unclean}"
         ),
-        None => format!(
+        (true, false) => format!(
             "They are being recovered, which needs the object store; the brokers' logs show any \
              obstacle. To continue without the store's newest records: {unclean}"
         ),

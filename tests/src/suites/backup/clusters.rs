@@ -8,6 +8,7 @@ use strandline_harness::wire::Wire;
 use strandline_protocol::ErrorCode;
 
 use super::node::{Node, strandline};
+use super::promises::expect_failure;
 use super::site::{Objects, Site};
 use super::topic::{self, NOT_TIERED, ONE_IN_SYNC, SEALED, Topic};
 use super::{eventually, links, manual};
@@ -101,6 +102,7 @@ pub(super) fn committed_late(site: &mut Site) -> Result<()> {
 
 /// The only broker that is left was down while the others uploaded more records.
 pub(super) fn stale_survivor(site: &mut Site) -> Result<()> {
+    site.set("tier.tail.interval", "3600000");
     let mut nodes = found(site)?;
     let orders = Topic::create(&nodes[0], "orders", &[SEALED])?;
     let scratch = Topic::create(&nodes[0], "scratch", &[NOT_TIERED])?;
@@ -108,15 +110,21 @@ pub(super) fn stale_survivor(site: &mut Site) -> Result<()> {
     let of_scratch = scratch.write(&nodes[0], "scratch")?;
     scratch.wait_for_replicas(&nodes)?;
     orders.wait_for_replicas(&nodes)?;
+    let own = Topic::create_at(&nodes[0], "own", &[nodes[2].id()?], &[ONE_IN_SYNC])?;
+    own.write(&nodes[0], "uploaded")?;
+    nodes[0].snapshot()?;
+    let of_own = own.write(&nodes[0], "only-on-its-disk")?;
     let mut survivor = nodes.pop().context("no broker")?;
     let lost = format!("{},{}", nodes[0].id()?, nodes[1].id()?);
     survivor.kill()?;
     let records = orders.write(&nodes[0], "second")?;
-    nodes[0].snapshot()?;
+    expect_failure(&nodes[0].admin("tier snapshot")?.finish()?, "own-0")?;
     nodes.into_iter().try_for_each(Node::destroy)?;
 
-    survivor.configured("cluster recover --yes")?.args(["--lost", &lost]).output()?;
+    let recover = survivor.configured("cluster recover --yes")?.args(["--lost", &lost]);
+    expect_failure(&recover.finish()?, "own-0 had no working leader")?;
     survivor.start()?;
+    own.expect(&survivor, &of_own)?;
     orders.expect(&survivor, &records)?;
     scratch.expect(&survivor, &of_scratch)
 }

@@ -1,5 +1,7 @@
 //! Tables whose topics or stores go back in time, or elsewhere.
 
+use std::path::Path;
+
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::broker::Broker;
@@ -61,15 +63,19 @@ fn former_values(table: &Value) -> Result<Vec<String>> {
     Ok(serde_json::from_str(&table_program("trash", "pyiceberg")?.arg(url).output()?)?)
 }
 
+fn restore_into(store: &Path, point: i64, data: &Path) -> Result<()> {
+    let restore = Broker::command_line()?
+        .args(["cluster", "restore", "--yes", "--at", &point.to_string(), "--from"])
+        .arg(store)
+        .args(["--set", &format!("data.dir={}", data.display())]);
+    restore.output().map(drop)
+}
+
 /// Replaces the broker with one that is restored to `point`.
 fn go_back(setting: Setting<'_>, broker: &mut Broker, point: i64) -> Result<Site> {
     broker.kill()?;
     let data = setting.dir.join("restored");
-    Broker::command_line()?
-        .args(["cluster", "restore", "--yes", "--at", &point.to_string(), "--from"])
-        .arg(setting.dir.join("store"))
-        .args(["--set", &format!("data.dir={}", data.display())])
-        .output()?;
+    restore_into(&setting.dir.join("store"), point, &data)?;
     std::fs::remove_dir_all(setting.dir.join("data"))?;
     std::fs::rename(data, setting.dir.join("data"))?;
     *broker = options(setting.dir).allow_warnings().start()?;
@@ -97,6 +103,32 @@ pub(super) fn back_and_forth(setting: Setting<'_>) -> Result<()> {
     site.has_values("events", &["common", "new"])?;
     let table = site.table("events")?;
     ensure!(table["skipped_offsets"] == 2, "{table}");
+    broker.stop()
+}
+
+/// A restore beside the running cluster writes to its table, at offsets that the topic no longer has.
+pub(super) fn rehearsal(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).allow("").start()?;
+    let site = Site::of(&broker);
+    let write = |site: &Site, lines| {
+        site.produce("events", lines)?;
+        site.caught_up("events").map(drop)
+    };
+    site.create("events", 1, "table.mode=raw")?;
+    write(&site, "a:common")?;
+    site.run("tier snapshot")?;
+    let point = now();
+    write(&site, "a:expired")?;
+    site.run("topic empty events")?;
+    let (store, dir) = (setting.dir.join("store"), setting.dir.join("rehearsal"));
+    restore_into(&store, point, &dir.join("data"))?;
+    let mut other = options(&dir).tier(store.display().to_string()).allow_warnings().start()?;
+    write(&Site::of(&other), "a:rehearsed")?;
+    other.kill()?;
+    site.command("tier snapshot")?.finish()?;
+    site.run("tier adopt --execute")?;
+    write(&site, "a:new")?;
+    site.has_values("events", &["common", "new"])?;
     broker.stop()
 }
 

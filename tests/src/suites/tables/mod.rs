@@ -47,13 +47,14 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 19] = [
+const CHECKS: [(&str, Check); 20] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("an unclean election loses markers", election::run),
     ("an external catalog", external::run),
     ("a restore to before the table's end", history::restore),
     ("a restore to an earlier point, and then to a later one", history::back_and_forth),
+    ("a restore beside the running cluster, and the way back", history::rehearsal),
     ("a restore to before a column was renamed", history::renamed_column),
     ("a topic is cloned, deleted, recreated and erased", history::topics),
     ("a failover to a linked cluster, and the failback", history::failback),
