@@ -139,7 +139,8 @@ impl<'a> LogSource<'a> {
             // Two logs with the same epoch at one offset are equal up to there (I2).
             let is_equal = own.leader_epoch_at(end - 1) == restored.leader_epoch_at(end - 1);
             (is_equal || end == restored.log_start_offset())
-                && self.wanted.leader_epochs.contains(&own.latest_leader_epoch())
+                && crate::life_epochs(own.latest_leader_epoch()).end
+                    == self.wanted.leader_epochs.end
         };
         match self.superseded().is_some_and(continues) {
             true => self.read_superseded(end..self.limit).await,

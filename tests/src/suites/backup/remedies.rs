@@ -36,7 +36,7 @@ pub(super) fn last_disk(site: &mut Site) -> Result<()> {
     ensure!(status.contains(&replace), "the status names no remedy: {status}");
     // A broker that is still claiming the store would write its owner object into the next one.
     for node in &nodes {
-        expect_failure(&node.admin("tier snapshot")?.finish()?, "stored-0")?;
+        expect_failure(&node.admin("tier snapshot")?.finish()?, "it has no leader")?;
     }
     // An empty mount point is not a store without tails.
     let aside = site.dir.join("aside");

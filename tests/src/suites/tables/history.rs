@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::broker::Broker;
+use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::tools::table_program;
 use strandline_harness::wait::wait_until;
 
@@ -108,28 +109,32 @@ pub(super) fn back_and_forth(setting: Setting<'_>) -> Result<()> {
 
 /// A restore beside the running cluster writes to its table, at offsets that the topic no longer has.
 pub(super) fn rehearsal(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).allow("").start()?;
-    let site = Site::of(&broker);
+    let (store, dir) = (setting.dir.join("store"), setting.dir.join("rehearsal"));
+    // A standalone broker would wait for minutes before it takes the store back.
+    let url = store.display().to_string();
+    let settings = [("tier.url", &*url), ("journal.prealloc", "16MiB")];
+    let mut cluster = Cluster::start(&setting.dir.join("cluster"), &settings)?.allow("");
+    let admin = cluster.admin_address(NODES[0])?.to_owned();
+    let site = Site { bootstrap: cluster.address(NODES[0])?, admin };
     let write = |site: &Site, lines| {
         site.produce("events", lines)?;
         site.caught_up("events").map(drop)
     };
-    site.create("events", 1, "table.mode=raw")?;
+    site.create("events", 1, "table.mode=raw remote.storage.enable=true")?;
     write(&site, "a:common")?;
     site.run("tier snapshot")?;
     let point = now();
     write(&site, "a:expired")?;
     site.run("topic empty events")?;
-    let (store, dir) = (setting.dir.join("store"), setting.dir.join("rehearsal"));
     restore_into(&store, point, &dir.join("data"))?;
-    let mut other = options(&dir).tier(store.display().to_string()).allow_warnings().start()?;
+    let mut other = options(&dir).tier(&*url).allow_warnings().start()?;
     write(&Site::of(&other), "a:rehearsed")?;
     other.kill()?;
     site.command("tier snapshot")?.finish()?;
     site.run("tier adopt --execute")?;
     write(&site, "a:new")?;
     site.has_values("events", &["common", "new"])?;
-    broker.stop()
+    cluster.stop()
 }
 
 pub(super) fn renamed_column(setting: Setting<'_>) -> Result<()> {

@@ -39,7 +39,8 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         {
             let lag = |((start, end), partition): (&(i64, i64), i32)| {
                 let committed = topic.offsets.get(&(group.to_owned(), partition));
-                (end - committed.map_or(0, |(offset, _)| *offset).max(*start)).max(0)
+                // These groups have no members, so only their commits tell what they read.
+                committed.map_or(0, |(offset, _)| (end - offset.max(start)).max(0))
             };
             let expected = json!(ranges.iter().zip(0..).map(lag).sum::<i64>());
             let lags: Value = api.get(&format!("/v1/group-lags?group={group}&topic={local}"))?;
