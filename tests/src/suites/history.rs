@@ -69,8 +69,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("a damaged object is found, and uploaded again", repair(run, &broker, &store));
     let shared = clone_and_undelete(run, &mut broker, &source);
     run.check("clones and deleted topics share objects", shared);
-    run.check("the commands of docs/operations/backup.md", manual(run, &broker, &store));
-    broker.stop()?;
+    run.check("the commands of docs/operations/backup.md", manual(run, &mut broker, &store));
     run.check("no other warnings", broker.check_diagnostics());
     Ok(())
 }
@@ -226,7 +225,8 @@ fn cat(store: &Path) -> Result<()> {
 }
 
 /// Runs what the manual shows, with directories for its buckets, and now for the times that it goes back to.
-fn manual(run: &Run, broker: &Broker, store: &Path) -> Result<()> {
+/// It stops the broker before the restores.
+fn manual(run: &Run, broker: &mut Broker, store: &Path) -> Result<()> {
     let page = workspace::root().join("docs/operations/backup.md");
     let commands = fenced_lines(&std::fs::read_to_string(page)?);
     let mut commands: Vec<_> =
@@ -241,7 +241,11 @@ fn manual(run: &Run, broker: &Broker, store: &Path) -> Result<()> {
     let dir = run.dir().join("manual");
     std::fs::create_dir_all(&dir)?;
     let segment = segments(store)?.pop().context("the store has no segment")?;
+    let first_restore = commands.iter().position(|command| is_restore(command));
     for (number, command) in commands.into_iter().enumerate() {
+        if Some(number) == first_restore {
+            broker.stop()?;
+        }
         let (data, moved) = (dir.join(number.to_string()), dir.join("other-bucket/tier"));
         let line = command
             .replace("s3://my-bucket/tier/KEY", &segment.to_string_lossy())
