@@ -42,9 +42,14 @@ impl Node {
 
     /// Restarts on the same data, with an authorizer that allows everything.
     pub(crate) async fn start_again(self) -> Self {
+        self.start_again_with(&[]).await
+    }
+
+    /// The same with further settings.
+    pub(crate) async fn start_again_with(self, settings: &[&str]) -> Self {
         drop(self.connection);
         self.node.shutdown().await;
-        Self::start_in(self.dir, Some(Arc::new(AllowAll)), &[]).await
+        Self::start_in(self.dir, Some(Arc::new(AllowAll)), settings).await
     }
 
     async fn start_in(

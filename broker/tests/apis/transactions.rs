@@ -375,19 +375,22 @@ async fn move_local_start(node: &Node, topic_id: Uuid, configs: &[(&str, &str)],
 /// A fetch is held at each of its waits in turn, while its records are copied back from the store.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn aborted_records_are_reported_while_they_are_copied_back_from_the_store() {
-    let settings =
-        ["tier.url=memory", "log.retention.check.interval.ms=20", "tier.seal.max.age=1000"];
+    let store = tempfile::tempdir().unwrap();
+    let url = format!("tier.url={}", store.path().display());
+    let settings = [&*url, "log.retention.check.interval.ms=20", "tier.seal.max.age=1000"];
     let mut node = Node::start(Arc::new(AllowAll), &settings).await;
     let topic_id = node.create_topic(TOPIC, 1).await;
     let mut producer = Producer::start(&node, topic_id, NEW).await;
     assert_eq!(producer.write().await, ErrorCode::None);
     assert_eq!(producer.end(false).await, ErrorCode::None);
     settled(&node, topic_id, 2).await;
-    // The handler then runs in this task.
-    node.log_in("alice");
     for waits in 1.. {
         let evicted = [("tier.local.copy", "false"), ("local.retention.ms", "1")];
         move_local_start(&node, topic_id, &evicted, 2).await;
+        // Until a restart, the log remembers the transaction.
+        node = node.start_again_with(&settings).await;
+        // The handler then runs in this task.
+        node.log_in("alice");
         let (mut fetching, mut polls) = (Box::pin(fetch(&node, topic_id, 0)), 0..waits);
         let early = std::future::poll_fn(|cx| match polls.next() {
             Some(_) => fetching.poll_unpin(cx).map(Some),
