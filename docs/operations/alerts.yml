@@ -171,6 +171,15 @@ groups:
           summary: "The brokers' clocks cannot be trusted"
           description: "Time-based deletion is paused, so the disks are filling up."
           runbook: docs/operations/runbook.md#strandlineclockwrong
+      - alert: StrandlineUnhealthy
+        expr: max by (kind) (strandline_health_findings) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The health report has a finding of the kind {{ $labels.kind }}"
+          description: "Run strandline status, which says what it affects and what to do."
+          runbook: docs/operations/runbook.md#strandlineunhealthy
       - alert: StrandlineTableBlocked
         expr: max by (topic) (strandline_table_blocked) > 0
         for: 5m

@@ -19,6 +19,7 @@ use strandline_metadata::records::{
 use strandline_metadata::{Metadata, MetadataOptions, Registration};
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::SystemClock;
+use strandline_supervisor::spawn_owned;
 
 fn uuid(number: u64) -> Uuid {
     let mut bytes = [9; 16];
@@ -78,7 +79,7 @@ async fn proposals(metadata: &Metadata, tasks: usize, each: usize) {
         }
         latencies
     };
-    let handles: Vec<_> = (0..tasks).map(|_| tokio::spawn(run(metadata.clone()))).collect();
+    let handles: Vec<_> = (0..tasks).map(|_| spawn_owned(run(metadata.clone()))).collect();
     let mut latencies = Vec::new();
     for handle in handles {
         latencies.extend(handle.await.unwrap());
@@ -106,7 +107,7 @@ async fn offset_commits(metadata: &Metadata, groups: u64, rounds: i64, partition
         latencies
     };
     let handles: Vec<_> =
-        (0..groups).map(|group| tokio::spawn(run(metadata.clone(), group))).collect();
+        (0..groups).map(|group| spawn_owned(run(metadata.clone(), group))).collect();
     let mut latencies = Vec::new();
     for handle in handles {
         latencies.extend(handle.await.unwrap());
@@ -186,7 +187,7 @@ async fn main() {
     let creating: Vec<_> = (10..1010)
         .map(|id| {
             let metadata = metadata.clone();
-            tokio::spawn(async move { metadata.propose(create(id, 10)).await.unwrap() })
+            spawn_owned(async move { metadata.propose(create(id, 10)).await.unwrap() })
         })
         .collect();
     for created in creating {

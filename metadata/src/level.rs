@@ -25,7 +25,8 @@ const THIRD: i32 = 3;
 pub const FOURTH: i32 = 4;
 
 /// Since this level partitions have eligible leader replicas and are recovered from their best copy,
-/// deleted topics keep the states of their tables, and links remember the topics that have left them.
+/// deleted topics keep the states of their tables, links remember the topics that have left them, and
+/// operations are in the metadata.
 pub const FIFTH: i32 = 5;
 
 /// The level of a cluster that this build cannot serve.
@@ -50,7 +51,9 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         // An older broker would accept every record, or delete records that a table has not read.
         _ if sets_config(command, validates) || sets_config(command, makes_table) => FOURTH,
         Command::AlterPartition(c) if c.min_isr > 0 => FIFTH,
-        Command::RecoverPartition(_) => FIFTH,
+        Command::RecoverPartition(_) | Command::PutOperation(_) | Command::FencedCommand(_) => {
+            FIFTH
+        }
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)
@@ -76,7 +79,6 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         | Command::CompleteTransaction(_)
         | Command::ExpireTransactionalIds(_) => MIN,
         Command::RemoveBroker(c) if c.is_automatic => FOURTH,
-        Command::RemoveBroker(_) => MIN,
         Command::SetConfigs(c)
             if c.resource_type == resource_type::LINK && !c.tenant.is_empty() =>
         {
@@ -84,16 +86,16 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         }
         // An older broker does not run links.
         Command::SetConfigs(c) if c.resource_type == resource_type::LINK => THIRD,
-        Command::SetConfigs(_) => MIN,
+        Command::RemoveBroker(_) | Command::SetConfigs(_) => MIN,
         Command::SetLinkStates(_)
         | Command::SetTableState(_)
         | Command::PutTenant(_)
         | Command::PutPlan(_)
         | Command::Erase(_)
-        | Command::NoteErasure(_) => FOURTH,
-        Command::RotatePassword(_) | Command::RestoreGroup(_) | Command::AbortTransaction(_) => {
-            FOURTH
-        }
+        | Command::NoteErasure(_)
+        | Command::RotatePassword(_)
+        | Command::RestoreGroup(_)
+        | Command::AbortTransaction(_) => FOURTH,
         Command::ReportUsage(_) | Command::ForgetUsage(_) | Command::ChangeSchemas(_) => FOURTH,
         Command::CommitTier(c) if c.leaving == 0 => MIN,
         Command::CommitTier(_) => THIRD,

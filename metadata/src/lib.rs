@@ -53,8 +53,10 @@ pub use error::{MetadataError, ProposeError};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::LINK_DELETED_PREFIX;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
+pub use image::operations::StoredOperation;
 pub use image::schemas::{
-    DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, split_subject, topic_of_subject,
+    DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, join_subject, qualify_subject,
+    split_subject, topic_of_subject,
 };
 pub use image::table_state::REJECTED_SUFFIX;
 pub use image::table_usage::{commit_bytes_max, tenant_of_key};

@@ -6,6 +6,7 @@ mod registration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -30,13 +31,14 @@ use crate::published::Published;
 use crate::raft::incarnations::Incarnations;
 use crate::raft::leadership::Leadership;
 use crate::raft::log_store::LogGauge;
+use crate::raft::node::Space;
 use crate::raft::node::{Node, NodeOptions, SharedState, Stop, Storage};
 use crate::raft::proposal_queue::ProposalQueue;
 use crate::raft::proposals::QUEUE_LEN;
 use crate::raft::{LeaderContact, LeaseTimes, Request, ask};
 use crate::records::{
-    FenceBroker, InitCluster, JoinAnswer, MemberProgress, ReadAnswer, ReadRequest, RemoveBroker,
-    RemoveRequest, SetLevel,
+    FenceBroker, FencedCommand, InitCluster, JoinAnswer, MemberProgress, ReadAnswer, ReadRequest,
+    RemoveBroker, RemoveRequest, SetLevel,
 };
 use crate::snapshot::SnapshotStore;
 
@@ -50,6 +52,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub struct Metadata {
     inner: Arc<Inner>,
+    /// Wraps every proposal of this handle: see [`Self::fenced_by`].
+    fence: Option<Arc<FencedCommand>>,
 }
 
 #[derive(Debug)]
@@ -138,6 +142,7 @@ impl Metadata {
                 incarnation,
                 timeout: options.propose_timeout,
             },
+            space: Space::default(),
             suspects: Arc::default(),
             last_live: Arc::default(),
             contact: Arc::new(LeaderContact::new(
@@ -158,6 +163,7 @@ impl Metadata {
         let node_options = NodeOptions { node_id, snapshot_log_bytes, clock, reset_time, cluster };
         let node = Node::start(storage, node_options, shared.clone(), proposals).await?;
         let metadata = Self {
+            fence: None,
             inner: Arc::new(Inner {
                 shared,
                 leadership: node.leadership,
@@ -452,7 +458,35 @@ impl Metadata {
     /// # Errors
     /// [`ProposeError::Refused`] when a check in `apply` failed; nothing was changed then.
     pub async fn propose(&self, command: impl Into<Command>) -> Result<Reply, ProposeError> {
-        self.inner.shared.queue.propose(command.into()).await
+        let command = command.into();
+        let command = match &self.fence {
+            Some(fence) => command.fenced(fence),
+            None => command,
+        };
+        self.inner.shared.queue.propose(command).await
+    }
+
+    /// A handle whose proposals are refused once the record of an operation no longer has `version`,
+    /// so that a broker which has lost the operation cannot disturb its successor. It is for the
+    /// commands of brokers, not for those of coordinators.
+    #[must_use]
+    pub fn fenced_by(&self, tenant: &str, id: &str, version: i32) -> Self {
+        let (tenant, id) = (tenant.into(), id.into());
+        let fence = FencedCommand { tenant, id, version, ..FencedCommand::default() };
+        Self { inner: Arc::clone(&self.inner), fence: Some(Arc::new(fence)) }
+    }
+
+    /// Whether a lack of disk space, here or in the cluster, makes this broker reject offset commits
+    /// and other changes that enlarge the metadata.
+    pub fn is_full(&self) -> bool {
+        let Inner { shared, snapshots, log, .. } = &*self.inner;
+        // An idle broker without a cluster has no other reason to check again.
+        let has_room = || {
+            let snapshot_bytes = snapshots.current().map_or(0, |stored| stored.bytes);
+            snapshots.reserve.covers(log.size_bytes(), snapshot_bytes).unwrap_or(false)
+        };
+        shared.space.is_full_in_cluster.load(Ordering::Relaxed)
+            || (shared.space.is_full_here.load(Ordering::Relaxed) && !has_room())
     }
 
     /// Stops the group cleanly. The entry in flight is answered; proposals that still wait for one,

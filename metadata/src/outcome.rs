@@ -171,11 +171,14 @@ pub enum Refusal {
     /// The state of a table is not what the caller saw, or its name is taken.
     #[error("the table was changed concurrently")]
     TableConflict,
+    /// The record of an operation is not what the caller saw, or another operation has its lock.
+    #[error("another broker has taken the operation, or a conflicting one is running")]
+    OperationConflict,
 }
 
 impl Refusal {
     /// Every refusal, in the order of its stored number. New ones go to the end (lasting).
-    pub(crate) const ALL: [Self; 49] = [
+    pub(crate) const ALL: [Self; 50] = [
         Self::Malformed,
         Self::StaleIncarnation,
         Self::OutOfOrder,
@@ -225,6 +228,7 @@ impl Refusal {
         Self::SchemaConflict,
         Self::TenantLimit(Limit::Schemas),
         Self::TableConflict,
+        Self::OperationConflict,
     ];
 
     /// Kafka's code for it.
@@ -261,9 +265,10 @@ impl Refusal {
             Self::LimitExceeded | Self::TenantLimit(_) | Self::TenantDeleted => {
                 ErrorCode::PolicyViolation
             }
-            Self::TenantConflict | Self::SchemaConflict | Self::TableConflict => {
-                ErrorCode::InvalidUpdateVersion
-            }
+            Self::TenantConflict
+            | Self::SchemaConflict
+            | Self::TableConflict
+            | Self::OperationConflict => ErrorCode::InvalidUpdateVersion,
             Self::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
             Self::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
             Self::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,

@@ -16,3 +16,5 @@ pub(crate) const BACKUP: i8 = 110;
 
 /// A broker that was removed from its slot: see `image/slots.rs`.
 pub(crate) const RETIRED_BROKER: i8 = 111;
+/// An operation of the admin API: see `image/operations.rs`.
+pub(crate) const OPERATION: i8 = 112;

@@ -21,6 +21,7 @@ use strandline_metadata::{
 };
 use strandline_protocol::Uuid;
 use strandline_seeds::{first_seed, only_seed, seed_count};
+use strandline_supervisor::spawn_owned;
 use strandline_transport::{Link, MemoryNetwork};
 use tokio::sync::watch;
 
@@ -242,7 +243,7 @@ async fn run(seed: u64, trace: &Trace) {
     let mut workers = Vec::new();
     for (node, metadata) in &cluster.nodes {
         let acknowledged = Arc::clone(&cluster.acknowledged);
-        workers.push(tokio::spawn(work(*node, metadata.clone(), acknowledged)));
+        workers.push(spawn_owned(work(*node, metadata.clone(), acknowledged)));
     }
     for _ in 0..random.random_range(2..8) {
         let node = NODES[random.random_range(0..3)];
@@ -265,7 +266,7 @@ async fn run(seed: u64, trace: &Trace) {
                 cluster.network.heal();
                 let metadata = trace.during("start", &cluster, cluster.start(node)).await.unwrap();
                 let acknowledged = Arc::clone(&cluster.acknowledged);
-                workers.push(tokio::spawn(work(node, metadata.clone(), acknowledged)));
+                workers.push(spawn_owned(work(node, metadata.clone(), acknowledged)));
                 cluster.nodes.insert(node, metadata);
             }
         }

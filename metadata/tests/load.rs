@@ -5,6 +5,7 @@ use strandline_metadata::records::{
     AllocateProducerIds, CommitOffsets, DeleteTopic, OffsetCommit, OffsetCommitTopic,
 };
 use strandline_metadata::{Metadata, ProposeError, Registration, Reply};
+use strandline_supervisor::spawn_owned;
 
 use crate::support::{clock, create_topic, options, shard, start, uuid};
 
@@ -47,7 +48,7 @@ async fn nothing_is_lost_between_snapshots_and_restarts() {
         let tasks: Vec<_> = (0..40)
             .map(|group| {
                 let metadata = metadata.clone();
-                tokio::spawn(async move {
+                spawn_owned(async move {
                     for offset in next..next + 60 {
                         let command = commit(&metadata, &format!("group {group}"), offset);
                         metadata.propose(command).await.unwrap();
@@ -87,7 +88,7 @@ async fn producer_ids_are_never_handed_out_twice() {
         let tasks: Vec<_> = (0..50)
             .map(|_| {
                 let (metadata, ids) = (metadata.clone(), ids.clone());
-                tokio::spawn(async move { metadata.propose(ids).await.unwrap() })
+                spawn_owned(async move { metadata.propose(ids).await.unwrap() })
             })
             .collect();
         for task in tasks {

@@ -26,6 +26,8 @@ tests:
         values: 0.01x120
       - series: strandline_brokers{instance="a", state="fenced"}
         values: 0x10 1x3 0x100
+      - series: strandline_health_findings{instance="a", kind="broker_down"}
+        values: 0x10 1x3 0x100
       - series: strandline_disk_free_bytes{instance="a"}
         values: 500000000000-1000000x120
       - series: strandline_journal_unused_bytes{instance="a"}
@@ -116,15 +118,17 @@ tests:
         values: 1x120
       - series: strandline_erasures_overdue{instance="a"}
         values: 1x120
+      - series: strandline_health_findings{instance="a", kind="link"}
+        values: 1x120
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing"})
         eval_time: 100m
         exp_samples:
-          - value: 21
+          - value: 22
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 100m
         exp_samples:
-          - value: 21
+          - value: 22
 
   - name: no restore drill for three days
     interval: 1m

@@ -23,8 +23,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid, panics};
-use tokio::sync::watch;
+use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
 use crate::object::is_same_life;
@@ -38,6 +39,11 @@ use crate::uploader::Uploaded;
 use crate::waker::TierWaker;
 
 use self::backfill::BackfillQueue;
+
+const JOB: JobSpec = JobSpec {
+    failure_timeout: Duration::from_secs(10),
+    ..JobSpec::new("segment_uploads", "Segments stay on the local disks, which fill up.")
+};
 pub use self::backfill::LocalBackfill;
 
 /// The broker's side of the driver.
@@ -110,6 +116,8 @@ pub struct TierDriver {
     waker: TierWaker,
     work: JoinSet<TaskResult>,
     claim: Claim,
+    /// Why the last upload of a partition that is waiting has failed.
+    failures: HashMap<TopicPartition, String>,
     /// What could be uploaded, by partition.
     waiting: HashMap<TopicPartition, Candidate>,
     /// When to check a partition again.
@@ -146,8 +154,10 @@ struct Claim {
     running: bool,
     /// Earliest time of the next attempt.
     until: Duration,
-    /// Pause after the last failure; it doubles with the next one.
-    pause: Duration,
+    /// `None` until an attempt fails.
+    retries: Option<Backoff>,
+    /// Why the last attempt has failed.
+    failure: Option<String>,
 }
 
 /// The periodic check of all partitions.
@@ -170,7 +180,7 @@ impl std::fmt::Debug for TierDriver {
 }
 
 impl TierDriver {
-    /// A driver; [`Self::run`] starts it.
+    /// A driver; [`Self::start`] runs it.
     pub fn new(tier: Arc<Tier>, host: Arc<dyn TierHost>, clock: Arc<dyn Clock>) -> Self {
         let options = tier.options();
         let plan = UploadPlan::new(
@@ -190,6 +200,7 @@ impl TierDriver {
             waker,
             work: JoinSet::new(),
             claim: Claim::default(),
+            failures: HashMap::new(),
             waiting: HashMap::new(),
             schedule: Schedule::default(),
             round: Round::default(),
@@ -212,20 +223,25 @@ impl TierDriver {
         self.waker.clone()
     }
 
-    /// Runs until `stop` is true or its sender is dropped. Running uploads are abandoned, which
-    /// never leaves a partial commit.
-    pub async fn run(mut self, mut stop: watch::Receiver<bool>) {
+    /// Runs until the supervisor stops it. Running uploads are abandoned then, which never leaves a
+    /// partial commit.
+    pub fn start(self, supervisor: &Supervisor) {
+        let running = self.run(supervisor.job(JOB), supervisor.stopping(JOB.phase));
+        supervisor.spawn_graceful(JOB.name, JOB.phase, running);
+    }
+
+    async fn run(mut self, job: Job, stop: CancellationToken) {
         let mut lineage = self.tier.watch_lineage();
-        loop {
-            let waker = self.waker.clone();
-            // A pass may wait a long time for the store, which must not delay a stop.
-            tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => break,
-                () = self.pass() => {}
+        // A pass may wait a long time for the store, which must not delay a stop.
+        while stop.run_until_cancelled(job.watch(Box::pin(self.pass()))).await.is_some() {
+            self.failures.retain(|tp, _| self.waiting.contains_key(tp));
+            match self.claim.failure.as_ref().or_else(|| self.failures.values().next()) {
+                Some(failure) => job.failed(failure),
+                None => job.succeeded(),
             }
-            let idle = self.idle();
+            let (waker, idle) = (self.waker.clone(), self.idle());
             tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => break,
+                () = stop.cancelled() => break,
                 Some(done) = self.work.join_next(), if !self.work.is_empty() => self.task_finished(done.ok()),
                 () = waker.woken() => {}
                 () = self.tier.found_damage() => {}
@@ -237,7 +253,7 @@ impl TierDriver {
         self.tier.close().await;
     }
 
-    /// One step of [`Self::run`]: checks partitions that were touched or are due, and the next ones
+    /// One step of the driver: checks partitions that were touched or are due, and the next ones
     /// of a round, then starts uploads. Public for tests, which wait with [`Self::wait_for_tasks`].
     pub async fn pass(&mut self) {
         panics::point("tier");
@@ -472,9 +488,10 @@ impl TierDriver {
             return;
         };
         let options = self.tier.options();
-        self.claim.pause =
-            (self.claim.pause * 2).max(options.retry_pause).min(options.retry_pause_max);
-        self.claim.until = self.clock.monotonic() + self.claim.pause;
+        let first = Backoff::new(options.retry_pause, options.retry_pause_max);
+        self.claim.until =
+            self.clock.monotonic() + self.claim.retries.get_or_insert(first).next_pause();
+        self.claim.failure = Some(error.explain());
         self.tier.report(None, &error);
     }
 
@@ -517,6 +534,7 @@ impl TierDriver {
             Ok(uploaded) => {
                 let entry = &uploaded.entry;
                 tracing::debug!(%tp, entry.base_offset, entry.end_offset, entry.object_bytes, "uploaded a segment");
+                self.failures.remove(&tp);
                 self.plan.succeeded(&tp);
                 self.tier.report_success();
                 self.waker.wake(tp);
@@ -533,6 +551,7 @@ impl TierDriver {
                 }
                 let (times, pause) = self.plan.failed(tp, self.clock.monotonic());
                 tracing::debug!(%tp, %error, times, ?pause, "an upload failed");
+                self.failures.insert(tp, error.explain());
                 self.tier.report(Some(tp), &error);
             }
         }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
-use tokio::sync::watch;
+use strandline_supervisor::{JobSpec, Supervisor};
 
 use crate::driver::TierHost;
 use crate::error::{ErrorKind, TierError};
@@ -22,6 +22,8 @@ use crate::format::SegmentEntry;
 use crate::object::Keys;
 use crate::store::CurrentBucket;
 use crate::tier::Tier;
+
+const JOB: JobSpec = JobSpec::new("scrub", "Damage to objects in the store is not noticed.");
 
 /// The interval has this many steps, each between [`STEP_MIN`] and [`STEP_MAX`].
 const STEPS_PER_INTERVAL: u32 = 100;
@@ -67,28 +69,24 @@ impl Scrubber {
         Self { tier, host, clock, options }
     }
 
-    /// Runs until `stop` is true or its sender is dropped.
-    pub async fn run(self, mut stop: watch::Receiver<bool>) {
+    /// Runs until the supervisor stops it.
+    pub fn start(self, supervisor: &Supervisor) {
         if self.options.interval.is_zero() {
             return;
         }
         let step = (self.options.interval / STEPS_PER_INTERVAL).clamp(STEP_MIN, STEP_MAX);
         let mut done_ms = self.clock.unix_millis();
-        loop {
-            tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
-                () = tokio::time::sleep(step) => {}
-            }
-            let now_ms = self.clock.unix_millis();
-            tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
-                scrubbed = self.pass(done_ms, now_ms) => match scrubbed {
+        supervisor.spawn_job(JOB, |job| async move {
+            loop {
+                job.pause(step).await;
+                let now_ms = self.clock.unix_millis();
+                match job.attempt(self.pass(done_ms, now_ms)).await {
                     Ok(()) => done_ms = now_ms,
                     // The next step retries the same objects.
                     Err(error) => self.tier.report(None, &error),
                 }
             }
-        }
+        });
     }
 
     /// Checks the objects whose time is after `from_ms` and not after `to_ms`.

@@ -14,6 +14,8 @@ use parking_lot::Mutex;
 use quinn::{AsyncTimer, AsyncUdpSocket, TokioRuntime, TransportConfig, VarInt};
 use rustls::pki_types::CertificateDer;
 use strandline_protocol::Uuid;
+use strandline_supervisor::Backoff;
+use strandline_supervisor::spawn_owned;
 use tokio::runtime::Handle;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
@@ -200,7 +202,7 @@ struct State {
 struct Failed {
     error: LinkError,
     until: Instant,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 impl fmt::Debug for Endpoint {
@@ -274,9 +276,10 @@ impl Endpoint {
                 {
                     tracing::warn!(node, %error, "cannot connect to another node");
                 }
-                let pause = former.map_or(PAUSE_MIN, |former| (former.pause * 2).min(PAUSE_MAX));
-                let until = Instant::now() + pause;
-                state.failed = Some(Failed { error: error.clone(), until, pause });
+                let first = Backoff::new(PAUSE_MIN, PAUSE_MAX);
+                let mut backoff = former.map_or(first, |former| former.backoff);
+                let until = Instant::now() + backoff.next_pause();
+                state.failed = Some(Failed { error: error.clone(), until, backoff });
                 Err(error)
             }
         }
@@ -334,7 +337,7 @@ impl Endpoint {
     async fn accept(self) {
         while let Some(incoming) = self.endpoint.accept().await {
             let this = self.clone();
-            tokio::spawn(async move {
+            spawn_owned(async move {
                 let address = incoming.remote_address();
                 if let Err(error) = this.serve(incoming).await {
                     match error {
@@ -389,7 +392,7 @@ impl Endpoint {
             let (sender, mut receiver) = connection.accept_bi().await.map_err(LinkError::lost)?;
             let shared = Arc::clone(&self.shared);
             // The first bytes of a stream may be delayed, which must not block other streams.
-            tokio::spawn(async move {
+            spawn_owned(async move {
                 let sender = Sender::quic(sender);
                 let Ok(service) = frame::service(&mut receiver).await else {
                     return;

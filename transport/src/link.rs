@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use strandline_protocol::Uuid;
+use strandline_supervisor::spawn_owned;
 use tokio::sync::{broadcast, mpsc};
 
 use crate::error::LinkError;
@@ -160,7 +161,7 @@ where
     let mut requests = link.serve(service);
     while let Some(Incoming { peer, mut stream }) = requests.recv().await {
         let answer = answer.clone();
-        tokio::spawn(async move {
+        spawn_owned(async move {
             let answered = async {
                 if let Some(request) = stream.receiver.receive().await? {
                     stream.sender.send(answer(request).await?).await?;

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use strandline_protocol::Uuid;
+use strandline_supervisor::spawn_owned;
 use tokio::sync::{broadcast, mpsc};
 
 use crate::error::LinkError;
@@ -165,7 +166,7 @@ impl MemoryNetwork {
         let (deliver, receiver) = mpsc::channel(FRAMES_MAX);
         let network = self.clone();
         let breaks = network.breaks(from, to);
-        tokio::spawn(async move {
+        spawn_owned(async move {
             while let Some(frame) = sent.recv().await {
                 tokio::time::sleep(network.delay()).await;
                 if network.is_cut(from, to) {

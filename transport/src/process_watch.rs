@@ -17,6 +17,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, Socket, TcpKeepalive};
+use strandline_supervisor::Backoff;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::runtime::Handle;
@@ -150,12 +151,12 @@ impl ProcessWatch {
     }
 
     async fn follow(&self, node: NodeId) {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
             if let Ok(Ok((address, mut stream))) =
                 timeout(CONNECT_TIMEOUT, self.connect(node)).await
             {
-                pause = PAUSE_MIN;
+                backoff.reset();
                 // There may be no receiver.
                 let _ = self.events.send(ProcessEvent::Alive(node));
                 if let Ok(socket) = SockRef::from(stream.get_ref().0).try_clone() {
@@ -166,8 +167,7 @@ impl ProcessWatch {
                 }
                 self.sockets.lock().remove(&node);
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            backoff.wait().await;
         }
     }
 

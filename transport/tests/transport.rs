@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_protocol::Uuid;
+use strandline_supervisor::spawn_owned;
 use strandline_transport::{
     Authority, Certificates, FRAME_BYTES_MAX, Identity, Lane, Link, LinkError, ProcessEvent,
     QuicLink, QuicOptions, Service, call,
@@ -58,9 +59,9 @@ fn try_start_at(
     let options = QuicOptions { listen, certificates, identity };
     let link: Arc<dyn Link> = Arc::new(QuicLink::start(options)?);
     let mut streams = link.serve(ECHO);
-    tokio::spawn(async move {
+    spawn_owned(async move {
         while let Some(mut incoming) = streams.recv().await {
-            tokio::spawn(async move {
+            spawn_owned(async move {
                 while let Ok(Some(frame)) = incoming.stream.receiver.receive().await {
                     incoming.stream.sender.send(frame).await.unwrap();
                 }

@@ -40,6 +40,8 @@
 //! | `SetLinkStates` | link and version of each state; an open topic stays open |
 //! | `SetTableState` | the version that the caller saw; no other table of the tenant has the name |
 //! | `PutTenant`, `PutPlan` | the version that the caller saw; a tenant's plan exists; a deleted tenant is erased |
+//! | `PutOperation` | the version that the caller saw; no other running operation has the lock |
+//! | `FencedCommand` | the version of the operation; then the checks of the command inside |
 //! | `ChangeSchemas` | the revision that the caller saw; each version has its schema; number and size |
 //! | `AlterPartition` | leader, leader epoch and partition epoch; every member is alive and the one that the leader knows |
 //! | `ReassignPartition` | partition epoch; replicas registered and distinct; to cancel: one is under way |
@@ -62,6 +64,7 @@ mod model_test;
 #[cfg(test)]
 mod offset_order_test;
 mod offsets;
+mod operations;
 mod password_rotation;
 #[cfg(test)]
 mod producer_ids_test;
@@ -157,7 +160,7 @@ impl Image {
             let command = Command::decode(encoded.kind, owned(encoded.kind, encoded.body))?;
             let outcome = match self.admit(proposer, number) {
                 Ok(()) => {
-                    let outcome = self.execute(index, proposer, command);
+                    let outcome = self.execute(index, proposer, self.unfence(command)?);
                     self.proposers.store(proposer, number, &outcome, self.limits().results);
                     outcome
                 }
@@ -235,6 +238,8 @@ impl Image {
             Command::ElectLeader(c) => self.elect_leader(&c),
             Command::NoteProgress(c) => self.note_progress(&c),
             Command::DisputeLeader(c) => self.dispute_leader(broker_id, &c),
+            Command::PutOperation(c) => self.put_operation(&c),
+            Command::FencedCommand(_) => Err(Refusal::OperationConflict),
             Command::RecoverPartition(c) => self.recover_partition(broker_id, &c),
             Command::InitTransactionalId(c) => self.init_transactional_id(&c),
             Command::AddToTransaction(c) => self.add_to_transaction(c),

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use strandline_protocol::codec::{CodecError, Uuid};
 
 use super::proposer::ProposerId;
-use crate::records::{self, *};
+use crate::records::{self, FencedCommand, PutOperation, *};
 
 /// Declares [`Command`] once. Numbers are those of the records in `schema/commands.facts`.
 macro_rules! commands {
@@ -161,6 +161,10 @@ commands! {
     NoteErasure,
     /// Changes the schema registry of a tenant.
     ChangeSchemas,
+    /// Creates, replaces or removes the record of an operation.
+    PutOperation,
+    /// Another command, if the operation that proposes it still has the same owner.
+    FencedCommand,
 }
 
 /// Whether commands of a kind make the metadata larger, so that they wait while the disk is full. What
@@ -187,6 +191,7 @@ pub(crate) fn grows(kind: u16) -> bool {
             | ReportUsage::KIND
             | SetQuotas::KIND
             | ChangeSchemas::KIND
+            | FencedCommand::KIND
     )
 }
 
@@ -211,6 +216,12 @@ pub enum DecodeError {
 }
 
 impl Command {
+    /// This command inside a copy of `fence`.
+    pub(crate) fn fenced(&self, fence: &FencedCommand) -> Self {
+        let (command_kind, body) = (self.number().cast_signed(), self.encode());
+        FencedCommand { command_kind, body, ..fence.clone() }.into()
+    }
+
     /// Whose numbering it goes by. `None` for commands that are harmless when repeated.
     pub(crate) fn proposer(&self, broker_id: i32, incarnation: Uuid) -> ProposerId {
         let shard = |shard, epoch| ProposerId::Shard { shard, epoch };

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashSet};
 use bytes::Bytes;
 
 use crate::command::Command;
+use crate::image::schemas::qualify_subject;
 use crate::image::schemas::{
     ALL, Registries, Schemas, SettingKind, Version, row_bytes, schema_bytes, split_subject,
     topic_of_subject,
@@ -222,12 +223,11 @@ fn versions_of_topics(schemas: &Schemas, topics: &[String]) -> HashSet<(String, 
     }
     while let Some((subject, number)) = pending.pop() {
         let Some(version) = schemas.versions(&subject).get(&number) else { continue };
-        let context = subject.strip_suffix(split_subject(&subject).1).unwrap_or_default();
+        let context = split_subject(&subject).0;
         if found.insert((subject.clone(), number)) {
-            pending.extend(schemas.schema_of(&subject, version).references.iter().map(|of| {
-                let prefix = if of.subject.starts_with(":.") { "" } else { context };
-                (format!("{prefix}{}", of.subject.trim_start_matches(":.:")), of.version)
-            }));
+            let references = schemas.schema_of(&subject, version).references.iter();
+            pending
+                .extend(references.map(|it| (qualify_subject(context, &it.subject), it.version)));
         }
     }
     found

@@ -4,13 +4,10 @@ use std::collections::BTreeSet;
 
 use crate::image::Topology;
 
-/// Whether a learner may get a vote. Where brokers have slots, a node must register first: one that
-/// waits for a slot is likely to be stopped, and nothing would notice that its vote is gone.
+/// Whether a learner may get a vote. A node must register first: one that dies before that, or waits
+/// for a slot and is stopped, would take its vote along, and nothing would notice.
 pub(crate) fn may_vote(topology: &Topology, node_id: u64) -> bool {
-    match i32::try_from(node_id).ok().and_then(|id| topology.brokers.get(&id)) {
-        Some(broker) => !broker.is_fenced,
-        None => topology.brokers.values().all(|broker| broker.slot.is_none()),
-    }
+    i32::try_from(node_id).is_ok_and(|id| topology.is_live(id, None))
 }
 
 /// Learners that become voters now: the group has 1, 3 or 5 voters and at most `wanted`. An even number is no safer than
@@ -82,7 +79,7 @@ mod tests {
             let topology = Topology { brokers, ..Topology::default() };
             [1, 2, 3].map(|id| may_vote(&topology, id))
         };
-        assert_eq!(eligible(None), [true, false, true]);
+        assert_eq!(eligible(None), [true, false, false]);
         assert_eq!(eligible(Some("a")), [true, false, false]);
     }
 

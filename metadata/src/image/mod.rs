@@ -8,6 +8,7 @@ pub(crate) mod group_offsets;
 pub(crate) mod link_state;
 pub(crate) mod modern_group;
 pub(crate) mod offset_expiration;
+pub(crate) mod operations;
 pub(crate) mod pending_offsets;
 mod plans;
 pub(crate) mod quotas;

@@ -71,6 +71,23 @@ pub enum SettingKind {
     Association = 2,
 }
 
+/// The inverse of [`split_subject`]. With an empty name, it is the prefix of the context's subjects.
+#[must_use]
+pub fn join_subject(context: &str, name: &str) -> String {
+    if context == DEFAULT_CONTEXT { name.to_owned() } else { format!(":{context}:{name}") }
+}
+
+/// The stored form of a subject that is named within `context`.
+#[must_use]
+pub fn qualify_subject(context: &str, subject: &str) -> String {
+    match split_subject(subject) {
+        (own, name) if name.len() < subject.len() => join_subject(own, name),
+        // The name of a context may lack its last colon.
+        _ if subject.starts_with(":.") => join_subject(&subject[1..], ""),
+        _ => join_subject(context, subject),
+    }
+}
+
 /// The context of a subject, and its name there.
 pub fn split_subject(subject: &str) -> (&str, &str) {
     let qualified = subject.strip_prefix(':').filter(|rest| rest.starts_with('.'));

@@ -9,6 +9,7 @@ use openraft::ChangeMembers;
 use parking_lot::Mutex;
 use strandline_protocol::codec::Uuid;
 use strandline_protocol::panics;
+use strandline_supervisor::spawn_owned;
 use strandline_transport::Link;
 use tokio::sync::Notify;
 
@@ -251,9 +252,9 @@ impl ActiveController {
 
     /// Starts the controller's tasks.
     pub(super) fn start(self: Arc<Self>, link: &Arc<dyn Link>) {
-        tokio::spawn(Arc::clone(&self).note_progress());
-        tokio::spawn(Arc::clone(&self).replace_lost_brokers());
-        tokio::spawn(self.run(Arc::clone(link)));
+        spawn_owned(Arc::clone(&self).note_progress());
+        spawn_owned(Arc::clone(&self).replace_lost_brokers());
+        spawn_owned(self.run(Arc::clone(link)));
     }
 
     /// Fences silent brokers and adds voters whenever this node leads.
@@ -283,7 +284,7 @@ impl ActiveController {
             for (broker_id, incarnation, suspicion) in suspects {
                 let this = Arc::clone(&self);
                 let link = Arc::clone(&link);
-                tokio::spawn(async move {
+                spawn_owned(async move {
                     let node = u64::from(broker_id.unsigned_abs());
                     if suspicion != Suspicion::Silent || link.is_gone(node).await {
                         this.fence(broker_id, incarnation, suspicion).await;
@@ -395,7 +396,7 @@ impl ActiveController {
     fn change_voters(&self, change: ChangeMembers<u64, Member>) {
         let raft = self.writer.raft.clone();
         // The change waits for the new voters: not the watch over brokers.
-        tokio::spawn(async move {
+        spawn_owned(async move {
             if let Err(error) = raft.change_membership(change, true).await {
                 tracing::debug!(%error, "cannot change the voters now");
             }

@@ -9,6 +9,7 @@ use openraft::error::Fatal;
 use parking_lot::Mutex;
 use strandline_protocol::clock::Stopwatch;
 use strandline_protocol::panics;
+use strandline_supervisor::spawn_owned;
 use strandline_transport::Link;
 
 use super::active_controller::ActiveController;
@@ -166,14 +167,14 @@ impl Heartbeats {
             let (link, contact) = (Arc::clone(&self.link), Arc::clone(&self.contact));
             let published = Arc::clone(&self.queue.published);
             // A late answer counts as well: the heartbeat is valid from when it was sent.
-            let asked = tokio::spawn(tokio::time::timeout(RESPONSE_TIMEOUT, async move {
+            let asked = spawn_owned(tokio::time::timeout(RESPONSE_TIMEOUT, async move {
                 let request = Request::BeatRequest(beat);
                 let answer = network::ask::<BeatAnswer>(&link, leader, &request).await.ok()?;
                 let index = u64::try_from(answer.index).unwrap_or(0);
                 if answer.accepted && published.applied_index() >= index {
                     contact.record_heartbeat(sent);
                 } else if answer.accepted {
-                    tokio::spawn(async move {
+                    spawn_owned(async move {
                         published.reached(index).await;
                         contact.record_heartbeat(sent);
                     });
@@ -222,7 +223,7 @@ impl Heartbeats {
                 );
             }
             let queue = self.queue.clone();
-            tokio::spawn(async move {
+            spawn_owned(async move {
                 if let Err(error) = queue.propose(registration.into()).await {
                     tracing::debug!(%error, "cannot register again yet");
                 }

@@ -12,6 +12,7 @@ use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_protocol::codec::Uuid;
+use strandline_supervisor::spawn_owned;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use super::active_controller::ActiveController;
@@ -107,6 +108,16 @@ pub(crate) struct SharedState {
     /// Runs while that journal writes.
     pub(crate) journal_writing: Arc<Stopwatch>,
     pub(crate) deletion_clock: Arc<DeletionClock>,
+    pub(crate) space: Space,
+}
+
+/// Where the disk space for more metadata is missing.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Space {
+    /// At the last proposal or heartbeat.
+    pub(crate) is_full_here: Arc<AtomicBool>,
+    /// As the controller has last answered.
+    pub(crate) is_full_in_cluster: Arc<AtomicBool>,
 }
 
 impl Storage {
@@ -231,7 +242,7 @@ struct Running {
     leadership: Leadership,
     batcher: Batcher,
     trigger: Arc<Mutex<SnapshotTrigger>>,
-    cluster_is_full: Arc<AtomicBool>,
+    space: Space,
 }
 
 impl Parts {
@@ -257,10 +268,10 @@ impl Parts {
         let time = Arc::clone(&shared.deletion_clock);
         let timestamps = EntryTimestamps::new(clock.clone(), time, published.clone(), reset_time);
         let writer = EntryWriter::new(raft.clone(), timestamps);
-        let trigger =
+        let mut trigger =
             SnapshotTrigger::new(snapshot_log_bytes, tail, clock, log, Arc::clone(&snapshots));
-        let trigger = Arc::new(Mutex::new(trigger));
-        let cluster_is_full = Arc::new(AtomicBool::new(false));
+        trigger.is_full = Arc::clone(&shared.space.is_full_here);
+        let (trigger, space) = (Arc::new(Mutex::new(trigger)), shared.space.clone());
         let member = bootstrap::member(cluster.as_ref(), directory_id);
         let is_rejoining = join_or_initialize(&raft, node_id, &member, cluster.as_ref()).await?;
         let contact = Arc::clone(&shared.contact);
@@ -272,7 +283,7 @@ impl Parts {
                 leadership: leadership.clone(),
                 snapshots,
                 trigger: Arc::clone(&trigger),
-                cluster_is_full: Arc::clone(&cluster_is_full),
+                cluster_is_full: Arc::clone(&shared.space.is_full_in_cluster),
             };
             tasks.start(cluster, shared);
         }
@@ -300,10 +311,10 @@ impl Parts {
         published.set_live();
         if link.is_some() {
             let snapshots = snapshot_trigger::run(Arc::clone(&trigger), raft.clone(), published);
-            tokio::spawn(snapshots);
+            spawn_owned(snapshots);
         }
         let batcher = Batcher::new(writer, leadership.clone(), link, pending, proposals);
-        Ok(Running { raft, leadership, batcher, trigger, cluster_is_full })
+        Ok(Running { raft, leadership, batcher, trigger, space })
     }
 }
 
@@ -327,7 +338,7 @@ impl ClusterTasks {
             contact: Arc::clone(&shared.contact),
             timers: cluster.timers,
         };
-        tokio::spawn(elections.run());
+        spawn_owned(elections.run());
         let isolation = Isolation {
             link: Arc::clone(&cluster.link),
             leadership: self.leadership.clone(),
@@ -335,7 +346,7 @@ impl ClusterTasks {
             registration: Arc::clone(&shared.registration),
             interval,
         };
-        tokio::spawn(isolation.run());
+        spawn_owned(isolation.run());
     }
 
     /// Starts answering other members, sending heartbeats, and the controller.
@@ -378,7 +389,7 @@ impl ClusterTasks {
             controller: Arc::clone(&controller),
             suspects: shared.suspects,
         };
-        tokio::spawn(processes.run());
+        spawn_owned(processes.run());
         let heartbeats = Heartbeats {
             own: self.own,
             raft,
@@ -398,7 +409,7 @@ impl ClusterTasks {
             write_age: Duration::ZERO,
             cluster_is_full: self.cluster_is_full,
         };
-        tokio::spawn(heartbeats.run());
+        spawn_owned(heartbeats.run());
         controller.start(link);
     }
 }
@@ -486,7 +497,7 @@ impl Running {
             };
             let bytes = batch.iter().map(|proposal| proposal.body.len()).sum();
             let room = self.trigger.lock().has_room(bytes)
-                && !self.cluster_is_full.load(Ordering::Relaxed);
+                && !self.space.is_full_in_cluster.load(Ordering::Relaxed);
             let too_late = async {
                 let stop = *stopping
                     .wait_for(|stop| *stop != Stop::No)

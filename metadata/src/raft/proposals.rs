@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::error::{ClientWriteError, Fatal, RaftError};
 use parking_lot::Mutex;
+use strandline_supervisor::Backoff;
 use strandline_transport::Link;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
@@ -188,8 +189,9 @@ impl Batcher {
     /// Sends a batch to the leader, and again to the next one, until this node's image has answered it. Its numbers make
     /// repeats harmless.
     async fn submit(&mut self, batch: &Bytes, answered: &mut mpsc::Receiver<()>) {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
+            let pause = backoff.next_pause();
             let leader = self.leadership.leader();
             let mut leadership = self.leadership.clone();
             let attempt = async {
@@ -203,8 +205,8 @@ impl Batcher {
             tokio::select! {
                 biased;
                 _ = answered.recv() => return,
-                () = leadership.changed(leader) => pause = PAUSE_MIN,
-                () = attempt => pause = (pause * 2).min(PAUSE_MAX),
+                () = leadership.changed(leader) => backoff.reset(),
+                () = attempt => {}
             }
         }
     }

@@ -24,7 +24,12 @@ impl ActiveController {
             } else if let Some(broker_id) = next_replacement(&self.published.topology()) {
                 tracing::warn!(broker_id, "replacing a dead broker with the new one in its slot");
                 let command = RemoveBroker { broker_id, is_automatic: true };
-                self.write_unnumbered(&command.into()).await;
+                // Nobody gets the outcome of such a command, so a refusal shows only in its effect.
+                if self.write_unnumbered(&command.into()).await
+                    && self.published.topology().brokers.contains_key(&broker_id)
+                {
+                    tracing::warn!(broker_id, "the removal of a dead broker was refused");
+                }
             }
         }
     }

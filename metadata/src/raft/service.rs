@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::raft::VoteResponse;
 use parking_lot::Mutex;
+use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Stream};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -44,13 +45,13 @@ impl PeerService {
     pub(super) fn start(&self, link: &Arc<dyn Link>) {
         let requests = self.clone().serve(link.serve(REQUESTS));
         let snapshots = self.clone().receive(link.serve(SNAPSHOTS));
-        drop((tokio::spawn(requests), tokio::spawn(snapshots)));
+        drop((spawn_owned(requests), spawn_owned(snapshots)));
     }
 
     async fn serve(self, mut streams: mpsc::Receiver<Incoming>) {
         while let Some(Incoming { mut stream, .. }) = streams.recv().await {
             let this = self.clone();
-            tokio::spawn(async move {
+            spawn_owned(async move {
                 let answered = this.answer(&mut stream).await;
                 this.log(answered);
             });

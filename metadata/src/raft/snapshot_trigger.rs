@@ -1,6 +1,7 @@
 //! Decides when a snapshot is worth it, and whether there is space for a longer log.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use openraft::RaftLogReader as _;
@@ -33,7 +34,7 @@ pub(crate) struct SnapshotTrigger {
     log_bytes_min: u64,
     next_attempt_bytes: u64,
     next_attempt: Duration,
-    is_full: bool,
+    pub(super) is_full: Arc<AtomicBool>,
     /// Number of entries that are kept in the log although a snapshot covers them.
     log_tail: u64,
     clock: Arc<dyn Clock>,
@@ -54,7 +55,7 @@ impl SnapshotTrigger {
             log_bytes_min,
             next_attempt_bytes: 0,
             next_attempt: Duration::ZERO,
-            is_full: false,
+            is_full: Arc::default(),
             clock,
             log,
             snapshots,
@@ -71,8 +72,7 @@ impl SnapshotTrigger {
                 false
             }
         };
-        if self.is_full == room {
-            self.is_full = !room;
+        if self.is_full.swap(!room, Ordering::Relaxed) == room {
             if room {
                 tracing::info!("there is enough disk space for the metadata to grow again");
             } else {
@@ -103,7 +103,8 @@ impl SnapshotTrigger {
         }
         let (bytes, snapshot) = (self.log.size_bytes(), self.snapshot_bytes());
         let now = self.clock.monotonic();
-        if self.is_full && bytes >= SHORT_LOG_BYTES.max(snapshot / 8) && now >= self.next_attempt {
+        let is_full = self.is_full.load(Ordering::Relaxed);
+        if is_full && bytes >= SHORT_LOG_BYTES.max(snapshot / 8) && now >= self.next_attempt {
             self.next_attempt = now + SNAPSHOT_PAUSE;
             return true;
         }

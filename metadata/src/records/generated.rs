@@ -4577,6 +4577,158 @@ impl RecoverPartition {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct PutOperation {
+    pub tenant: StrBytes,
+    pub id: StrBytes,
+    pub version: i32,
+    pub owner: Uuid,
+    pub lock: StrBytes,
+    pub state: StrBytes,
+}
+
+impl PutOperation {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.tenant = r.string(f, "tenant")?;
+        s.id = r.string(f, "id")?;
+        s.version = r.i32()?;
+        s.owner = r.uuid()?;
+        s.lock = r.string(f, "lock")?;
+        s.state = r.string(f, "state")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.tenant)?;
+        w.string(f, &s.id)?;
+        w.i32(s.version);
+        w.uuid(s.owner);
+        w.string(f, &s.lock)?;
+        w.string(f, &s.state)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl PutOperation {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.tenant = g.string();
+        s.id = g.string();
+        s.version = g.i32();
+        s.owner = g.uuid();
+        s.lock = g.string();
+        s.state = g.string();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for PutOperation {
+    const NAME: &'static str = "PutOperation";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl PutOperation {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 109;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct FencedCommand {
+    pub tenant: StrBytes,
+    pub id: StrBytes,
+    pub version: i32,
+    pub command_kind: i16,
+    pub body: Bytes,
+}
+
+impl FencedCommand {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.tenant = r.string(f, "tenant")?;
+        s.id = r.string(f, "id")?;
+        s.version = r.i32()?;
+        s.command_kind = r.i16()?;
+        s.body = r.bytes(f, "body")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.tenant)?;
+        w.string(f, &s.id)?;
+        w.i32(s.version);
+        w.i16(s.command_kind);
+        w.bytes(f, &s.body)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl FencedCommand {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.tenant = g.string();
+        s.id = g.string();
+        s.version = g.i32();
+        s.command_kind = g.i16();
+        s.body = g.bytes();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for FencedCommand {
+    const NAME: &'static str = "FencedCommand";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl FencedCommand {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 146;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct RaftLogId {
     pub term: i64,
     pub node_id: i64,

@@ -166,9 +166,7 @@ mod tests {
     #[test]
     fn all_packages_of_the_broker_are_code() {
         let code = code().unwrap();
-        for folder in
-            ["Cargo.lock", "broker", "metadata", "tables", "tests", "tiering", "transport"]
-        {
+        for folder in ["Cargo.lock", "broker", "metadata", "tests", "tiering", "transport"] {
             assert!(code.contains(folder), "{code:?}");
         }
         assert!(!code.contains("bench"), "{code:?}");

@@ -20,7 +20,7 @@ pub(crate) const SUITE: Suite = Suite {
     class: Class::Exclusive,
     budget_seconds: 1200,
     needs: &[Need::Fuzzer],
-    inputs: &["fuzz"],
+    inputs: &["tests/fuzz"],
     run,
 };
 
@@ -39,7 +39,7 @@ const BUILD_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 fn run(run: &mut Run) -> Result<()> {
     let seconds = run.amount(20, 600);
-    let dir = workspace::root().join("fuzz");
+    let dir = workspace::root().join("tests/fuzz");
     let mut targets = Vec::new();
     for entry in std::fs::read_dir(dir.join("targets")).context("no fuzz targets")? {
         let path = entry?.path();

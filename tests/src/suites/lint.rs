@@ -28,7 +28,7 @@ pub(crate) const SUITE: Suite = Suite {
 };
 
 /// The one script of the product.
-const SCRIPT: &str = "broker/console/assets/console.js";
+const SCRIPT: &str = "broker/capabilities/console/assets/console.js";
 
 const SHELL_SCRIPTS: [&str; 6] = [
     ".ci/run",

@@ -22,6 +22,7 @@ mod eos;
 mod faults;
 mod fixtures;
 mod fuzz;
+mod health;
 mod history;
 mod hostile;
 mod kafka_tools;
@@ -87,6 +88,7 @@ pub(crate) const SUITES: &[Suite] = &[
     backup::SUITE,
     bucket::SUITE,
     bucket::CLOUDS_SUITE,
+    health::SUITE,
     history::SUITE,
     model::SUITE,
     compaction::SUITE,

@@ -10,6 +10,7 @@ const ORDER: &[&str] = &[
     "base2histogram",
     "strandline-features",
     "strandline-seeds",
+    "strandline-supervisor",
     "strandline-checksum",
     "strandline-protocol",
     "strandline-codegen",
@@ -37,6 +38,8 @@ const ORDER: &[&str] = &[
     "strandline-apply",
     "strandline-kubernetes",
     "strandline-replica",
+    "strandline-health",
+    "strandline-operations",
     "strandline-tenancy",
     "strandline-metering",
     "strandline-backup",
@@ -46,6 +49,7 @@ const ORDER: &[&str] = &[
     "strandline-link",
     "strandline-console",
     "strandline-broker",
+    "strandline-node",
     "strandline-harness",
     "strandline",
     "strandline-simulation",
@@ -76,6 +80,7 @@ const BROKER: &[&str] = &[
     "strandline-link",
     "strandline-console",
     "strandline-broker",
+    "strandline-node",
     "strandline",
 ];
 

@@ -20,7 +20,7 @@ pub(crate) fn check() -> Result<Vec<String>> {
             if let Some(together) = all.get(&package).filter(|lists| !alone.is_subset(lists)) {
                 complaints.push(format!(
                     "`{package}` has the features {alone:?} in `{program}`, but {together:?} in the \
-                     workspace; add the missing ones to broker/features/Cargo.toml"
+                     workspace; add the missing ones to broker/common/features/Cargo.toml"
                 ));
             }
         }

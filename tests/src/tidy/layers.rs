@@ -7,9 +7,9 @@ use super::sizes::code_of;
 
 /// Source directories and their modules, from the bottom to the top.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("broker/src", &["api", "server", "node"]),
+    ("broker/kafka/server/src", &["api", "server"]),
     (
-        "broker/log/src",
+        "broker/kafka/log/src",
         &[
             "signal",
             "disk",

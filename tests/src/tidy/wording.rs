@@ -37,7 +37,7 @@ struct Exception {
 }
 
 const EXCEPTIONS: &[Exception] = &[Exception {
-    path: "broker/cli/src/link/failback.rs",
+    path: "broker/tools/cli/src/link/failback.rs",
     text: "\"copied anew\"",
     reason: "a value in the JSON output of `strandline link failback`",
 }];
@@ -87,7 +87,9 @@ impl Exception {
 
 fn findings_in_file(path: &Path, content: &str) -> Vec<Finding> {
     let has_extension = |wanted: &str| path.extension().is_some_and(|found| found == wanted);
-    if has_extension("md") || path.starts_with("docs") || path.starts_with("broker/console/assets")
+    if has_extension("md")
+        || path.starts_with("docs")
+        || path.starts_with("broker/capabilities/console/assets")
     {
         return findings(content);
     }
@@ -168,15 +170,20 @@ mod tests {
     fn only_messages_of_the_product_count_in_rust() {
         let code =
             "// anew\nf(\"nothing fits\");\n#[cfg(test)]\nmod tests {\n    f(\"anew\");\n}\n";
-        assert_eq!(terms("broker/cli/src/a.rs", code), [(2, "nothing fits")]);
-        for path in ["broker/tests/a.rs", "broker/src/a_test.rs", "bench/src/a.rs"] {
+        assert_eq!(terms("broker/tools/cli/src/a.rs", code), [(2, "nothing fits")]);
+        for path in
+            ["broker/node/tests/a.rs", "broker/kafka/server/src/a_test.rs", "bench/src/a.rs"]
+        {
             assert!(terms(path, code).is_empty(), "{path}");
         }
     }
 
     #[test]
     fn assets_and_constants_are_checked() {
-        assert_eq!(terms("broker/console/assets/a.js", "'Upload debt'"), [(1, "upload debt")]);
+        assert_eq!(
+            terms("broker/capabilities/console/assets/a.js", "'Upload debt'"),
+            [(1, "upload debt")]
+        );
         assert_eq!(terms("tiering/src/a.rs", "const PATIENCE_MAX: u8 = 1;"), [(1, "PATIENCE")]);
     }
 

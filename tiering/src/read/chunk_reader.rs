@@ -12,6 +12,7 @@ use object_store::ObjectStore;
 use object_store::path::Path;
 use parking_lot::Mutex;
 use strandline_protocol::Uuid;
+use strandline_supervisor::spawn_owned;
 use tokio::sync::OnceCell;
 
 use super::single_flight::Flight;
@@ -367,7 +368,7 @@ impl ChunkReader {
         };
         let (object_of_task, range_of_task) = (Arc::clone(object), range.clone());
         let cache = self.inner.opened_cache().as_ref().map(Arc::downgrade);
-        let task = tokio::spawn(async move {
+        let task = spawn_owned(async move {
             let guard = guard;
             fetch(&guard.inner, &object_of_task, range_of_task, reservation, cache).await
         });

@@ -9,6 +9,7 @@ use strandline_log::AbortedTransaction;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Records;
+use strandline_supervisor::spawn_owned;
 use tokio::sync::watch;
 
 use super::chunk_reader::{ChunkReader, Nearby, ObjectHandle};
@@ -272,7 +273,7 @@ impl RemoteReader {
             return;
         }
         let (reader, running) = (self.clone(), self.begin_read());
-        tokio::spawn(async move {
+        spawn_owned(async move {
             let _running = running;
             let result = reader.fill_beyond(tp, &stream).await;
             stream.lock().filling = false;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
+use strandline_supervisor::spawn_owned;
 
 use crate::error::TierError;
 
@@ -54,7 +55,7 @@ where
         let guard = FlightGuard { key: key.clone(), flights: Arc::clone(&self.flights) };
         let request = request();
         // The task takes the lock when it ends, so it cannot end before the flight is in the map.
-        let task = tokio::spawn(async move {
+        let task = spawn_owned(async move {
             let _guard = guard;
             request.await
         });

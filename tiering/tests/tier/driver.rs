@@ -11,6 +11,7 @@ use object_store::memory::InMemory;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use strandline_protocol::TopicPartition;
+use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::store::instrument::Operation;
 use strandline_tiering::{
     Candidate, Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetainedSegment,
@@ -364,14 +365,14 @@ async fn the_loop_runs_until_it_is_told_to_stop() {
     let host = Host::new(fixture.log.clone(), logs.clone(), RetentionSettings::default());
     let task = TierDriver::new(fixture.tier.clone(), host, fixture.clock.clone());
     let waker = task.waker();
-    let (stop, stopped) = tokio::sync::watch::channel(false);
-    let running = tokio::spawn(task.run(stopped));
+    let supervisor = Supervisor::default();
+    task.start(&supervisor);
     while fixture.tier.tiered_end_offset(tp(1)) < logs[1].segments(0, 5)[5].end_offset() {
         waker.wake(tp(0));
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    stop.send(true).unwrap();
-    running.await.unwrap();
+    assert!(supervisor.jobs()[0].trouble.is_none());
+    assert!(supervisor.stop(Phase::Background, Duration::from_secs(60)).await.is_empty());
 }
 
 /// Segments in the store, referred to or not.

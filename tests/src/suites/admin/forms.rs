@@ -9,7 +9,7 @@ use super::site::{ABSENT, SECRET, Site};
 use crate::suite::Run;
 
 /// Has the table of forms, in its function `change`.
-const PAGES: &str = "broker/console/src/pages/mod.rs";
+const PAGES: &str = "broker/capabilities/console/src/pages/mod.rs";
 
 /// Enough for each form to get as far as its permission check.
 const FIELDS: &str = "name=NAME&topic=NAME&group=NAME&user=NAME&topics=NAME&password=other&broker=1\

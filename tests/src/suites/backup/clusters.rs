@@ -12,6 +12,7 @@ use super::promises::expect_failure;
 use super::site::{Objects, Site};
 use super::topic::{self, NOT_TIERED, ONE_IN_SYNC, SEALED, Topic};
 use super::{eventually, links, manual};
+use crate::suites::admin::Api;
 
 const BROKERS: usize = 3;
 
@@ -242,4 +243,18 @@ pub(super) fn grow(site: &mut Site, nodes: &mut Vec<Node>) -> Result<()> {
 pub(super) fn start_all(nodes: &mut [Node]) -> Result<()> {
     nodes.iter_mut().try_for_each(Node::spawn)?;
     nodes.iter().try_for_each(Node::wait_until_ready)
+}
+
+/// A part that has not started is not mistaken for one that is not configured.
+pub(super) fn waiting(site: &mut Site) -> Result<()> {
+    let mut nodes = found(site)?;
+    nodes.iter_mut().try_for_each(Node::kill)?;
+    nodes[0].spawn()?;
+    let api = Api::new(&nodes[0].admin_address);
+    let health = eventually(|| api.get("/v1/health"))?;
+    ensure!(health["findings"][0]["kind"] == "starting", "{health}");
+    for path in ["tier/restore-points", "tier/objects", "tables", "links", "operations"] {
+        api.expect(503, &format!("GET /v1/{path}"), &Value::Null)?;
+    }
+    expect_failure(&nodes[0].admin("status --check")?.finish()?, "not healthy")
 }

@@ -64,6 +64,8 @@ const CHECKS: &[(&str, Check)] = &[
     ("an older disk rejects writes although the store is slow", promises::slow_store),
     ("a restore keeps the retention of the former brokers", promises::retention),
     ("a clean stop makes a restore point", promises::stopped),
+    ("a second snapshot notices lost segments", promises::lost_segments),
+    ("a broker that waits for its cluster says so", clusters::waiting),
     ("a damaged tail costs only its own records", promises::restore_with_damage),
     ("tier verify finds a damaged tail", |site| promises::finds_damage(site, "tier verify")),
     ("tier drill finds a damaged tail", |site| promises::finds_damage(site, "tier drill")),

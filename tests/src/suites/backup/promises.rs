@@ -161,3 +161,20 @@ pub(super) fn expect_failure(finished: &Finished, name: &str) -> Result<()> {
     ensure!(code == Some(1) && said.contains(name), "it exits with {code:?}, and says: {said}");
     Ok(())
 }
+
+/// The first snapshot has found all objects, which says nothing about the second.
+pub(super) fn lost_segments(site: &mut Site) -> Result<()> {
+    let node = site.start()?;
+    let orders = Topic::create(&node, "orders", &[SEALED, ("local.retention.ms", "1")])?;
+    orders.write(&node, "first")?;
+    orders.wait_for_segments(&node)?;
+    eventually(|| {
+        let offsets = node.client("tier show orders --output json")?.output()?;
+        let offsets: serde_json::Value = serde_json::from_str(&offsets)?;
+        ensure!(offsets["local_start"].as_i64() > Some(0), "{offsets}");
+        Ok(())
+    })?;
+    node.snapshot()?;
+    site.objects("segment")?.iter().try_for_each(std::fs::remove_file)?;
+    expect_failure(&node.admin("tier snapshot")?.finish()?, "is missing")
+}

@@ -103,7 +103,9 @@ pub(super) async fn waiting_fetch(dir: &Path) -> Result<()> {
     let login = password("SCRAM-SHA-512", "alice", PASSWORD);
     let connection = connect(broker.bootstrap(), login).await?;
     wait_for_partition(&connection).await?;
-    let waiting = tokio::spawn(async move { connection.request_at(&fetch(i32::MAX), 4).await });
+    let waiting = strandline_supervisor::spawn_owned(async move {
+        connection.request_at(&fetch(i32::MAX), 4).await
+    });
 
     let halfway = Connection::open(broker.bootstrap(), "test", TIMEOUT).await?;
     halfway.request_at(&SaslHandshakeRequest { mechanism: "SCRAM-SHA-512".into() }, 1).await?;

@@ -127,7 +127,7 @@ impl Provider {
             .route(&authorize_path, get(authorize))
             .route(&token_path, post(token))
             .with_state(Arc::clone(&provider));
-        tokio::spawn(axum::serve(socket, routes).into_future());
+        strandline_supervisor::spawn_owned(axum::serve(socket, routes).into_future());
         Ok(provider)
     }
 

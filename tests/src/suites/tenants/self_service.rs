@@ -268,15 +268,12 @@ fn interrupted_restore(site: &mut Site, at_ms: i64) -> Result<i64> {
     };
     site.kill(1)?;
     site.start_again(&[1])?;
-    // The restore may have ended just before the kill.
+    // No second command is needed, and the time for the undo stays the same.
+    let ended = site.api(OPERATOR).ended(&started)?;
+    ensure!(ended["state"] == "succeeded", "{ended}");
+    ensure!(ended["tenant_restore"]["undo_at_ms"] == undo_at_ms, "{ended}");
     let tenant = site.api(OPERATOR).get("/v1/tenants/acme")?;
-    if !tenant["restore_at_ms"].is_null() {
-        ensure!(tenant["restore_undo_at_ms"] == undo_at_ms, "{tenant}");
-        site.api(OPERATOR).expect(409, "POST /v1/tenants/acme/resume", &Value::Null)?;
-        let repeated =
-            site.api(OPERATOR).ended(&start_restore(site, &json!({ "at_ms": at_ms }))?)?;
-        ensure!(repeated["tenant_restore"]["undo_at_ms"] == undo_at_ms, "{repeated}");
-    }
+    ensure!(tenant["restore_at_ms"].is_null(), "{tenant}");
     Ok(undo_at_ms)
 }
 

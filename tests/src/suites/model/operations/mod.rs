@@ -27,6 +27,7 @@ mod evict;
 mod expire;
 mod follow;
 mod grant;
+mod health;
 mod inspect;
 mod kill;
 mod limit;
@@ -115,11 +116,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
     lose_last::OPERATION,
     lose_majority::OPERATION,
     slow_store::OPERATION,
+    health::OPERATION,
     // Checks.
     follow::OPERATION,
     inspect::OPERATION,
     compare::OPERATION,
     table::EVERY_TABLE,
+    health::HEALTHY,
     every_path::OPERATION,
     every_point::OPERATION,
     empty::OPERATION,

@@ -1,0 +1,185 @@
+//! What each broker does for a restore point and for the collector, and how they ask all brokers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::FutureExt as _;
+use futures::future::{join_all, try_join_all};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use strandline_metadata::Metadata;
+use strandline_protocol::TopicPartition;
+use strandline_protocol::codec::{StrBytes, decode_versioned, encode_versioned};
+use strandline_replica::request;
+use strandline_supervisor::{Phase, Supervisor};
+use strandline_tiering::{Tier, TierError};
+use strandline_transport::{Lane, Link, LinkError, Service, answer};
+
+use crate::error::RestorePointError;
+use crate::operations::Operations;
+use crate::records::{StoreAnswer, StoreRequest, StoredEnd};
+use crate::tail_uploads::TailUploads;
+
+/// The service through which a broker is asked to upload its newest records.
+const STORE_SERVICE: Service = Service(7);
+
+/// How long a broker may take to answer.
+const STORE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Maximum time that the deletion of a topic waits for the upload of its newest records.
+const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
+
+/// Number of partitions whose objects are checked concurrently.
+const CONCURRENT_CHECKS: usize = 16;
+
+/// Answers [`StoreRequest`]s, and sends them to all brokers.
+#[derive(Debug)]
+pub struct StoreService {
+    pub(crate) metadata: Metadata,
+    pub(crate) tier: Arc<Tier>,
+    pub(crate) uploads: Arc<TailUploads>,
+    pub(crate) link: Option<Arc<dyn Link>>,
+    pub(crate) operations: Operations,
+}
+
+impl StoreService {
+    /// `link` is `None` for a standalone broker.
+    #[must_use]
+    pub fn new(
+        metadata: Metadata,
+        tier: Arc<Tier>,
+        uploads: Arc<TailUploads>,
+        link: Option<Arc<dyn Link>>,
+    ) -> Self {
+        Self { metadata, tier, uploads, link, operations: Operations::default() }
+    }
+
+    /// Answers the requests of other brokers.
+    pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
+        let Some(link) = self.link.clone() else { return };
+        supervisor.spawn("store_requests", Phase::Background, async move {
+            answer(&link, STORE_SERVICE, move |request| Arc::clone(&self).answer(request)).await;
+        });
+    }
+
+    async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
+        let answer = match self.handle(&decode_versioned(frame)?).await {
+            Ok(ends) => StoreAnswer { failure: StrBytes::default(), ends },
+            Err(error) => StoreAnswer { failure: error.explain().into(), ends: Vec::new() },
+        };
+        Ok(encode_versioned(&answer))
+    }
+
+    /// Has all brokers upload their newest records before topics are deleted, so that an undelete
+    /// recovers everything. A deletion must not depend on the store, so this waits at most for
+    /// `timeout`.
+    pub(crate) async fn store_before_deletion(&self, timeout: Duration) {
+        let (topology, request) = (self.metadata.topology(), self.request());
+        if !topology.supports_backup() {
+            return;
+        }
+        let storing = topology.live_brokers().map(|broker| self.ask(broker.broker_id, &request));
+        let storing = join_all(storing.collect::<Vec<_>>());
+        let stored = tokio::time::timeout(timeout.min(DELETION_DELAY_MAX), storing).await;
+        if !stored.is_ok_and(|stored| stored.iter().all(Result::is_ok)) {
+            tracing::info!(
+                "the newest records of the deleted topics could not be uploaded to the object \
+                 store: an undelete will not recover them"
+            );
+        }
+    }
+
+    /// Waits until every live broker has this broker's metadata, and has ended the operations that
+    /// it began with older metadata.
+    pub(crate) async fn wait_for_operations(&self) -> Result<(), RestorePointError> {
+        self.ask_all(&StoreRequest { awaits_operations: true, ..self.request() }).await.map(drop)
+    }
+
+    /// Waits until no live broker uploads records of a topic that this broker knows to be deleted.
+    pub(crate) async fn wait_for_uploads(&self) -> Result<(), RestorePointError> {
+        // A broker answers this after an upload of its own, which follows all earlier ones.
+        self.ask_all(&self.request()).await?;
+        self.wait_for_operations().await
+    }
+
+    fn request(&self) -> StoreRequest {
+        let metadata_index = i64::try_from(self.metadata.applied_index()).unwrap_or(i64::MAX);
+        StoreRequest { metadata_index, ..StoreRequest::default() }
+    }
+
+    /// Returns the ends of all partitions that have a leader.
+    pub(crate) async fn ask_all(
+        &self,
+        request: &StoreRequest,
+    ) -> Result<Vec<StoredEnd>, RestorePointError> {
+        let topology = self.metadata.topology();
+        let asked = topology.live_brokers().map(|broker| self.ask(broker.broker_id, request));
+        Ok(try_join_all(asked.collect::<Vec<_>>()).await?.concat())
+    }
+
+    async fn ask(
+        &self,
+        broker: i32,
+        asked: &StoreRequest,
+    ) -> Result<Vec<StoredEnd>, RestorePointError> {
+        let failed = |reason: String| RestorePointError::Broker { broker, reason };
+        if broker == self.metadata.broker_id() {
+            return Ok(self.handle(asked).boxed().await?);
+        }
+        let frame = encode_versioned(asked);
+        let asked = request(self.link.as_ref(), broker, Lane::Bulk, STORE_SERVICE, frame);
+        let asked = tokio::time::timeout(STORE_TIMEOUT, asked).await;
+        let answer = asked.map_err(|_| failed("the request timed out".to_owned()))?;
+        let answer: Result<StoreAnswer, LinkError> =
+            answer.and_then(|frame| Ok(decode_versioned(frame)?));
+        let answer = answer.map_err(|error| failed(error.to_string()))?;
+        if answer.failure.is_empty() {
+            Ok(answer.ends)
+        } else {
+            Err(failed(answer.failure.to_string()))
+        }
+    }
+
+    async fn handle(&self, request: &StoreRequest) -> Result<Vec<StoredEnd>, TierError> {
+        self.metadata.reached(u64::try_from(request.metadata_index).unwrap_or(0)).await;
+        if request.awaits_operations {
+            self.operations.wait().await;
+            self.tier.wait_for_writes(|id| self.metadata.topology().topic(id).is_none()).await;
+            return Ok(Vec::new());
+        }
+        // Otherwise a partition that is new on this broker would be missing from the point.
+        self.uploads.host.roles_applied().await;
+        // No point is made before every broker has compared its logs with the store.
+        self.tier.claim().await?;
+        if !self.metadata.topology().tier_location().target.is_empty() {
+            // A move must not complete if a broker cannot use the new store, even if that broker
+            // has nothing to write now.
+            self.tier.backup().probe().await?;
+        }
+        for lost in &request.lost {
+            let tp = TopicPartition { topic_id: lost.topic_id, partition: lost.partition };
+            self.uploads.host.tails_lost(&tp);
+        }
+        let ends = self.uploads.upload().await?;
+        if !request.checks_manifests {
+            return Ok(ends);
+        }
+
+        let checks: Vec<_> = ends.into_iter().map(|end| self.check_manifest(end).boxed()).collect();
+        stream::iter(checks).buffered(CONCURRENT_CHECKS).try_collect().await
+    }
+
+    /// Adds a problem to `end` if objects of its manifest are missing.
+    async fn check_manifest(&self, end: StoredEnd) -> Result<StoredEnd, TierError> {
+        let tp = TopicPartition { topic_id: end.topic_id, partition: end.partition };
+        let Some(missing) = self.tier.missing_ranges(tp).await?.into_iter().next() else {
+            return Ok(end);
+        };
+        self.tier.request_repair(tp);
+        let problem = format!(
+            "the object with its records from offset {} is missing (see `strandline tier verify`)",
+            missing.offsets.start
+        );
+        Ok(StoredEnd { problem: problem.into(), ..end })
+    }
+}

@@ -1,0 +1,229 @@
+//! Collects the findings of all brokers, and keeps the last report.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
+use strandline_metadata::{Metadata, NO_BROKER, level};
+use strandline_metrics::{MetricsSource, Sample};
+use strandline_replica::request;
+use strandline_settings::Settings;
+use strandline_supervisor::{Phase, Supervisor};
+use strandline_transport::{Lane, Link, LinkError, Service, answer};
+
+use crate::report::Report;
+use crate::{cluster, jobs, partitions};
+
+const HEALTH: Service = Service(31);
+
+/// The time between two reports that nobody has asked for.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a broker may take to send its findings, and the controller to send the report.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(3);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// How new a report has to be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Freshness {
+    /// All brokers are asked now.
+    Now,
+    /// The last report, which takes no time and cannot be used to load the cluster.
+    Recent,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+enum Question {
+    /// For the findings of one broker.
+    Local,
+    /// For the controller's report.
+    NewReport,
+    LastReport,
+}
+
+/// What a [`HealthMonitor`] works with.
+#[derive(Debug)]
+pub struct HealthOptions {
+    /// The metadata of this broker.
+    pub metadata: Metadata,
+    /// Its settings.
+    pub settings: Arc<Settings>,
+    /// Its jobs.
+    pub supervisor: Supervisor,
+    /// `None` for a standalone broker.
+    pub link: Option<Arc<dyn Link>>,
+}
+
+/// Makes and fetches health reports. Clones share it.
+#[derive(Debug, Clone)]
+pub struct HealthMonitor(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    options: HealthOptions,
+    sources: Mutex<Vec<Arc<dyn HealthSource>>>,
+    /// The newest complete restore point that this broker has made or read.
+    restore_point_ms: Mutex<Option<i64>>,
+    last: Mutex<Arc<Report>>,
+}
+
+impl HealthMonitor {
+    /// Answers other brokers, and renews the report until the broker stops.
+    #[must_use]
+    pub fn start(options: HealthOptions) -> Self {
+        let (sources, restore_point_ms, last) = Default::default();
+        let monitor = Self(Arc::new(Inner { options, sources, restore_point_ms, last }));
+        let HealthOptions { supervisor, link, .. } = &monitor.0.options;
+        if let Some(link) = link.clone() {
+            let this = monitor.clone();
+            let serving =
+                async move { answer(&link, HEALTH, move |it| this.clone().answer(it)).await };
+            supervisor.spawn("health_requests", Phase::Background, serving);
+        }
+        let this = monitor.clone();
+        supervisor.spawn("health", Phase::Clients, async move {
+            loop {
+                tokio::time::sleep(INTERVAL).await;
+                this.renew(Question::LastReport).await;
+            }
+        });
+        monitor
+    }
+
+    /// Includes the findings of `source` from now on.
+    pub fn add(&self, source: Arc<dyn HealthSource>) {
+        self.0.sources.lock().push(source);
+    }
+
+    /// Records that the store has a complete restore point of this time.
+    pub fn note_restore_point(&self, created_ms: i64) {
+        let mut newest = self.0.restore_point_ms.lock();
+        *newest = Some(created_ms).max(*newest);
+    }
+
+    /// The controller's report, or this broker's own if there is no controller that answers.
+    pub fn report(&self, freshness: Freshness) -> BoxFuture<'_, Arc<Report>> {
+        let last = self.last();
+        match freshness {
+            Freshness::Recent if last.time_ms > 0 => std::future::ready(last).boxed(),
+            _ => self.renew(Question::NewReport).boxed(),
+        }
+    }
+
+    fn last(&self) -> Arc<Report> {
+        Arc::clone(&self.0.last.lock())
+    }
+
+    async fn renew(&self, question: Question) -> Arc<Report> {
+        let metadata = &self.0.options.metadata;
+        let controller = metadata.controller_id();
+        if controller != metadata.broker_id()
+            && self.can_answer(controller)
+            && let Some(report) = self.ask(controller, question, CONTROLLER_TIMEOUT).await
+        {
+            let report = Arc::new(report);
+            *self.0.last.lock() = Arc::clone(&report);
+            return report;
+        }
+        self.make_report().boxed().await
+    }
+
+    /// A broker of an older version has no findings.
+    fn can_answer(&self, broker: i32) -> bool {
+        let topology = self.0.options.metadata.topology();
+        topology.brokers.get(&broker).is_some_and(|broker| broker.levels.1 >= level::FIFTH)
+    }
+
+    async fn make_report(&self) -> Arc<Report> {
+        let HealthOptions { metadata, settings, .. } = &self.0.options;
+        let (own, has_leader) = (metadata.broker_id(), metadata.controller_id() != NO_BROKER);
+        let others = metadata.topology().live_brokers().map(|it| it.broker_id).collect::<Vec<_>>();
+        let others = others.into_iter().filter(|id| *id != own && self.can_answer(*id));
+        let answers = join_all(
+            others.map(async |id| self.ask(id, Question::Local, BROKER_TIMEOUT).await.ok_or(id)),
+        );
+        let reachable =
+            async { if has_leader { BTreeSet::new() } else { metadata.reachable_members().await } };
+        let (answers, members, reachable) = tokio::join!(answers, metadata.members(), reachable);
+        let (mut report, topology) = (self.local(), metadata.topology());
+        let fenced =
+            topology.brokers.values().filter(|it| it.is_fenced).map(|it| Err(it.broker_id));
+        for answer in answers.into_iter().chain(fenced) {
+            match answer {
+                Ok(part) => {
+                    report.findings.extend(part.findings);
+                    report.restore_point_ms = report.restore_point_ms.max(part.restore_point_ms);
+                }
+                Err(id) => report.findings.push(cluster::broker_down(id)),
+            }
+        }
+        report.findings.extend((!has_leader).then(|| cluster::no_majority(&members, &reachable)));
+        report.findings.extend(cluster::replacement(&topology, &members));
+        report.findings.extend(partitions::findings(&topology, settings));
+        report.findings.extend(self.sources().iter().flat_map(|source| source.cluster_findings()));
+        let mut last = self.0.last.lock();
+        let report = Arc::new(report.consolidated(&last));
+        for finding in report.beyond(&last) {
+            tracing::info!(kind = finding.kind.word(), "health: {}", finding.description());
+        }
+        for finding in last.beyond(&report) {
+            tracing::info!(kind = finding.kind.word(), "health: resolved: {}", finding.problem);
+        }
+        *last = Arc::clone(&report);
+        report
+    }
+
+    fn sources(&self) -> Vec<Arc<dyn HealthSource>> {
+        self.0.sources.lock().clone()
+    }
+
+    /// What only this broker knows.
+    fn local(&self) -> Report {
+        let HealthOptions { metadata, supervisor, .. } = &self.0.options;
+        let (broker, time_ms) = (metadata.broker_id(), metadata.cluster_now_ms());
+        let jobs = supervisor.jobs().into_iter().filter_map(|job| jobs::finding(job, time_ms));
+        let sources = self.sources();
+        let findings = sources.iter().flat_map(|source| source.local_findings());
+        let findings = findings.chain(jobs).chain(cluster::own_clock(metadata));
+        let findings = findings.map(|finding| HealthFinding { brokers: vec![broker], ..finding });
+        let restore_point_ms = *self.0.restore_point_ms.lock();
+        Report { broker, time_ms, findings: findings.collect(), restore_point_ms }
+    }
+
+    async fn ask(&self, broker: i32, question: Question, timeout: Duration) -> Option<Report> {
+        let frame = serde_json::to_vec(&question).ok()?.into();
+        let asking = request(self.0.options.link.as_ref(), broker, Lane::Bulk, HEALTH, frame);
+        serde_json::from_slice(&tokio::time::timeout(timeout, asking).await.ok()?.ok()?).ok()
+    }
+
+    async fn answer(self, frame: Bytes) -> Result<Bytes, LinkError> {
+        let lost = |error: serde_json::Error| LinkError::Lost(error.to_string());
+        let (last, metadata) = (self.last(), &self.0.options.metadata);
+        let report = match serde_json::from_slice(&frame).map_err(lost)? {
+            Question::Local => Arc::new(self.local().consolidated(&Report::default())),
+            Question::LastReport if last.broker == metadata.broker_id() && last.time_ms > 0 => last,
+            Question::LastReport | Question::NewReport => self.make_report().boxed().await,
+        };
+        serde_json::to_vec(&*report).map(Bytes::from).map_err(lost)
+    }
+}
+
+impl MetricsSource for HealthMonitor {
+    fn read(&self, samples: &mut Vec<Sample>) {
+        let report = self.last();
+        for kind in HealthKind::VALUES {
+            let count = report.findings.iter().filter(|finding| finding.kind == *kind).count();
+            samples.push(Sample::labelled("health_findings", kind.word(), count as f64));
+        }
+        for job in self.0.options.supervisor.jobs() {
+            let age = job.success_age.as_secs_f64();
+            samples.push(Sample::labelled("job_success_age_seconds", job.spec.name, age));
+        }
+    }
+}

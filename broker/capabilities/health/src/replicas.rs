@@ -1,0 +1,71 @@
+//! Findings about the disk and the replicas of this broker.
+
+use std::sync::Arc;
+
+use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
+use strandline_log::{DiskLevel, Journal};
+use strandline_metadata::Metadata;
+use strandline_replica::{Partition, Partitions};
+
+use crate::partitions::about_partitions;
+
+const FREE_SPACE: &str = "Delete topics or records, lower their retention, or enlarge the disk.";
+
+/// Reports what keeps this broker from accepting writes and commits.
+#[derive(Debug)]
+pub struct ReplicaHealth {
+    /// The metadata of this broker.
+    pub metadata: Metadata,
+    /// Its journal.
+    pub journal: Arc<Journal>,
+    /// Its replicas.
+    pub partitions: Arc<Partitions>,
+}
+
+impl HealthSource for ReplicaHealth {
+    fn local_findings(&self) -> Vec<HealthFinding> {
+        let (topology, id) = (self.metadata.topology(), self.metadata.broker_id());
+        let all = self.partitions.all();
+        let about = |finding: HealthFinding, has_it: fn(&Partition) -> bool| {
+            let having = all.iter().filter(|partition| has_it(partition));
+            let having: Vec<_> = having.map(|partition| partition.topic_partition()).collect();
+            about_partitions(finding, &topology, &having)
+        };
+        let unserved = HealthKind::Offline.finding(
+            format!("lack records on broker {id}, which does not serve them"),
+            "They can be neither written nor read.",
+            "See that broker's log for what to do.",
+        );
+        let behind = HealthKind::RefusesWrites.finding(
+            format!("refuse writes, because broker {id} has less of them than the object store"),
+            "Their producers fail.",
+            "Choose a history: see the finding `history`.",
+        );
+        let mut found = Vec::new();
+        found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));
+        found.extend(about(behind.about(format!("history {id}")), |partition| {
+            partition.leader_epoch().is_some() && partition.is_behind_store()
+        }));
+        if self.journal.space() >= DiskLevel::ProduceRefused {
+            let full = |problem: String| {
+                let finding =
+                    HealthKind::RefusesWrites.finding(problem, "Producers fail.", FREE_SPACE);
+                finding.about(format!("disk {id}"))
+            };
+            let led =
+                format!("refuse writes, because the disk of their leader, broker {id}, is full");
+            let led = about(full(led), |partition| partition.leader_epoch().is_some());
+            found.push(led.unwrap_or_else(|| {
+                full(format!("the disk of broker {id} is full, so its replicas fall behind"))
+            }));
+        }
+        if self.metadata.is_full() {
+            let problem = "there is no disk space for more metadata";
+            let affects = "Offset commits, transactions, new groups and new topics fail.";
+            found.push(
+                HealthKind::RefusesCommits.finding(problem, affects, FREE_SPACE).about("disk"),
+            );
+        }
+        found
+    }
+}

@@ -1,0 +1,114 @@
+//! Joins findings into a report. No I/O.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use strandline_admin_api::types::HealthFinding;
+
+/// Findings of one kind that a report keeps for the operator, and for each tenant.
+const FINDINGS_MAX: usize = 50;
+
+/// Maximum length of a cause, in bytes.
+const CAUSE_BYTES_MAX: usize = 2_000;
+
+/// All findings, before they are filtered for a user.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Report {
+    /// The broker that has made it.
+    pub broker: i32,
+    /// When it was made, in cluster time.
+    pub time_ms: i64,
+    /// The most urgent first.
+    pub findings: Vec<HealthFinding>,
+    /// The time of the last complete restore point.
+    pub restore_point_ms: Option<i64>,
+}
+
+/// What makes two findings the same one, on different brokers or at different times.
+fn identity(finding: &HealthFinding) -> (u8, Option<String>, String) {
+    (finding.kind as u8, finding.tenant.clone(), finding.subject.clone())
+}
+
+impl Report {
+    /// Merges equal findings and sorts them. Those that `previous` has keep their start, so that it
+    /// survives a change of the controller.
+    #[must_use]
+    pub(crate) fn consolidated(mut self, previous: &Self) -> Self {
+        let known: BTreeMap<_, _> =
+            previous.findings.iter().map(|known| (identity(known), known.since_ms)).collect();
+        let mut merged = BTreeMap::new();
+        for mut finding in self.findings {
+            let key = identity(&finding);
+            let own = Some(finding.since_ms).filter(|since_ms| *since_ms > 0);
+            finding.since_ms = known.get(&key).copied().or(own).unwrap_or(self.time_ms);
+            if let Some(cause) = &mut finding.cause {
+                cause.truncate(cause.floor_char_boundary(CAUSE_BYTES_MAX));
+            }
+            let (brokers, since_ms) = (std::mem::take(&mut finding.brokers), finding.since_ms);
+            let first: &mut HealthFinding = merged.entry(key).or_insert(finding);
+            first.since_ms = first.since_ms.min(since_ms);
+            first.brokers.extend(brokers);
+            first.brokers.sort_unstable();
+            first.brokers.dedup();
+        }
+        let mut counts = BTreeMap::<_, usize>::new();
+        merged.retain(|(kind, tenant, _), _| {
+            let count = counts.entry((*kind, tenant.clone())).or_default();
+            *count += 1;
+            *count <= FINDINGS_MAX
+        });
+        self.findings = merged.into_values().collect();
+        self.restore_point_ms = self.restore_point_ms.max(previous.restore_point_ms);
+        self
+    }
+
+    /// The findings that `other` does not have.
+    pub(crate) fn beyond<'a>(&'a self, other: &Self) -> impl Iterator<Item = &'a HealthFinding> {
+        let known: std::collections::BTreeSet<_> = other.findings.iter().map(identity).collect();
+        self.findings.iter().filter(move |finding| !known.contains(&identity(finding)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_admin_api::types::HealthKind;
+
+    use super::*;
+
+    fn finding(kind: HealthKind, subject: &str, broker: i32) -> HealthFinding {
+        HealthFinding { brokers: vec![broker], ..kind.finding("", "", "").about(subject) }
+    }
+
+    fn report(time_ms: i64, findings: Vec<HealthFinding>) -> Report {
+        Report { time_ms, findings, ..Report::default() }
+    }
+
+    #[test]
+    fn equal_findings_are_merged_and_keep_their_start_until_they_end() {
+        let job = |broker| finding(HealthKind::Job, "scrub", broker);
+        let first = report(10, vec![job(3), job(1)]).consolidated(&Report::default());
+        let offline = finding(HealthKind::Offline, "", 2);
+        let second = report(20, vec![job(2), offline]).consolidated(&first);
+        let facts = |report: &Report| -> Vec<_> {
+            report.findings.iter().map(|it| (it.kind, it.since_ms, it.brokers.clone())).collect()
+        };
+        assert_eq!(facts(&first), [(HealthKind::Job, 10, vec![1, 3])]);
+        assert_eq!(
+            facts(&second),
+            [(HealthKind::Offline, 20, vec![2]), (HealthKind::Job, 10, vec![2])]
+        );
+        let healthy = report(30, Vec::new()).consolidated(&second);
+        assert_eq!(facts(&report(40, vec![job(1)]).consolidated(&healthy))[0].1, 40);
+    }
+
+    #[test]
+    fn one_tenant_cannot_crowd_out_the_findings_of_another() {
+        let table = |tenant, number: usize| {
+            finding(HealthKind::Table, &number.to_string(), 1).of_tenant(tenant)
+        };
+        let findings = (0..1_000).map(|number| table("acme", number)).chain([table("zeta", 0)]);
+        let findings = report(1, findings.collect()).consolidated(&Report::default()).findings;
+        assert_eq!(findings.len(), FINDINGS_MAX + 1);
+        assert_eq!(findings[FINDINGS_MAX].tenant.as_deref(), Some("zeta"));
+    }
+}

@@ -1,0 +1,68 @@
+//! Remembers which tenants are refused by a limit, for the health report.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
+use strandline_metadata::Limit;
+use strandline_security::Tenant;
+use tokio::time::Instant;
+
+use crate::tenancy::Tenancy;
+
+/// How long a refusal is reported if the tenant does not try again.
+const MEMORY: Duration = Duration::from_secs(300);
+
+/// The last refusals on this broker that no success has followed.
+#[derive(Debug, Default)]
+pub(crate) struct Refusals {
+    /// The value of the limit, and the time.
+    last: Mutex<BTreeMap<(Tenant, Limit), (u64, Instant)>>,
+    /// Spares the writes of all tenants the lock.
+    has_any: AtomicBool,
+}
+
+impl Refusals {
+    pub(crate) fn note(&self, tenant: &Tenant, name: Limit, limit: u64) {
+        let mut last = self.last.lock();
+        last.insert((tenant.clone(), name), (limit, Instant::now()));
+        self.has_any.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn clear(&self, tenant: &Tenant, names: &[Limit]) {
+        if self.has_any.load(Ordering::Relaxed) {
+            let mut last = self.last.lock();
+            for name in names {
+                last.remove(&(tenant.clone(), *name));
+            }
+        }
+    }
+}
+
+impl HealthSource for Tenancy {
+    fn local_findings(&self) -> Vec<HealthFinding> {
+        let (topology, mut last) = (self.metadata.topology(), self.refusals.last.lock());
+        last.retain(|(tenant, name), (limit, at)| {
+            at.elapsed() < MEMORY && topology.limit(tenant.name(), *name) == Some(*limit)
+        });
+        self.refusals.has_any.store(!last.is_empty(), Ordering::Relaxed);
+        let finding = |((tenant, name), (limit, _)): (&(Tenant, Limit), &(u64, Instant))| {
+            let (affects, remedy) = match name {
+                Limit::Connections => {
+                    ("Its new connections are refused.", "Close some of its clients")
+                }
+                _ => ("Its writes are refused.", "Delete records or topics, lower their retention"),
+            };
+            let problem = format!("tenant {tenant} has reached its limit `{name}` of {limit}");
+            let remedy =
+                format!("{remedy}, or have the limit raised with `strandline tenant alter`.");
+            HealthKind::TenantLimit
+                .finding(problem, affects, remedy)
+                .about(name)
+                .of_tenant(tenant.name())
+        };
+        last.iter().map(finding).collect()
+    }
+}

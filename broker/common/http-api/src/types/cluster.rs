@@ -1,0 +1,280 @@
+//! The brokers, the metadata level, and replicas that move.
+
+use std::fmt;
+
+use super::Health;
+use crate::page::lists;
+use crate::shape::{choices, objects};
+
+lists! {
+    /// Lists the partitions whose replicas are moving between brokers.
+    struct ListMoves {}
+
+    /// Lists the brokers that are being drained, and removed ones that still have replicas.
+    struct ListDepartures {}
+}
+
+choices! {
+    /// The state of a broker.
+    enum BrokerState {
+        Up = "up",
+        Draining = "draining",
+        Down = "down",
+    }
+
+    /// The role of a broker in the metadata group.
+    enum MetadataRole {
+        Leads = "leads",
+        Votes = "votes",
+        Follows = "follows",
+    }
+
+    /// The kind of a fault in the cluster.
+    enum FaultKind {
+        /// No majority of the metadata voters is reachable.
+        NoMajority = "no_majority",
+        /// Partitions are not served.
+        Offline = "offline",
+        /// Partitions refuse writes, or a disk is full.
+        RefusesWrites = "refuses_writes",
+        /// A dead broker has yet to be replaced, or a new node has yet to become a broker.
+        Replacement = "replacement",
+        /// A clock is wrong.
+        Clock = "clock",
+    }
+
+    /// Why replicas cannot leave a broker.
+    enum Obstacle {
+        /// The upgrade is not finalized.
+        Upgrade = "upgrade",
+        /// There are fewer other brokers than replicas.
+        Brokers = "brokers",
+        /// The disks of all other brokers are nearly full.
+        Disks = "disks",
+    }
+}
+
+objects! {
+    /// Returns the brokers, and what is wrong in the cluster.
+    struct GetCluster {}
+
+    /// Returns the metadata level, and whether an upgrade can be finalized.
+    struct GetLevel {}
+
+    /// Finalizes an upgrade. After that, no broker can be downgraded.
+    struct FinalizeLevel {}
+
+    /// Checks whether a broker can stop now without interrupting writes or the metadata.
+    struct CheckStop {
+        /// The broker.
+        broker: i32,
+    }
+
+    /// What stopping a broker would interrupt.
+    struct StopCheck {
+        /// Whether both lists are empty.
+        can_stop: bool,
+        /// What waits for other brokers to start or catch up, for people.
+        blockers: Vec<String>,
+        /// What has too few replicas to ever do without the broker, for people.
+        unreplicated: Vec<String>,
+    }
+
+    /// Moves all replicas off a broker. Cancelling the operation undoes the drain.
+    struct DrainBroker {
+        /// The broker.
+        broker: i32,
+    }
+
+    /// Lets a drained broker be assigned partitions again.
+    struct UndoDrain {
+        /// The broker.
+        broker: i32,
+    }
+
+    /// Removes a drained and stopped broker from the cluster.
+    struct RemoveBroker {
+        /// The broker.
+        broker: i32,
+    }
+
+    /// Removes a permanently lost broker, and recreates its replicas on other brokers. The cluster
+    /// continues with that if the operation is cancelled.
+    struct ReplaceBroker {
+        /// The broker.
+        broker: i32,
+        /// Recover partitions that need this broker from other replicas and the object store, and
+        /// give up the records that only this broker has.
+        unclean: bool = default,
+    }
+
+    /// A cluster.
+    struct Cluster {
+        /// The broker that responds.
+        broker: i32,
+        /// The id of the cluster.
+        cluster_id: String,
+        /// The broker that leads the metadata.
+        metadata_leader: Option<i32>,
+        /// All brokers.
+        brokers: Vec<Broker>,
+        /// What is wrong with brokers and partitions. `health` has these and all other findings.
+        faults: Vec<Fault>,
+        /// The health report; null from a broker of an older version.
+        health: Option<Health>,
+        /// The metadata level.
+        level: Level,
+    }
+
+    /// A broker.
+    struct Broker {
+        /// Its `node.id`.
+        id: i32,
+        /// The address of its first listener.
+        address: Option<String>,
+        /// Its state.
+        state: BrokerState,
+        /// Its role in the metadata group.
+        metadata: Option<MetadataRole>,
+        /// Whether it is a voter. The leader is none for a while after its vote has moved.
+        votes: bool = default,
+        /// Its `cluster.slot`.
+        slot: Option<String>,
+        /// Its `broker.rack`.
+        rack: Option<String>,
+        /// The number of metadata entries that it lacks.
+        behind: Option<u64>,
+        /// The number of partitions that it leads.
+        partitions: usize,
+        /// Its share of the groups.
+        groups_percent: usize,
+    }
+
+    /// Something that is wrong in the cluster.
+    struct Fault {
+        /// Its kind.
+        kind: FaultKind,
+        /// What is wrong and what to do, for people.
+        message: String,
+    }
+
+    /// The metadata level.
+    struct Level {
+        /// The level in use.
+        current: i32,
+        /// The highest level that the responding broker supports.
+        supported: i32,
+        /// The brokers that do not support that level.
+        outdated_brokers: Vec<i32>,
+    }
+
+    /// A partition whose replicas are moving.
+    struct Move {
+        /// The tenant of its topic.
+        tenant: Option<String>,
+        /// Its topic.
+        topic: String,
+        /// Its number.
+        partition: i32,
+        /// Its replicas before the move.
+        from: Vec<i32>,
+        /// Its replicas after the move.
+        to: Vec<i32>,
+        /// What the slowest new replica has; null if there is nothing to copy.
+        copied_bytes: Option<u64>,
+        /// What the leader has; null without a leader.
+        total_bytes: Option<u64>,
+        /// Why it moves, for people.
+        reason: String,
+    }
+
+    /// A broker that is to have no replicas.
+    struct Departure {
+        /// The broker.
+        broker: i32,
+        /// Whether it was removed from the cluster, and not only drained.
+        is_removed: bool,
+        /// The number of replicas that are left on it.
+        replicas: usize,
+        /// How many of them have no leader to copy from.
+        leaderless: usize,
+        /// The number of other brokers that the waiting partitions need.
+        brokers_needed: usize,
+        /// Why replicas cannot move.
+        obstacle: Option<Obstacle>,
+    }
+}
+
+impl Broker {
+    pub fn role(&self) -> &'static str {
+        self.metadata.map_or("-", MetadataRole::word)
+    }
+}
+
+impl Level {
+    pub fn is_final(&self) -> bool {
+        self.current >= self.supported
+    }
+}
+
+/// What an operator can do about the level.
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let next = self.supported;
+        write!(f, "the metadata is at level {}", self.current)?;
+        if self.is_final() {
+            return f.write_str(": nothing is left to do");
+        }
+        if self.outdated_brokers.is_empty() {
+            return write!(
+                f,
+                ". Every broker supports level {next}. To use it, which rules out a downgrade, \
+                 run: strandline cluster upgrade --finalize"
+            );
+        }
+        let old: Vec<String> = self.outdated_brokers.iter().map(ToString::to_string).collect();
+        let old = old.join(", ");
+        write!(f, ". These brokers do not support level {next}: {old}. Upgrade or remove them")
+    }
+}
+
+impl Move {
+    /// How far it is, for people. `size` formats bytes.
+    pub fn copied(&self, size: fn(f64) -> String) -> String {
+        match (self.copied_bytes, self.total_bytes) {
+            (None, _) => "nothing to copy".to_owned(),
+            (_, None) => "no leader".to_owned(),
+            (Some(least), Some(all)) => {
+                let percent = least.saturating_mul(100).checked_div(all).unwrap_or(100).min(100);
+                format!("{percent}% of {}", size(all as f64))
+            }
+        }
+    }
+}
+
+/// Continues a sentence that begins with the broker.
+impl fmt::Display for Departure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { replicas, leaderless, brokers_needed: needed, .. } = *self;
+        if replicas == 0 {
+            return f.write_str("is drained: nothing is left on it");
+        }
+        let state = if self.is_removed { "was removed" } else { "is being drained" };
+        write!(f, "{state}, replicas left: {replicas}")?;
+        if leaderless > 0 && self.obstacle != Some(Obstacle::Upgrade) {
+            write!(f, "; {leaderless} of them have no leader to copy from: start their brokers")?;
+        }
+        match self.obstacle {
+            None => Ok(()),
+            Some(Obstacle::Upgrade) => {
+                f.write_str("; finalize the upgrade first: strandline cluster upgrade --finalize")
+            }
+            Some(Obstacle::Brokers) => {
+                write!(f, "; {needed} replicas need {needed} other brokers: add brokers")
+            }
+            Some(Obstacle::Disks) => {
+                f.write_str("; the disks of all other brokers are nearly full: add brokers")
+            }
+        }
+    }
+}

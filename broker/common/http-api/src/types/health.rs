@@ -1,0 +1,188 @@
+//! The health report.
+
+use std::fmt;
+
+use crate::shape::{choices, objects};
+
+choices! {
+    /// What a finding is about.
+    enum HealthKind {
+        /// The broker has not joined its cluster, or does not serve clients yet.
+        Starting = "starting",
+        /// No majority of the metadata voters is reachable.
+        NoMajority = "no_majority",
+        /// Partitions are not served.
+        Offline = "offline",
+        /// Partitions refuse writes, or a disk is full or hangs.
+        RefusesWrites = "refuses_writes",
+        /// Offset commits are refused.
+        RefusesCommits = "refuses_commits",
+        /// The object store has a newer history than the brokers.
+        History = "history",
+        /// Records do not reach the object store.
+        Uploads = "uploads",
+        /// Restore points are not made, or are incomplete.
+        RestorePoints = "restore_points",
+        /// Objects in the store are damaged.
+        DamagedObjects = "damaged_objects",
+        /// The last restore drill has failed.
+        Drill = "drill",
+        /// A broker is down, or does not respond.
+        BrokerDown = "broker_down",
+        /// Partitions have replicas that are not in sync.
+        UnderReplicated = "under_replicated",
+        /// A dead broker has yet to be replaced, or a new node has yet to become a broker.
+        Replacement = "replacement",
+        /// A clock is wrong.
+        Clock = "clock",
+        /// The configuration of the bucket is unsafe.
+        Bucket = "bucket",
+        /// A link cannot copy.
+        Link = "link",
+        /// An Iceberg table is blocked or behind.
+        Table = "table",
+        /// An erasure is blocked or overdue.
+        Erasure = "erasure",
+        /// A tenant has reached a limit, and is refused writes or connections.
+        TenantLimit = "tenant_limit",
+        /// A move of the object store or the restore of a tenant is unfinished, and is not running.
+        Unfinished = "unfinished",
+        /// Events are missing in the audit log.
+        Audit = "audit",
+        /// Another background job keeps failing, or hangs.
+        Job = "job",
+    }
+
+    /// How urgent a finding is.
+    enum Severity {
+        /// Clients are refused, or records are at risk.
+        Critical = "critical",
+        /// It needs attention, or affects only one link, table or tenant.
+        Warning = "warning",
+    }
+}
+
+objects! {
+    /// Returns what is wrong in the cluster. Every broker that reaches the controller has the same
+    /// report. A tenant's user gets the findings that affect the tenant, up to ten seconds old.
+    struct GetHealth {}
+
+    /// The health report.
+    struct Health {
+        /// Whether there is no finding.
+        is_healthy: bool,
+        /// What is wrong, the most urgent first.
+        findings: Vec<HealthFinding>,
+        /// The broker that has made the report: the controller, unless it cannot be reached.
+        reported_by: i32,
+        /// When it was made, in milliseconds since 1970.
+        time_ms: i64,
+        /// The age of the last complete restore point; null if none is known, and for tenants. A
+        /// cluster in which nothing changes makes no new ones.
+        restore_point_age_seconds: Option<u64>,
+    }
+
+    /// Something that is wrong.
+    struct HealthFinding {
+        /// What it is about.
+        kind: HealthKind,
+        /// How urgent it is.
+        severity: Severity,
+        /// Tells it from others of its kind, such as the name of a job or link.
+        subject: String,
+        /// When it began or was first noticed, in milliseconds since 1970.
+        since_ms: i64,
+        /// What is wrong, for people.
+        problem: String,
+        /// The error behind it. It is null for a user who may not see the topics that it can name.
+        cause: Option<String>,
+        /// What it affects, for people.
+        affects: String,
+        /// What to do, for people.
+        remedy: String,
+        /// The brokers that have it, unless it is one of the whole cluster.
+        brokers: Vec<i32>,
+        /// The tenant that it belongs to.
+        tenant: Option<String>,
+        /// The topic that it is about, as `NAME` or `TENANT/NAME`.
+        topic: Option<String>,
+        /// The number of partitions that have it.
+        partition_count: usize,
+        /// Up to ten of them, as `TOPIC-NUMBER`.
+        partitions: Vec<String>,
+    }
+}
+
+/// A part of a broker that knows what is wrong with it. Its methods are called every few seconds,
+/// and must not block.
+pub trait HealthSource: fmt::Debug + Send + Sync + 'static {
+    /// What only this broker knows. Every broker is asked.
+    fn local_findings(&self) -> Vec<HealthFinding> {
+        Vec::new()
+    }
+
+    /// What follows from the metadata. Only the broker that makes the report is asked.
+    fn cluster_findings(&self) -> Vec<HealthFinding> {
+        Vec::new()
+    }
+}
+
+impl HealthKind {
+    /// A finding of this kind. `problem` is a clause that names no topic; the others are sentences.
+    pub fn finding(
+        self,
+        problem: impl Into<String>,
+        affects: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> HealthFinding {
+        let is_critical = (self as u8) <= (Self::Drill as u8);
+        HealthFinding {
+            kind: self,
+            severity: if is_critical { Severity::Critical } else { Severity::Warning },
+            problem: problem.into(),
+            affects: affects.into(),
+            remedy: remedy.into(),
+            ..HealthFinding::default()
+        }
+    }
+}
+
+impl HealthFinding {
+    #[must_use]
+    pub fn about(self, subject: impl fmt::Display) -> Self {
+        Self { subject: subject.to_string(), ..self }
+    }
+
+    #[must_use]
+    pub fn caused_by(self, cause: impl Into<String>) -> Self {
+        Self { cause: Some(cause.into()), ..self }
+    }
+
+    /// An empty name stands for the operator.
+    #[must_use]
+    pub fn of_tenant(self, tenant: &str) -> Self {
+        Self { tenant: (!tenant.is_empty()).then(|| tenant.to_owned()), ..self }
+    }
+
+    /// The problem with its partitions and its cause, without a full stop.
+    pub fn description(&self) -> String {
+        let mut text = self.problem.clone();
+        if !self.partitions.is_empty() {
+            text += &format!(": {}", self.partitions.join(", "));
+            if let more @ 1.. = self.partition_count.saturating_sub(self.partitions.len()) {
+                text += &format!(" and {more} more");
+            }
+        }
+        match &self.cause {
+            Some(cause) => format!("{text}: {}", cause.trim_end_matches('.')),
+            None => text,
+        }
+    }
+}
+
+/// What is wrong and what to do.
+impl fmt::Display for HealthFinding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}. {}", self.description(), self.remedy)
+    }
+}

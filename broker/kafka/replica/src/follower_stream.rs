@@ -1,0 +1,415 @@
+//! The stream to a follower: everything that it copies from this broker.
+//!
+//! ```text
+//!  FollowRequest ──> where the logs differ ──> FollowAnswer
+//!  Acknowledgement ──> leader: high watermark, in-sync replicas
+//!  journal: encoded ──> queue of sessions ──> Push, up to PUSH_BYTES
+//! ```
+//!
+//! Sessions take turns, and file reads run concurrently with them, so a partition that is catching
+//! up delays no other. The stream's window limits the data in flight; a follower that does not read
+//! stalls only its own stream.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_log::compaction::batch_from;
+use strandline_log::{LocalRead, ReadError, ReadPlan};
+use strandline_protocol::codec::Records;
+use strandline_protocol::record_batch::{RecordBatch, batch_headers};
+use strandline_protocol::{TopicPartition, panics};
+use strandline_supervisor::spawn_owned;
+use strandline_transport::{Incoming, LinkError, Peer, Receiver, Sender, Stream};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::epoch_history::{EpochHistory, Resumption};
+use super::follower_session::{FollowerSession, Next};
+use super::leader::{Event, SessionId};
+use super::queue::Queue;
+use super::records::{
+    Acknowledgement, FollowAnswer, FollowRequest, FollowablePartition, FollowedPartition, Frame,
+    Push, PushedPartition,
+};
+use super::replication::Replication;
+use super::throttle::{PAUSE_MAX, THROTTLED_BYTES};
+
+/// Records in one frame; a larger batch has a frame of its own.
+const PUSH_BYTES: usize = 1 << 20;
+
+/// Reads of files at once.
+const READS_MAX: usize = 4;
+
+/// How long a high watermark waits for records to travel with.
+const HIGH_WATERMARK_DELAY: Duration = Duration::from_millis(50);
+
+/// How much later than a follower this broker may hear that it leads.
+const ELECTION_NOTICE_TIMEOUT: Duration = Duration::from_millis(50);
+
+/// Results of a [`FollowablePartition`].
+pub(super) const CONTINUE: i8 = 0;
+pub(super) const BEGIN: i8 = 1;
+pub(super) const ENDED: i8 = 2;
+
+/// The sessions of one stream.
+#[derive(Debug)]
+pub(super) struct FollowerStream {
+    replication: Arc<Replication>,
+    peer: Peer,
+    sessions: Mutex<HashMap<i32, Arc<FollowerSession>>>,
+    ready: Queue<Arc<FollowerSession>>,
+    answers: Mutex<Vec<FollowablePartition>>,
+    /// A high watermark has moved that no record carries.
+    is_stale: AtomicBool,
+}
+
+impl FollowerStream {
+    /// Serves a follower until its stream ends.
+    pub(super) async fn serve(replication: Arc<Replication>, incoming: Incoming) {
+        let Incoming { peer, stream: Stream { sender, receiver } } = incoming;
+        let this = Arc::new(Self {
+            replication,
+            peer,
+            sessions: Mutex::default(),
+            ready: Queue::default(),
+            answers: Mutex::default(),
+            is_stale: AtomicBool::new(false),
+        });
+        let ended = tokio::select! {
+            ended = this.receive(receiver) => ended,
+            ended = this.send(sender) => ended,
+        };
+        if let Err(error) = ended {
+            tracing::debug!(follower = peer.node, %error, "the stream to a follower has ended");
+        }
+        this.sessions.lock().clear();
+    }
+
+    pub(super) fn ready(&self, session: Arc<FollowerSession>) {
+        self.ready.push(session);
+    }
+
+    /// Sends the high watermark soon.
+    pub(super) fn high_watermark_moved(&self) {
+        if !self.is_stale.swap(true, Ordering::AcqRel) {
+            self.ready.wake();
+        }
+    }
+
+    async fn receive(self: &Arc<Self>, mut receiver: Receiver) -> Result<(), LinkError> {
+        while let Some(frame) = receiver.receive().await? {
+            match Frame::decode(frame)? {
+                Frame::FollowRequest(request) => self.begin(request),
+                Frame::Acknowledgement(acknowledged) => self.acknowledged(&acknowledged),
+                Frame::FollowAnswer(_) | Frame::Push(_) => {
+                    return Err(LinkError::Frame(
+                        "a leader received a frame that is meant for a follower".to_owned(),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn begin(self: &Arc<Self>, request: FollowRequest) {
+        let this = Arc::clone(self);
+        drop(spawn_owned(async move {
+            let metadata_index = u64::try_from(request.metadata_index).unwrap_or(0);
+            let elected = this.elected(&request.partitions, metadata_index);
+            let _ = tokio::time::timeout(ELECTION_NOTICE_TIMEOUT, elected).await;
+            // Comparing logs may read files.
+            drop(tokio::task::spawn_blocking(move || {
+                for partition in &request.partitions {
+                    let answer = this.compare(partition, metadata_index);
+                    this.answer(answer);
+                }
+            }));
+        }));
+    }
+
+    /// Waits until this broker leads the partitions, or knows more of the metadata than the follower. A follower that is refused
+    /// asks again after a pause, and producers wait for that.
+    async fn elected(&self, followed: &[FollowedPartition], metadata_index: u64) {
+        let partitions = self.replication.partitions();
+        let leads = |followed: &FollowedPartition| {
+            let tp = TopicPartition { topic_id: followed.topic_id, partition: followed.partition };
+            partitions.get(&tp).and_then(|known| known.leader_epoch())
+                >= Some(followed.leader_epoch)
+        };
+        loop {
+            let applied = partitions.applied_index();
+            if applied > metadata_index || followed.iter().all(leads) {
+                return;
+            }
+            partitions.applied(applied + 1).await;
+        }
+    }
+
+    fn answer(&self, answer: FollowablePartition) {
+        self.answers.lock().push(answer);
+        self.ready.wake();
+    }
+
+    fn compare(
+        self: &Arc<Self>,
+        followed: &FollowedPartition,
+        metadata_index: u64,
+    ) -> FollowablePartition {
+        let number = followed.session;
+        let ended = FollowablePartition { session: number, result: ENDED, ..Default::default() };
+        let tp = TopicPartition { topic_id: followed.topic_id, partition: followed.partition };
+        let replica = i32::try_from(self.peer.node).unwrap_or(-1);
+        let incarnation = self.peer.incarnation;
+        let partition = self.replication.partitions().get(&tp);
+        let registered = self.replication.incarnation(replica);
+        let Some(partition) = partition else {
+            return ended;
+        };
+        let id = SessionId { incarnation, number, metadata_index };
+        let session = FollowerSession::new(id, replica, Arc::clone(&partition), self);
+        let epochs = followed.epochs.iter().map(|e| (e.epoch, e.start_offset)).collect();
+        let (start, end) = (followed.start_offset, followed.end_offset);
+        let history = EpochHistory { epochs, start, end };
+        // Where local copies are to be whole, the store's does not count.
+        let is_stored = partition.topic().config().drops_local();
+        let tiered_end = if is_stored { self.replication.tiered_end(&tp) } else { 0 };
+        self.sessions.lock().insert(number, Arc::clone(&session));
+        let of = (&session, registered);
+        let begun = partition.accept_session(of, followed.leader_epoch, &history, tiered_end);
+        let answer = match begun {
+            Some(Resumption::TruncateTo(end_offset)) => {
+                Some(FollowablePartition { result: CONTINUE, end_offset, ..ended.clone() })
+            }
+            Some(Resumption::RestartAt(offset)) => match partition.log().checkpoint(offset) {
+                Ok(checkpoint) => Some(FollowablePartition {
+                    result: BEGIN,
+                    end_offset: checkpoint.offset,
+                    log_start_offset: partition.log().log_start_offset(),
+                    checkpoint: checkpoint.encode(),
+                    session: number,
+                }),
+                Err(error) => {
+                    let topic = &*partition.topic().label();
+                    tracing::warn!(topic, partition = %tp, %error,
+                        "cannot start replicating to a follower yet");
+                    None
+                }
+            },
+            None => None,
+        };
+        answer.unwrap_or_else(|| {
+            self.sessions.lock().remove(&number);
+            ended
+        })
+    }
+
+    fn acknowledged(&self, acknowledged: &Acknowledgement) {
+        for partition in &acknowledged.partitions {
+            let session = self.sessions.lock().get(&partition.session).cloned();
+            let Some(session) = session else {
+                continue;
+            };
+            let (replica, id, end) = (session.replica, session.id, partition.end_offset);
+            if end < 0 {
+                session.partition.handle(Event::Stalled { replica, session: id });
+                self.sessions.lock().remove(&partition.session);
+                continue;
+            }
+            if let pause_ms @ 1.. = partition.pause_ms {
+                let pause = Duration::from_millis(pause_ms.unsigned_abs().into());
+                session.pause_until(self.replication.now() + pause.min(PAUSE_MAX));
+            }
+            if partition.manifest_version >= 0 {
+                session.set_local_start(partition.local_start_offset, partition.manifest_version);
+            }
+            session.partition.handle(Event::Acknowledged { replica, session: id, end });
+            session.acknowledged(end);
+        }
+    }
+
+    async fn send(&self, mut sender: Sender) -> Result<(), LinkError> {
+        let mut reads = Reads::default();
+        let mut send_stale_at: Option<Instant> = None;
+        loop {
+            let answers = std::mem::take(&mut *self.answers.lock());
+            if !answers.is_empty() {
+                let answer = Frame::FollowAnswer(FollowAnswer { partitions: answers });
+                sender.send_segments(answer.encode().into_segments()).await?;
+            }
+            panics::point("records to followers");
+            let partitions = self.gather(&mut reads);
+            if !partitions.is_empty() {
+                sender
+                    .send_segments(Frame::Push(Push { partitions }).encode().into_segments())
+                    .await?;
+                continue;
+            }
+            if self.is_stale.load(Ordering::Acquire) && send_stale_at.is_none() {
+                send_stale_at = Some(Instant::now() + HIGH_WATERMARK_DELAY);
+            }
+            let stale = async {
+                match send_stale_at {
+                    Some(at) => tokio::time::sleep_until(at).await,
+                    None => std::future::pending().await,
+                }
+            };
+            let partitions = tokio::select! {
+                () = self.ready.changed() => continue,
+                Some((session, read)) = reads.next() => {
+                    session.read_ended();
+                    self.pushed(&session, read).into_iter().collect()
+                }
+                () = stale => {
+                    send_stale_at = None;
+                    self.high_watermarks()
+                }
+            };
+            if !partitions.is_empty() {
+                sender
+                    .send_segments(Frame::Push(Push { partitions }).encode().into_segments())
+                    .await?;
+            }
+        }
+    }
+
+    /// Takes what is in memory of the sessions in the queue, and begins reads of files.
+    fn gather(&self, reads: &mut Reads) -> Vec<PushedPartition> {
+        let mut partitions = Vec::new();
+        let mut bytes = 0;
+        while bytes < PUSH_BYTES
+            && let Some(session) = self.ready.pop().or_else(|| reads.next_waiting())
+        {
+            let mut max_bytes = PUSH_BYTES - bytes;
+            if let Some(limits) = self.replication.limits(&session) {
+                let now = self.replication.now();
+                let pause = limits.pause(now).max(session.paused_until().saturating_sub(now));
+                if !pause.is_zero() {
+                    session.queue_after(pause);
+                    continue;
+                }
+                max_bytes = max_bytes.min(THROTTLED_BYTES);
+            }
+            let records = match session.next(max_bytes) {
+                Ok(Next::Records(LocalRead::Ready(records))) => Ok(records),
+                Ok(Next::Records(LocalRead::Disk(plan))) => {
+                    reads.begin(session, plan);
+                    continue;
+                }
+                Ok(Next::Nothing) => continue,
+                Ok(Next::Ended) => {
+                    self.end(&session);
+                    continue;
+                }
+                Err(error) => Err(error),
+            };
+            bytes += records.as_ref().map_or(0, Records::len);
+            partitions.extend(self.pushed(&session, records));
+        }
+        partitions
+    }
+
+    /// The records as they are sent. If they cannot be read, the follower must start a new session.
+    fn pushed(
+        &self,
+        session: &Arc<FollowerSession>,
+        read: Result<Records, ReadError>,
+    ) -> Option<PushedPartition> {
+        let records = match read.map(|records| starting_at(records, session.next_offset())) {
+            Ok(records) => records,
+            Err(error) => {
+                if !matches!(error, ReadError::BelowLocalStart { .. }) {
+                    let (topic, partition) =
+                        (&*session.partition.topic().label(), session.partition.topic_partition());
+                    tracing::error!(topic, %partition, %error,
+                        "cannot read records for a follower");
+                }
+                self.end(session);
+                return None;
+            }
+        };
+        let (_, last) = batch_headers(records.slices().last()?).last()?;
+        if let Some(limits) = self.replication.limits(session) {
+            limits.charge(records.len(), self.replication.now());
+        }
+        session.sent(last.end_offset());
+        let high_watermark = session.partition.high_watermark();
+        session.new_high_watermark();
+        Some(PushedPartition { session: session.id.number, high_watermark, records })
+    }
+
+    fn end(&self, session: &FollowerSession) {
+        self.sessions.lock().remove(&session.id.number);
+        let session = session.id.number;
+        self.answer(FollowablePartition { session, result: ENDED, ..Default::default() });
+    }
+
+    /// High watermarks that no record has carried.
+    fn high_watermarks(&self) -> Vec<PushedPartition> {
+        self.is_stale.store(false, Ordering::Release);
+        let sessions = self.sessions.lock();
+        let moved = sessions.values().filter_map(|session| {
+            let high_watermark = session.new_high_watermark()?;
+            let records = Records::default();
+            Some(PushedPartition { session: session.id.number, high_watermark, records })
+        });
+        moved.collect()
+    }
+}
+
+/// Records from the end of a follower's log on. Compaction may have joined the batch there with older ones; the
+/// follower has the older part as it was.
+fn starting_at(records: Records, offset: i64) -> Records {
+    let first = records.slices().first().and_then(|slice| RecordBatch::parse(slice).ok());
+    let Some(first) = first.filter(|batch| batch.header().base_offset < offset) else {
+        return records;
+    };
+    match batch_from(&first, offset) {
+        Ok(batch) => {
+            let mut slices = records.slices().to_vec();
+            slices[0] = slices[0].slice(first.bytes().len()..);
+            slices.retain(|slice| !slice.is_empty());
+            slices.insert(0, batch);
+            Records::from(slices)
+        }
+        Err(error) => {
+            tracing::error!(%error, offset, "cannot trim a compacted batch for a follower");
+            records
+        }
+    }
+}
+
+/// Reads of files, a few at once.
+#[derive(Default)]
+struct Reads {
+    running: JoinSet<(Arc<FollowerSession>, Result<Records, ReadError>)>,
+    waiting: VecDeque<Arc<FollowerSession>>,
+}
+
+impl Reads {
+    fn begin(&mut self, session: Arc<FollowerSession>, plan: ReadPlan) {
+        if self.running.len() >= READS_MAX {
+            self.waiting.push_back(session);
+            return;
+        }
+        session.read_began();
+        self.running.spawn_blocking(move || {
+            let records = plan.run();
+            (session, records)
+        });
+    }
+
+    /// A session that had to wait for another read, if there is room for one now.
+    fn next_waiting(&mut self) -> Option<Arc<FollowerSession>> {
+        if self.running.len() < READS_MAX { self.waiting.pop_front() } else { None }
+    }
+
+    /// The next read that ends. Cancel safe.
+    async fn next(&mut self) -> Option<(Arc<FollowerSession>, Result<Records, ReadError>)> {
+        let ended = self.running.join_next().await?;
+        // Only the end of the process leaves one without a result.
+        ended.ok()
+    }
+}

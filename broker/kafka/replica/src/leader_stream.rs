@@ -1,0 +1,402 @@
+//! A stream from a leader: everything that this broker copies from it over one connection.
+//!
+//! ```text
+//!  begin ──> FollowRequest ──> FollowAnswer ──> truncate ──> first Acknowledgement
+//!  Push ──> verify, append ──> journal: durable ──> Acknowledgement
+//! ```
+//!
+//! While the journal is busy, the stream is not read, and its window applies backpressure to the
+//! leader. A partition that cannot continue is retried after a pause. If the stream is lost, all
+//! its partitions are retried.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use strandline_log::Checkpoint;
+use strandline_protocol::codec::Records;
+use strandline_protocol::record_batch::batch_headers;
+use strandline_protocol::{TopicPartition, panics};
+use strandline_supervisor::Backoff;
+use strandline_transport::{LinkError, NodeId, Receiver, Sender, Stream};
+use tokio::time::Instant;
+
+use super::epoch_history::Resumption;
+use super::follower_stream::{BEGIN, ENDED};
+use super::partition::{Partition, ReplicateError};
+use super::queue::Queue;
+use super::records::{
+    AcknowledgedPartition, Acknowledgement, EpochStart, FollowRequest, FollowablePartition,
+    FollowedPartition, Frame, PushedPartition,
+};
+use super::replication::{REPLICATION, Replication};
+
+/// Partitions in one request.
+const REQUEST_PARTITIONS: usize = 1_000;
+
+const RECONNECT_BACKOFF_MIN: Duration = Duration::from_millis(20);
+const RECONNECT_BACKOFF_MAX: Duration = Duration::from_secs(1);
+
+/// The leader of a partition may not know yet that it leads.
+const LEADER_RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// Retry delay after an error that is unlikely to clear soon.
+const ERROR_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+const JOURNAL_BUSY_DELAY: Duration = Duration::from_millis(1);
+
+/// The partitions in which this broker follows one other over one connection.
+#[derive(Debug)]
+pub(super) struct LeaderStream {
+    leader: i32,
+    connection: u8,
+    /// Partitions whose sessions are to begin, and at what time.
+    beginning: Mutex<Vec<(Instant, TopicPartition)>>,
+    acknowledged: Queue<AcknowledgedPartition>,
+}
+
+type Sessions = Mutex<HashMap<i32, Arc<Partition>>>;
+
+impl LeaderStream {
+    pub(super) fn new(leader: i32, connection: u8) -> Self {
+        Self { leader, connection, beginning: Mutex::default(), acknowledged: Queue::default() }
+    }
+
+    pub(super) fn begin_session(&self, tp: TopicPartition) {
+        self.begin_session_after(tp, Duration::ZERO);
+    }
+
+    fn begin_session_after(&self, tp: TopicPartition, pause: Duration) {
+        self.beginning.lock().push((Instant::now() + pause, tp));
+        self.acknowledged.wake();
+    }
+
+    /// The log of a partition is durable up to `end_offset`.
+    pub(super) fn acknowledge(&self, session: i32, end_offset: i64) {
+        let acknowledged = AcknowledgedPartition { session, end_offset, ..Default::default() };
+        self.acknowledged.push(acknowledged);
+    }
+
+    /// Tells the leader also where the log starts on this disk, and which version of the manifest was known.
+    pub(super) fn report_local_start(&self, session: i32, ends: (i64, i64), manifest_version: i64) {
+        let (local_start_offset, end_offset) = ends;
+        let pause_ms = 0;
+        self.acknowledged.push(AcknowledgedPartition {
+            session,
+            end_offset,
+            pause_ms,
+            local_start_offset,
+            manifest_version,
+        });
+    }
+
+    /// Follows the leader forever.
+    pub(super) async fn run(self: Arc<Self>, replication: Arc<Replication>) {
+        let node = NodeId::from(self.leader.unsigned_abs());
+        let mut backoff = Backoff::new(RECONNECT_BACKOFF_MIN, RECONNECT_BACKOFF_MAX);
+        loop {
+            if replication.followed(self.leader, self.connection).is_empty() {
+                self.acknowledged.changed().await;
+                continue;
+            }
+            let stream = replication.link().open_bulk(node, self.connection, REPLICATION).await;
+            let ended = match stream {
+                Ok(stream) => {
+                    backoff.reset();
+                    self.begin_all_sessions(&replication);
+                    self.follow(&replication, stream).await
+                }
+                Err(error) => Err(error),
+            };
+            if let Err(error) = ended {
+                tracing::debug!(leader = self.leader, %error, "the stream from a leader has ended");
+            }
+            backoff.wait().await;
+        }
+    }
+
+    /// Begins a session for everything that is followed.
+    fn begin_all_sessions(&self, replication: &Replication) {
+        self.acknowledged.take();
+        // In this order: what is followed from here on is added by others.
+        self.beginning.lock().clear();
+        let (followed, now) = (replication.followed(self.leader, self.connection), Instant::now());
+        self.beginning.lock().extend(followed.into_iter().map(|tp| (now, tp)));
+    }
+
+    async fn follow(
+        self: &Arc<Self>,
+        replication: &Replication,
+        stream: Stream,
+    ) -> Result<(), LinkError> {
+        let sessions = Arc::new(Sessions::default());
+        let ended = tokio::select! {
+            ended = self.receive(replication, stream.receiver, &sessions) => ended,
+            ended = self.send(replication, stream.sender, &sessions) => ended,
+        };
+        for (session, partition) in sessions.lock().drain() {
+            partition.end_session(session);
+        }
+        ended
+    }
+
+    async fn send(
+        self: &Arc<Self>,
+        replication: &Replication,
+        mut sender: Sender,
+        sessions: &Sessions,
+    ) -> Result<(), LinkError> {
+        loop {
+            // First: what is asked for below is in line with it.
+            let metadata_index = replication.partitions().applied_index();
+            let metadata_index = i64::try_from(metadata_index).unwrap_or(i64::MAX);
+            let (partitions, next) = self.requests(replication, sessions);
+            if !partitions.is_empty() {
+                let request = Frame::FollowRequest(FollowRequest { partitions, metadata_index });
+                sender.send_segments(request.encode().into_segments()).await?;
+                continue;
+            }
+            let partitions = Vec::from(self.acknowledged.take());
+            if !partitions.is_empty() {
+                let acknowledged = Frame::Acknowledgement(Acknowledgement { partitions });
+                sender.send_segments(acknowledged.encode().into_segments()).await?;
+                continue;
+            }
+            let next_due = async {
+                match next {
+                    Some(at) => tokio::time::sleep_until(at).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                () = self.acknowledged.changed() => {}
+                () = next_due => {}
+            }
+        }
+    }
+
+    /// Partitions whose time has come, and when the next one's comes.
+    fn requests(
+        self: &Arc<Self>,
+        replication: &Replication,
+        sessions: &Sessions,
+    ) -> (Vec<FollowedPartition>, Option<Instant>) {
+        let now = Instant::now();
+        let mut due = Vec::new();
+        let mut next = None;
+        self.beginning.lock().retain(|(at, tp)| {
+            let is_due = *at <= now && due.len() < REQUEST_PARTITIONS;
+            if is_due {
+                due.push(*tp);
+            } else {
+                next = Some(next.map_or(*at, |next: Instant| next.min(*at)));
+            }
+            !is_due
+        });
+        let request = |tp: TopicPartition| {
+            let partition = replication.partitions().get(&tp)?;
+            let session = replication.next_session();
+            let Some((leader_epoch, history)) = partition.begin_session(session, self) else {
+                if partition.followed_leader() == Some(self.leader) {
+                    self.begin_session_after(tp, LEADER_RETRY_DELAY);
+                }
+                return None;
+            };
+            sessions.lock().insert(session, partition);
+            let epochs = history.epochs.into_iter();
+            Some(FollowedPartition {
+                session,
+                topic_id: tp.topic_id,
+                partition: tp.partition,
+                leader_epoch,
+                epochs: epochs
+                    .map(|(epoch, start_offset)| EpochStart { epoch, start_offset })
+                    .collect(),
+                start_offset: history.start,
+                end_offset: history.end,
+            })
+        };
+        (due.into_iter().filter_map(request).collect(), next)
+    }
+
+    async fn receive(
+        self: &Arc<Self>,
+        replication: &Replication,
+        mut receiver: Receiver,
+        sessions: &Arc<Sessions>,
+    ) -> Result<(), LinkError> {
+        while let Some(frame) = receiver.receive().await? {
+            match Frame::decode(frame)? {
+                Frame::FollowAnswer(answer) => {
+                    self.handle_answer(replication, answer.partitions, sessions);
+                }
+                Frame::Push(push) => {
+                    for pushed in push.partitions {
+                        self.append(replication, pushed, sessions).await;
+                    }
+                }
+                Frame::FollowRequest(_) | Frame::Acknowledgement(_) => {
+                    return Err(LinkError::Frame(
+                        "a follower received a frame that is meant for a leader".to_owned(),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Truncates the logs where the leader has found them to diverge.
+    fn handle_answer(
+        self: &Arc<Self>,
+        replication: &Replication,
+        answers: Vec<FollowablePartition>,
+        sessions: &Arc<Sessions>,
+    ) {
+        let mut truncations = Vec::new();
+        for answer in answers {
+            let session = answer.session;
+            let Some(partition) = sessions.lock().get(&session).cloned() else {
+                continue;
+            };
+            if answer.result == ENDED {
+                self.end(session, sessions, LEADER_RETRY_DELAY);
+                continue;
+            }
+            let resumption = match answer.result {
+                BEGIN => Resumption::RestartAt(answer.end_offset),
+                _ => Resumption::TruncateTo(answer.end_offset),
+            };
+            match partition.handle_answer(session, resumption) {
+                Ok(true) => truncations.push((partition, answer)),
+                Ok(false) => {}
+                Err(error) => {
+                    let (topic, partition) =
+                        (&*partition.topic().label(), partition.topic_partition());
+                    tracing::error!(topic, %partition, leader = self.leader, %error,
+                        "the leader lacks acknowledged records: requesting another leader");
+                    replication.dispute(partition, error.leader_epoch);
+                    self.end(session, sessions, ERROR_RETRY_DELAY);
+                }
+            }
+        }
+        if truncations.is_empty() {
+            return;
+        }
+        let (this, sessions) = (Arc::clone(self), Arc::clone(sessions));
+        drop(tokio::task::spawn_blocking(move || {
+            for (partition, answer) in truncations {
+                this.truncate(&partition, answer, &sessions);
+            }
+        }));
+    }
+
+    fn truncate(&self, partition: &Partition, answer: FollowablePartition, sessions: &Sessions) {
+        let session = answer.session;
+        let reset_to = match answer.result {
+            BEGIN => {
+                Checkpoint::decode(answer.checkpoint).map(|c| Some((answer.log_start_offset, c)))
+            }
+            _ => Some(None),
+        };
+        let truncated =
+            reset_to.map(|reset_to| partition.truncate(session, answer.end_offset, reset_to));
+        match truncated {
+            Some(Ok(Some(end))) => self.acknowledge(session, end),
+            Some(Ok(None)) => {}
+            Some(Err(error)) => {
+                let (topic, partition) = (&*partition.topic().label(), partition.topic_partition());
+                tracing::warn!(topic, %partition, %error, "cannot follow the leader yet");
+                self.end(session, sessions, ERROR_RETRY_DELAY);
+            }
+            None => self.end(session, sessions, ERROR_RETRY_DELAY),
+        }
+    }
+
+    /// Asks the leader for a pause, if this replica catches up and gets more than it may.
+    fn throttle(
+        &self,
+        replication: &Replication,
+        partition: &Partition,
+        session: i32,
+        bytes: usize,
+    ) {
+        let pause = replication.received(partition, bytes);
+        if let pause_ms @ 1.. = i32::try_from(pause.as_millis()).unwrap_or(i32::MAX)
+            && let Some(end_offset) = partition.followed_end(session)
+        {
+            self.acknowledged.push(AcknowledgedPartition {
+                session,
+                end_offset,
+                pause_ms,
+                ..Default::default()
+            });
+        }
+    }
+
+    async fn append(
+        &self,
+        replication: &Replication,
+        pushed: PushedPartition,
+        sessions: &Sessions,
+    ) {
+        let PushedPartition { session, high_watermark, records } = pushed;
+        panics::point("records from leaders");
+        let Some(partition) = sessions.lock().get(&session).cloned() else {
+            return;
+        };
+        self.throttle(replication, &partition, session, records.len());
+        let Some(mut batches) = verified(&records) else {
+            let (topic, partition) = (&*partition.topic().label(), partition.topic_partition());
+            tracing::error!(topic, %partition, leader = self.leader, "received a damaged batch");
+            return self.end(session, sessions, ERROR_RETRY_DELAY);
+        };
+        loop {
+            match partition.replicate(session, high_watermark, &mut batches) {
+                Ok(()) | Err(ReplicateError::Ended) => return,
+                Err(ReplicateError::Busy) => tokio::time::sleep(JOURNAL_BUSY_DELAY).await,
+                Err(ReplicateError::Refused(error)) => {
+                    let (topic, partition) =
+                        (&*partition.topic().label(), partition.topic_partition());
+                    tracing::warn!(topic, %partition, %error,
+                        "cannot append records from the leader");
+                    // The leader continues without this replica.
+                    self.acknowledge(session, -1);
+                    return self.end(session, sessions, ERROR_RETRY_DELAY);
+                }
+            }
+        }
+    }
+
+    /// Ends a session; the partition gets another one after a pause.
+    fn end(&self, session: i32, sessions: &Sessions, pause: Duration) {
+        let Some(partition) = sessions.lock().remove(&session) else {
+            return;
+        };
+        partition.end_session(session);
+        if partition.followed_leader() == Some(self.leader) {
+            self.begin_session_after(partition.topic_partition(), pause);
+        }
+    }
+}
+
+/// The batches one by one, if all are intact.
+fn verified(records: &Records) -> Option<VecDeque<Bytes>> {
+    let mut batches = VecDeque::new();
+    for slice in records.slices() {
+        let mut end = 0;
+        for (at, header) in batch_headers(slice) {
+            let batch = slice.slice(at..at + header.total_len());
+            end = at + batch.len();
+            if !header.matches_crc(&batch) {
+                return None;
+            }
+            batches.push_back(batch);
+        }
+        if end != slice.len() {
+            return None;
+        }
+    }
+    Some(batches)
+}

@@ -1,0 +1,274 @@
+//! Replication between brokers: streams from leaders, streams to followers, and changes of the in-sync replicas.
+
+use std::collections::HashMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI32, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use strandline_metadata::records::DisputeLeader;
+use strandline_metadata::{Metadata, ProposeError};
+use strandline_protocol::clock::Clock;
+use strandline_protocol::{TopicPartition, Uuid};
+use strandline_settings::Settings;
+use strandline_settings::broker_settings::REPLICA_LAG_TIME_MAX_MS;
+use strandline_settings::own_settings::CLUSTER_REPLICATION_CONNECTIONS;
+use strandline_supervisor::{Phase, Supervisor};
+use strandline_transport::{Link, Service};
+
+use super::broker_loads::BrokerLoads;
+use super::follower_stream::FollowerStream;
+use super::leader::{Event, IsrProposal};
+use super::leader_stream::LeaderStream;
+use super::partitions::Partitions;
+use super::throttle::Throttles;
+
+/// The service that followers open a stream to.
+pub(super) const REPLICATION: Service = Service(3);
+
+/// Changes of in-sync replicas at once; they share entries of the metadata.
+const PROPOSALS_MAX: usize = 1_000;
+
+/// Number of checks for lagging followers per `replica.lag.time.max.ms`.
+const TICKS: u32 = 6;
+
+/// Replication of this broker with all others.
+#[derive(Debug)]
+pub struct Replication {
+    node_id: i32,
+    settings: Arc<Settings>,
+    link: Arc<dyn Link>,
+    partitions: Arc<Partitions>,
+    metadata: Metadata,
+    clock: Arc<dyn Clock>,
+    loads: BrokerLoads,
+    throttles: Throttles,
+    /// Number of connections to each leader.
+    connections: u8,
+    /// By leader and connection.
+    leader_streams: Mutex<HashMap<(i32, u8), Arc<LeaderStream>>>,
+    last_session: AtomicI32,
+    supervisor: Supervisor,
+}
+
+impl Replication {
+    /// Serves followers, and keeps leaders and in-sync replicas as they should be.
+    pub fn start(
+        settings: Arc<Settings>,
+        link: Arc<dyn Link>,
+        partitions: Arc<Partitions>,
+        metadata: Metadata,
+        clock: Arc<dyn Clock>,
+        loads: BrokerLoads,
+        supervisor: Supervisor,
+    ) -> Arc<Self> {
+        let connections = u8::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
+        let replication = Arc::new(Self {
+            node_id: metadata.broker_id(),
+            settings,
+            link,
+            partitions,
+            metadata,
+            clock,
+            loads,
+            throttles: Throttles::default(),
+            connections,
+            leader_streams: Mutex::default(),
+            last_session: AtomicI32::new(0),
+            supervisor,
+        });
+        let this = || Arc::clone(&replication);
+        replication.spawn("replication_requests", this().serve());
+        replication.spawn("isr_changes", this().change_isrs());
+        replication.spawn("leadership_transfers", this().transfer_requested_leaderships());
+        replication.spawn("preferred_leaders", this().elect_preferred_leaders());
+        replication.spawn("full_disk_transfers", this().transfer_leaderships_while_full());
+        replication
+    }
+
+    fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.supervisor.spawn(name, Phase::Replication, task);
+    }
+
+    pub(super) fn node_id(&self) -> i32 {
+        self.node_id
+    }
+
+    pub(super) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    pub(super) fn metadata(&self) -> &Metadata {
+        &self.metadata
+    }
+
+    pub(super) fn loads(&self) -> &BrokerLoads {
+        &self.loads
+    }
+
+    pub(super) fn throttles(&self) -> &Throttles {
+        &self.throttles
+    }
+
+    /// The number of a new session with a leader. No other leader has it: what a former one still sends, or the end of its
+    /// stream, must not count in the session with the next one (I8).
+    pub(super) fn next_session(&self) -> i32 {
+        self.last_session.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    pub(super) fn link(&self) -> &Arc<dyn Link> {
+        &self.link
+    }
+
+    pub(super) fn partitions(&self) -> &Partitions {
+        &self.partitions
+    }
+
+    /// The registered process of a broker.
+    pub(super) fn incarnation(&self, broker_id: i32) -> Option<Uuid> {
+        let topology = self.metadata.topology();
+        topology.brokers.get(&broker_id).map(|broker| broker.incarnation)
+    }
+
+    pub(super) fn now(&self) -> Duration {
+        self.clock.monotonic()
+    }
+
+    /// Everything of a partition below it is in the object store.
+    pub(super) fn tiered_end(&self, tp: &TopicPartition) -> i64 {
+        self.metadata.tables().partition_state(tp).tiered_end_offset
+    }
+
+    /// Partitions that this broker follows `leader` in over one connection.
+    pub(super) fn followed(&self, leader: i32, connection: u8) -> Vec<TopicPartition> {
+        let all = self.partitions.all().into_iter();
+        let followed = all.filter(|partition| {
+            connection_of(partition.topic_partition(), self.connections) == connection
+                && partition.followed_leader() == Some(leader)
+        });
+        followed.map(|partition| partition.topic_partition()).collect()
+    }
+
+    /// The stream from a leader that carries a partition. It is opened when something is followed.
+    pub(super) fn leader_stream(
+        self: &Arc<Self>,
+        leader: i32,
+        tp: TopicPartition,
+    ) -> Arc<LeaderStream> {
+        let connection = connection_of(tp, self.connections);
+        let mut all = self.leader_streams.lock();
+        let leader_stream = all.entry((leader, connection)).or_insert_with(|| {
+            let leader_stream = Arc::new(LeaderStream::new(leader, connection));
+            self.spawn("leader_stream", Arc::clone(&leader_stream).run(Arc::clone(self)));
+            leader_stream
+        });
+        Arc::clone(leader_stream)
+    }
+
+    async fn serve(self: Arc<Self>) {
+        let mut followers = self.link.serve(REPLICATION);
+        while let Some(incoming) = followers.recv().await {
+            self.spawn("follower_stream", FollowerStream::serve(Arc::clone(&self), incoming));
+        }
+    }
+
+    /// Proposes in-sync replicas as the partitions want them.
+    async fn change_isrs(self: Arc<Self>) {
+        let wanted = &self.partitions.wakers().isr;
+        let lag_max = self.settings.get(&REPLICA_LAG_TIME_MAX_MS);
+        let mut ticks = tokio::time::interval((lag_max / TICKS).max(Duration::from_millis(10)));
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut proposals = FuturesUnordered::new();
+        loop {
+            while proposals.len() < PROPOSALS_MAX
+                && let Some(tp) = wanted.pop()
+            {
+                let topology = self.metadata.topology();
+                let is_alive = |id, incarnation| topology.is_live(id, incarnation);
+                let partition = self.partitions.get(&tp);
+                if let Some(proposal) = partition.and_then(|p| p.propose_isr(is_alive)) {
+                    proposals.push(self.propose(tp, proposal));
+                }
+            }
+            tokio::select! {
+                () = wanted.changed() => {}
+                Some(()) = proposals.next() => {}
+                _ = ticks.tick() => {
+                    let now = self.now();
+                    for partition in self.partitions.all() {
+                        partition.handle(Event::Tick(now));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Asks for another leader of a partition, whose records this broker has and the leader lacks.
+    pub(super) fn dispute(&self, tp: TopicPartition, leader_epoch: i32) {
+        let metadata = self.metadata.clone();
+        let TopicPartition { topic_id, partition } = tp;
+        self.spawn("leader_dispute", async move {
+            let disputed = metadata.propose(DisputeLeader { topic_id, partition, leader_epoch });
+            if let Err(error) = disputed.await {
+                // The next session with the leader, if there is one, ends in the same way.
+                tracing::warn!(partition = %tp, %error, "cannot replace the leader yet");
+            }
+        });
+    }
+
+    async fn propose(&self, tp: TopicPartition, proposal: IsrProposal) {
+        let command = proposal.command(tp, &self.metadata.topology());
+        let isr: Vec<i32> = proposal.isr.iter().map(|(id, _)| *id).collect();
+        let partition_epoch = proposal.partition_epoch;
+        let event = match self.metadata.propose(command).await {
+            Ok(_) => {
+                // Every new partition registers its minimum.
+                if proposal.min_isr.is_none() {
+                    tracing::info!(partition = %tp, ?isr, "changed the in-sync replicas");
+                }
+                // The change itself comes with the metadata.
+                return;
+            }
+            Err(ProposeError::Refused(reason)) => {
+                tracing::debug!(partition = %tp, ?isr, %reason, "the ISR change was rejected");
+                Event::Refused(partition_epoch)
+            }
+            Err(error) => {
+                tracing::debug!(partition = %tp, ?isr, %error,
+                    "the outcome of the ISR change is unknown");
+                Event::Undecided(partition_epoch)
+            }
+        };
+        if let Some(partition) = self.partitions.get(&tp) {
+            partition.handle(event);
+        }
+    }
+}
+
+/// The connection that carries a partition. Only the follower needs to know: a leader serves a session on the stream that
+/// began it. The index alone would not do, because one of three brokers leads every third partition.
+fn connection_of(tp: TopicPartition, connections: u8) -> u8 {
+    let mut hasher = DefaultHasher::new();
+    tp.hash(&mut hasher);
+    u8::try_from(hasher.finish() % u64::from(connections)).expect("the remainder is below a u8")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_partitions_of_one_leader_use_all_connections() {
+        for connections in 1..=8 {
+            let mut counts = vec![0; usize::from(connections)];
+            for partition in (0..).step_by(counts.len()).take(100 * counts.len()) {
+                let tp = TopicPartition { topic_id: Uuid([1; 16]), partition };
+                counts[usize::from(connection_of(tp, connections))] += 1;
+            }
+            assert!(counts.iter().all(|count| (50..150).contains(count)), "{counts:?}");
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! Decides who sends a request to the admin port, with the same users as the Kafka protocol.
+//!
+//! `listener.security.protocol.map` can have an entry for `ADMIN`. SSL encrypts the port, and a
+//! client's certificate is its login. With SASL_SSL, clients send a username and password (HTTP
+//! Basic) or a token (Bearer). Without an entry, the port asks for a login as soon as a client
+//! listener does or an authorizer is set: that of the clients, or the [`LocalToken`].
+//!
+//! Requests that a foreign web page has caused are refused in any case ([`Origins`]). Logins,
+//! refusals and changes go to the audit log, as on the ports for clients.
+
+mod check;
+mod credentials;
+mod local_token;
+mod oauth;
+mod origin;
+mod visitor;
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use axum::http::HeaderMap;
+use strandline_admin_api::{Code, Problem, Result};
+use strandline_security::{Authenticator, Principal, ServerTls, refusal_of_tenant};
+use strandline_settings::Settings;
+use strandline_settings::broker_settings::{AUTHORIZER_CLASS_NAME, LISTENER_SECURITY_PROTOCOL_MAP};
+use strandline_settings::listeners::ADMIN;
+use strandline_settings::own_settings::{ADMIN_ANONYMOUS, TENANT_USERS};
+
+use self::credentials::Credentials;
+use self::local_token::LocalToken;
+use self::origin::Origins;
+use self::visitor::Standing;
+pub(super) use self::visitor::{Introduction, Visitor};
+use super::listener::Peer;
+use crate::stages::{Access, Joined, STARTING, Stages};
+use strandline_broker::api::{Listener, SecurityProtocol, secured, security_protocol};
+
+/// TLS and login of the admin port.
+#[derive(Debug, Clone)]
+pub(super) struct Guard {
+    pub(super) tls: Option<Arc<ServerTls>>,
+    /// That of the port itself.
+    pub(super) authenticator: Option<Arc<Authenticator>>,
+    /// That of the first client listener with SASL.
+    client_authenticator: Option<Arc<Authenticator>>,
+    /// Whether a client listener asks for a login, or an authorizer is set.
+    is_cluster_secured: bool,
+    admits_anonymous: bool,
+    users_have_tenants: bool,
+    local_token: Option<Arc<LocalToken>>,
+    origins: Arc<Origins>,
+    stages: Arc<Stages>,
+}
+
+impl Guard {
+    /// The guard of the port at `address`, beside the listeners of `clients`.
+    ///
+    /// # Errors
+    /// If a setting for TLS or SASL cannot be used.
+    pub(super) fn open(
+        settings: &Settings,
+        address: SocketAddr,
+        clients: &[&Listener],
+        stages: Arc<Stages>,
+    ) -> Result<Self, String> {
+        let map = settings.get(&LISTENER_SECURITY_PROTOCOL_MAP);
+        let is_own = |item: &String| {
+            item.split_once(':').is_some_and(|(name, _)| name.eq_ignore_ascii_case(ADMIN))
+        };
+        let protocol = match map.iter().any(is_own) {
+            true => security_protocol(settings, ADMIN)?,
+            false => SecurityProtocol::Plaintext,
+        };
+        if protocol == SecurityProtocol::SaslPlaintext {
+            return Err(format!("{ADMIN}: passwords require TLS on the admin port; use SASL_SSL"));
+        }
+        let (tls, authenticator) = secured(settings, ADMIN, protocol)?;
+        let client_authenticator = clients.iter().find_map(|of| of.authenticator.clone());
+        let is_cluster_secured = client_authenticator.is_some()
+            || clients.iter().filter_map(|of| of.tls.as_ref()).any(|tls| tls.needs_certificate())
+            || !settings.get(&AUTHORIZER_CLASS_NAME).is_empty();
+        let local_token = (is_cluster_secured && tls.is_none())
+            .then(|| Arc::new(LocalToken::create(&settings.data_dir(), address)));
+        Ok(Self {
+            tls,
+            authenticator,
+            client_authenticator,
+            is_cluster_secured,
+            admits_anonymous: settings.get(&ADMIN_ANONYMOUS),
+            users_have_tenants: settings.get(&TENANT_USERS),
+            local_token,
+            origins: Arc::new(Origins::new(settings)),
+            stages,
+        })
+    }
+
+    /// What the operator should know about the port at `address`, if anyone may use it.
+    pub(super) fn warning(&self, address: SocketAddr) -> Option<String> {
+        let needs_certificate = self.tls.as_ref().is_some_and(|tls| tls.needs_certificate());
+        if self.authenticator.is_some() || needs_certificate {
+            return None;
+        }
+        if self.is_cluster_secured {
+            return self.admits_anonymous.then(|| {
+                format!(
+                    "{} is set: anyone who can reach the admin port {address} can inspect and \
+                     change the broker without a login",
+                    ADMIN_ANONYMOUS.name
+                )
+            });
+        }
+        (!address.ip().is_loopback()).then(|| {
+            format!(
+                "the admin port {address} has no authentication: anyone who can reach it can \
+                 inspect and change the broker. Require a login with ADMIN:SASL_SSL in {}, or \
+                 block the port with a firewall",
+                LISTENER_SECURITY_PROTOCOL_MAP.name
+            )
+        })
+    }
+
+    /// Whether other machines can change schemas at `address` without a login.
+    pub(super) fn registry_is_open_at(&self, address: SocketAddr) -> bool {
+        !self.is_cluster_secured && self.warning(address).is_some()
+    }
+
+    /// Records a client that has not got as far as a request.
+    pub(super) fn login_refused(&self, host: IpAddr, reason: &str) {
+        if let Some(access) = self.stages.access() {
+            access.audit.login_refused(None, host, ADMIN, reason);
+        }
+    }
+
+    /// The sender of the request `asked`.
+    ///
+    /// # Errors
+    /// If its login is wrong, or its tenant is suspended.
+    async fn admit(&self, peer: &Peer, headers: &HeaderMap, asked: String) -> Result<Visitor> {
+        let host = peer.address.ip();
+        let anonymous = Visitor::user(Default::default(), host, &self.stages);
+        let anonymous = Visitor { asked: Some(asked), ..anonymous };
+        if let Err(reason) = self.origins.check(headers, host, self.tls.is_some()) {
+            return Ok(Visitor { standing: Standing::Foreign(reason.to_owned()), ..anonymous });
+        }
+        let credentials = Credentials::read(headers);
+        if let (Some(Credentials::Local(claimed)), Some(token)) = (&credentials, &self.local_token)
+            && token.accepts(claimed, host)
+        {
+            let user = (Default::default(), LocalToken::principal());
+            return Ok(Visitor { user, standing: Standing::Owner, ..anonymous });
+        }
+        let has_certificate = peer.principal != Principal::anonymous();
+        let is_optional = has_certificate || !self.is_cluster_secured || self.admits_anonymous;
+        // With `admin.anonymous`, a login that could not be accepted is ignored.
+        let is_acceptable = self.tls.is_some() || self.origins.is_trusted(headers, host);
+        let is_ignored = has_certificate || (self.admits_anonymous && !is_acceptable);
+        let of_clients = self.client_authenticator.as_ref().filter(|_| !is_ignored);
+        let login = self.authenticator.as_ref().or(of_clients).zip(credentials);
+        if login.is_none() && (self.authenticator.is_some() || !is_optional) {
+            return Ok(Visitor { standing: Standing::Unknown, ..anonymous });
+        }
+        let is_guest = self.is_cluster_secured && login.is_none() && !has_certificate;
+        if login.is_none() && self.tls.is_none() {
+            return Ok(Visitor { standing: Standing::Unchecked, is_guest, ..anonymous });
+        }
+        let starting = |_| Code::Unavailable.because(STARTING);
+        let Joined { access, metadata, .. } = self.stages.joined().map_err(starting)?;
+        let principal = match &login {
+            None => Ok(peer.principal.clone()),
+            Some(_) if !is_acceptable => {
+                let text = "passwords and tokens from other machines require TLS on the admin \
+                            port: add ADMIN:SASL_SSL to listener.security.protocol.map";
+                access.audit.login_refused(None, host, ADMIN, text);
+                return Err(Code::Forbidden.because(text));
+            }
+            Some((authenticator, login)) => login.verify(authenticator, &access.users).await,
+        };
+        let user = principal.and_then(|principal| {
+            principal.resolve_tenant(self.users_have_tenants).map_err(|error| error.to_string())
+        });
+        let visitor = match user {
+            Ok(user) => Visitor { user, is_guest, ..anonymous },
+            Err(reason) => return Err(refuse_login(access, login, host, &reason).await),
+        };
+        if let Some(reason) = refusal_of_tenant(&metadata.topology(), visitor.user.0.name()) {
+            access.audit.login_refused(Some(&visitor.user), host, ADMIN, &reason);
+            return Err(Code::Forbidden.because(reason));
+        }
+        if visitor.user.1 != Principal::anonymous() && peer.is_new(&visitor.user) {
+            access.audit.logged_in(visitor.caller(), ADMIN);
+        }
+        Ok(visitor)
+    }
+}
+
+async fn refuse_login(
+    access: &Access,
+    login: Option<(&Arc<Authenticator>, Credentials)>,
+    host: IpAddr,
+    reason: &str,
+) -> Problem {
+    let claimed = login.as_ref().and_then(|(of, login)| Some(of.claimed(login.user()?)));
+    access.audit.login_refused(claimed.as_ref(), host, ADMIN, reason);
+    if let Some((authenticator, _)) = login {
+        authenticator.delay_refusal().await;
+    }
+    Code::Unauthenticated.because("the username, password or token is wrong")
+}

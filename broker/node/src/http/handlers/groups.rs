@@ -1,0 +1,91 @@
+//! Groups and their offsets, through Kafka's requests.
+
+use std::time::Duration;
+
+use strandline_admin::groups::{self, Kind};
+use strandline_admin::lag;
+use strandline_admin::offsets::{self, Target};
+use strandline_admin_api::types::{
+    DeleteGroup, GetGroup, Group, GroupKind, GroupOffset, GroupSummary, ListGroupOffsets,
+    ListGroups, Member, OffsetChange, Reset, ResetGroupOffsets,
+};
+use strandline_admin_api::{Code, Page, Paged as _, Result};
+
+use super::{failed, key};
+use crate::http::session::Session;
+
+/// How long a broker may take to list its groups.
+const LIST_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) async fn list(cx: &Session, request: ListGroups) -> Result<Page<GroupSummary>> {
+    let listing = groups::list(&cx.kafka().await?, LIST_TIMEOUT).await.map_err(failed)?;
+    if let Some((_, error)) = listing.silent.first() {
+        return Err(Code::Unavailable.because(format!("{error:#}")));
+    }
+    let groups = listing.groups.into_iter().map(|of| GroupSummary {
+        group: of.id,
+        kind: kind(of.kind),
+        state: of.state,
+        protocol_type: of.protocol_type,
+    });
+    Ok(request.page(groups, |of| of.group.clone()))
+}
+
+pub(super) async fn get(cx: &Session, GetGroup { group }: GetGroup) -> Result<Group> {
+    let found = groups::describe(&cx.kafka().await?, &group).await.map_err(failed)?;
+    let members = found.members.into_iter().map(|of| {
+        let groups::Member { id, instance, client, host, assignment } = of;
+        Member { id, instance, client, host, assignment }
+    });
+    Ok(Group {
+        group,
+        kind: kind(found.kind),
+        state: found.state,
+        protocol_type: found.protocol_type,
+        assignor: found.protocol,
+        members: members.collect(),
+    })
+}
+
+fn kind(kind: Kind) -> GroupKind {
+    match kind {
+        Kind::Classic => GroupKind::Classic,
+        Kind::Consumer => GroupKind::Consumer,
+        Kind::Share => GroupKind::Share,
+        Kind::Streams => GroupKind::Streams,
+    }
+}
+
+pub(super) async fn delete(cx: &Session, request: DeleteGroup) -> Result<()> {
+    groups::delete(&cx.kafka().await?, &request.group).await.map_err(failed)
+}
+
+pub(super) async fn offsets(cx: &Session, request: ListGroupOffsets) -> Result<Page<GroupOffset>> {
+    let client = cx.kafka().await?;
+    let described = groups::describe(&client, &request.group).await.map_err(failed)?;
+    let positions = lag::positions(&client, &request.group, &described).await.map_err(failed)?;
+    let offsets = positions.into_iter().map(|of| GroupOffset {
+        lag: of.lag(),
+        topic: of.topic,
+        partition: of.partition,
+        offset: of.offset,
+        end: of.end,
+    });
+    Ok(request.page(offsets, |of| key(&of.topic, of.partition)))
+}
+
+pub(super) async fn reset(cx: &Session, request: ResetGroupOffsets) -> Result<Reset> {
+    let ResetGroupOffsets { group, topic, to, dry_run } = request;
+    let (client, target) = (cx.kafka().await?, Target::parse(&to).map_err(failed)?);
+    let plan = offsets::plan_reset(&client, &group, &topic, target).await.map_err(failed)?;
+    if !dry_run {
+        let after: Vec<_> = plan.iter().map(|change| (change.partition, change.after)).collect();
+        offsets::reset(&client, &group, &topic, &after).await.map_err(failed)?;
+    }
+    let changes = plan.iter().map(|of| OffsetChange {
+        partition: of.partition,
+        before: of.before,
+        after: of.after,
+    });
+    Ok(Reset { partitions: changes.collect() })
+}

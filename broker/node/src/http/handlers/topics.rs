@@ -1,0 +1,129 @@
+//! Topics, through Kafka's requests.
+
+use strandline_admin::configs::{self, Owner};
+use strandline_admin::{repair, topics};
+use strandline_admin_api::Reporter;
+use strandline_admin_api::types::{
+    AddPartitions, AlterTopicConfigs, Config, CreateTopic, CreatedTopic, DeleteTopic, GetTopic,
+    ListPartitions, ListTopicConfigs, ListTopics, OffsetRange, Operation, OperationKind, Partition,
+    PartitionOffsets, Repair, RepairPartition, Topic,
+};
+use strandline_admin_api::{Page, Paged as _, Result};
+use strandline_client::Client;
+use strandline_metadata::Topology;
+use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
+
+use super::{failed, key};
+use crate::http::session::Session;
+use strandline_broker::api::list_offsets::EARLIEST_ON_ALL_DISKS;
+use strandline_operations::{Start, Work};
+
+pub(super) async fn list(cx: &Session, request: ListTopics) -> Result<Page<Topic>> {
+    let topics = cx.kafka().await?.metadata(None).await.map_err(failed)?.topics;
+    let topology = cx.metadata()?.topology();
+    Ok(request.page(topics.iter().map(|it| topic(&topology, it)), |topic| topic.name.clone()))
+}
+
+pub(super) async fn get(cx: &Session, request: GetTopic) -> Result<Topic> {
+    let described = topics::describe(&cx.kafka().await?, &request.name).await.map_err(failed)?;
+    Ok(topic(&cx.metadata()?.topology(), &described))
+}
+
+fn topic(topology: &Topology, described: &MetadataResponseTopic) -> Topic {
+    let stored = topology.topic(&described.topic_id);
+    Topic {
+        name: described.name.as_deref().unwrap_or_default().to_owned(),
+        id: described.topic_id.to_string(),
+        partitions: described.partitions.len(),
+        replication_factor: stored.map(|topic| topology.wanted_replication_factor(topic)),
+        is_internal: described.is_internal,
+    }
+}
+
+pub(super) async fn create(cx: &Session, request: CreateTopic) -> Result<CreatedTopic> {
+    let CreateTopic { name, partitions, replication_factor, configs } = request;
+    let set: Vec<String> = configs.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let client = cx.kafka().await?;
+    let created = topics::create(&client, &name, partitions, replication_factor, &set).await;
+    Ok(CreatedTopic { name, partitions: Some(created.map_err(failed)?).filter(|of| *of >= 0) })
+}
+
+pub(super) async fn delete(cx: &Session, request: DeleteTopic) -> Result<()> {
+    topics::delete(&cx.kafka().await?, &request.name).await.map_err(failed)
+}
+
+pub(super) async fn partitions(cx: &Session, request: ListPartitions) -> Result<Page<Partition>> {
+    let client = cx.kafka().await?;
+    let described = topics::describe(&client, &request.name).await.map_err(failed)?;
+    let partitions = described.partitions.into_iter().map(|of| Partition {
+        partition: of.partition_index,
+        leader: (of.leader_id >= 0).then_some(of.leader_id),
+        leader_epoch: of.leader_epoch,
+        replicas: of.replica_nodes,
+        isr: of.isr_nodes,
+        offsets: None,
+    });
+    let mut page = request.page(partitions, |of| key("", of.partition));
+    // A leader that does not respond is asked only once.
+    let mut silent = Vec::new();
+    for partition in &mut page.items {
+        if let Some(leader) = partition.leader.filter(|leader| !silent.contains(leader)) {
+            partition.offsets = offsets(&client, &request.name, partition.partition).await;
+            silent.extend(partition.offsets.is_none().then_some(leader));
+        }
+    }
+    Ok(page)
+}
+
+async fn offsets(client: &Client, topic: &str, partition: i32) -> Option<PartitionOffsets> {
+    let offsets = topics::offsets(client, topic, partition).await.ok()?;
+    let all_disks_start = client.offset_at(topic, partition, EARLIEST_ON_ALL_DISKS).await.ok()?;
+    Some(PartitionOffsets { all_disks_start, ..offsets })
+}
+
+pub(super) async fn add_partitions(cx: &Session, request: AddPartitions) -> Result<()> {
+    let AddPartitions { name, total, dry_run } = request;
+    topics::add_partitions(&cx.kafka().await?, &name, total, dry_run).await.map_err(failed)
+}
+
+pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<Page<Config>> {
+    let configs = topics::configs(&cx.kafka().await?, &request.name).await.map_err(failed)?;
+    let configs = configs.iter().map(|of| Config {
+        name: of.name.to_string(),
+        value: of.value.as_deref().map(str::to_owned),
+        is_set: of.config_source == topics::SET_ON_TOPIC,
+    });
+    Ok(request.page(configs, |config| config.name.clone()))
+}
+
+pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> Result<()> {
+    let AlterTopicConfigs { name, configs, dry_run } = request;
+    let client = cx.kafka().await?;
+    configs::alter_humane(&client, Owner::Topic(&name), configs, dry_run).await.map_err(failed)
+}
+
+pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {
+    let (client, subject) = (cx.kafka().await?, format!("{}-{}", request.name, request.partition));
+    let start = Start::new(&request, OperationKind::Repair, subject);
+    let RepairPartition { name, partition, dry_run } = request;
+    let log = repair::log(&client, &name, partition).await.map_err(failed)?;
+    let work = |reporter: Reporter| async move {
+        let damaged = repair::find(&client, &name, partition, &log).await.map_err(failed)?;
+        let mut repair = Repair {
+            followers: repair::followers(&client, &name, partition).await.map_err(failed)?,
+            damaged: damaged
+                .iter()
+                .map(|of| OffsetRange { start: of.start, end: of.end })
+                .collect(),
+            is_discarded: false,
+        };
+        reporter.update(|operation| operation.repair = Some(repair.clone()));
+        if !dry_run {
+            repair::discard_all(&client, &name, partition, &damaged).await.map_err(failed)?;
+            repair.is_discarded = true;
+            reporter.update(|operation| operation.repair = Some(repair));
+        }
+        Ok(())
+    };
+    cx.operate(start, |entry| Work::new(work(entry.reporter.clone()))).await
+}

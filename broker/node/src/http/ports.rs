@@ -1,0 +1,157 @@
+//! The HTTP servers of the admin port and of the schema registry's own port.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::header;
+use axum::response::IntoResponse;
+use axum::routing::{get, post};
+use axum::{Json, Router, middleware};
+use strandline_admin_api::types::ICEBERG_PATH;
+use strandline_admin_api::{REGISTRY_PATH, openapi};
+use strandline_broker::api::Listener;
+use strandline_broker::server::{BoundListener, bind_error_reason};
+use strandline_settings::own_settings::{ADMIN_LISTENER, SCHEMA_REGISTRY_LISTENER};
+use strandline_settings::{Key, Settings};
+use strandline_supervisor::Phase;
+use tokio::net::TcpListener;
+
+use super::guard::Guard;
+use super::listener::{AdminListener, Peer};
+use super::{console, iceberg, pages, probes, registry, v1};
+use crate::StartError;
+use crate::stages::Process;
+use crate::stages::reachable;
+
+/// The addresses of the ports that are open.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct HttpPorts {
+    admin: Option<SocketAddr>,
+    registry: Option<SocketAddr>,
+    has_tls: bool,
+}
+
+impl HttpPorts {
+    /// Opens the admin port and the registry's own port, if they are set. They are open before the
+    /// broker is ready, so that `/readyz` can report it.
+    pub(crate) async fn open(
+        process: &Arc<Process>,
+        clients: &[BoundListener],
+    ) -> Result<Self, StartError> {
+        let admin = bind(&process.settings, &ADMIN_LISTENER).await?;
+        let registry = bind(&process.settings, &SCHEMA_REGISTRY_LISTENER).await?;
+        let mut ports = Self {
+            has_tls: false,
+            admin: admin.as_ref().map(|(_, address)| *address),
+            registry: registry.as_ref().map(|(_, address)| *address),
+        };
+        let Some(first) = ports.admin.or(ports.registry) else { return Ok(ports) };
+        let clients: Vec<&Listener> = clients.iter().map(|bound| &**bound.listener()).collect();
+        let guard = Guard::open(&process.settings, first, &clients, Arc::clone(&process.stages));
+        let guard = guard.map_err(StartError::Listen)?;
+        if let Some(tls) = &guard.tls {
+            ports.has_tls = true;
+            process.metrics.add_source(Box::new(Arc::clone(tls)));
+            process.supervisor.spawn("certificates", Phase::Background, Arc::clone(tls).watch());
+        }
+        if let Some((socket, address)) = registry {
+            if guard.registry_is_open_at(address) {
+                tracing::warn!(
+                    "the schema registry at {address} has no authentication: anyone who can reach it can change schemas"
+                );
+            }
+            serve(
+                process,
+                AdminListener::new(socket, guard.clone()),
+                registry_routes(process, &guard),
+            );
+        }
+        if let Some((socket, address)) = admin {
+            if let Some(warning) = guard.warning(address) {
+                tracing::warn!("{warning}");
+            }
+            let routes = admin_routes(process, &guard, address.port());
+            serve(process, AdminListener::new(socket, guard), routes);
+        }
+        Ok(ports)
+    }
+
+    pub(crate) fn admin(&self) -> String {
+        self.admin.map_or_else(|| "-".to_owned(), |address| reachable(address).to_string())
+    }
+
+    pub(crate) fn registry(&self) -> String {
+        let scheme = if self.has_tls { "https" } else { "http" };
+        match (self.registry, self.admin) {
+            (Some(own), _) => format!("{scheme}://{}", reachable(own)),
+            (None, Some(admin)) => format!("{scheme}://{}{REGISTRY_PATH}", reachable(admin)),
+            (None, None) => "-".to_owned(),
+        }
+    }
+}
+
+async fn bind(
+    settings: &Settings,
+    setting: &Key<Option<String>>,
+) -> Result<Option<(TcpListener, SocketAddr)>, StartError> {
+    let Some(address) = settings.get(setting) else { return Ok(None) };
+    let failed = |error: std::io::Error| {
+        let reason = bind_error_reason(&error);
+        StartError::Listen(format!("cannot listen on {address} ({}): {reason}", setting.name))
+    };
+    let listener = TcpListener::bind(&address).await.map_err(failed)?;
+    let bound = listener.local_addr().map_err(failed)?;
+    Ok(Some((listener, bound)))
+}
+
+fn admin_routes(process: &Arc<Process>, guard: &Guard, port: u16) -> Router {
+    // These have no rights of their own: see `Guard::check`.
+    let plain = Router::new()
+        .route("/healthz", get(probes::healthy))
+        .route("/readyz", get(probes::ready))
+        .route("/readyz/synced", get(probes::synced))
+        .route("/metrics", get(metrics_text))
+        .route("/version", get(|| async { concat!(env!("CARGO_PKG_VERSION"), "\n") }))
+        .route("/v1/openapi.json", get(|| async { Json(openapi()) }))
+        .with_state(Arc::clone(process));
+    let mut guarded =
+        plain.merge(v1::routes()).merge(pages::routes(process.node_id)).merge(iceberg::routes());
+    for rest in ["", "/", "/{*path}"] {
+        guarded =
+            guarded.route(&format!("{REGISTRY_PATH}{rest}"), registry::service(REGISTRY_PATH));
+    }
+    let checking =
+        middleware::from_fn_with_state((guard.clone(), Arc::clone(process)), Guard::check);
+    // The login is in the body of this request.
+    let tokens = post(Guard::issue_token).with_state(guard.clone());
+    console::routes(process, guard, port)
+        .route(&format!("{ICEBERG_PATH}/v1/oauth/tokens"), tokens)
+        .merge(guarded.layer(checking))
+}
+
+/// The schema registry alone, with the guard of the admin port.
+fn registry_routes(process: &Arc<Process>, guard: &Guard) -> Router {
+    let checking =
+        middleware::from_fn_with_state((guard.clone(), Arc::clone(process)), Guard::check_registry);
+    Router::new().fallback(registry::service("")).layer(checking)
+}
+
+fn serve(process: &Process, listener: AdminListener, router: Router) {
+    let service = router.into_make_service_with_connect_info::<Peer>();
+    let stopping = process.supervisor.stopping(Phase::Background);
+    process.supervisor.spawn("http_port", Phase::Background, async move {
+        let served =
+            axum::serve(listener, service).with_graceful_shutdown(stopping.cancelled_owned());
+        if let Err(error) = served.await {
+            tracing::warn!(%error, "HTTP port stopped");
+        }
+    });
+}
+
+async fn metrics_text(State(process): State<Arc<Process>>) -> impl IntoResponse {
+    (
+        [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")],
+        process.metrics.encode(),
+    )
+}

@@ -1,0 +1,175 @@
+//! The third stage: the node is a registered broker, with its partitions and its object store.
+
+use std::sync::Arc;
+
+use strandline_backup::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
+use strandline_broker::server::BoundListener;
+use strandline_health::ReplicaHealth;
+use strandline_log::LogError;
+use strandline_metering::Counters;
+use strandline_replica::compaction::Compactor;
+use strandline_replica::tier::{
+    BrokerTier, DeletedTopics, TierInventory, TierMetrics, UntieredRetention,
+};
+use strandline_replica::{Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication};
+use strandline_resources::{PoolName, limit_tail_cache};
+use strandline_security::AuditLines;
+use strandline_settings::own_settings::{AUDIT_TOPIC, TIER_TAIL_INTERVAL};
+use strandline_supervisor::Phase;
+use strandline_tiering::Tier;
+
+use super::{Joined, Process};
+use crate::metrics::{OfflinePartitionMetrics, TierMemoryReport};
+use crate::{StartError, apply_metadata};
+
+#[derive(Debug)]
+pub(crate) struct Replicas {
+    pub(crate) partitions: Arc<Partitions>,
+    pub(crate) loads: BrokerLoads,
+    /// `None` for a standalone broker.
+    pub(crate) replication: Option<Arc<Replication>>,
+    pub(super) host: BrokerTier,
+    /// These two are `None` without an object store.
+    pub(crate) tier: Option<Arc<Tier>>,
+    pub(crate) inventory: Option<TierInventory>,
+    /// `None` on a read-only replica, which meters nothing.
+    pub(crate) usage_counters: Option<Arc<Counters>>,
+    /// Only on a read-only replica.
+    followed: Option<Arc<FollowedManifests>>,
+}
+
+impl Replicas {
+    pub(crate) async fn start(
+        process: &Process,
+        joined: &Joined,
+        bound: &[BoundListener],
+    ) -> Result<Self, StartError> {
+        let Process { settings, clock, metrics, supervisor, .. } = process;
+        let (metadata, journal) = (|| joined.metadata.clone(), || Arc::clone(&joined.journal));
+        joined.register(settings, bound).await?;
+        let partitions = Arc::new(Partitions::default());
+        let all = || Arc::clone(&partitions);
+        let loads = BrokerLoads::new(
+            settings.data_dir(),
+            metadata(),
+            journal(),
+            all(),
+            joined.link.clone(),
+        );
+        let replication = joined.link.clone().map(|link| {
+            let (settings, clock) = (Arc::clone(settings), Arc::clone(clock));
+            Replication::start(
+                settings,
+                link,
+                all(),
+                metadata(),
+                clock,
+                loads.clone(),
+                supervisor.clone(),
+            )
+        });
+        // Before any partition needs them.
+        let usage_counters = (!process.is_read_only)
+            .then(|| Counters::open(settings.data_dir().join("usage"), metadata()));
+        usage_counters.iter().for_each(|counters| metrics.set_meters(Arc::clone(counters) as _));
+        let applier = open_partitions(process, joined, all(), replication.clone()).await?;
+        let followed = process.is_read_only.then(Arc::<FollowedManifests>::default);
+        let tier = strandline_replica::tier::open(
+            settings,
+            &joined.metadata,
+            Arc::clone(clock),
+            process.pool_bytes(PoolName::ChunkCache),
+            process.pool_bytes(PoolName::ReadAhead),
+            followed.clone().map(|manifests| manifests as _),
+        )
+        .await?;
+        let host = BrokerTier::new(all(), metadata(), journal(), Arc::clone(clock));
+        if let Some(tier) = &tier {
+            metrics.add_source(Box::new(TierMemoryReport::new(Arc::clone(tier), &process.memory)));
+            metrics.add_source(Box::new(TierMetrics::new(Arc::clone(tier), host.clone())));
+        }
+        let health = ReplicaHealth { metadata: metadata(), journal: journal(), partitions: all() };
+        joined.health.add(Arc::new(health));
+        apply_metadata::start(applier, all(), supervisor);
+        let limiting = limit_tail_cache(journal(), process.memory.clone());
+        supervisor.spawn("tail_cache", Phase::Background, limiting);
+        let inventory = tier.clone().map(|tier| TierInventory::new(metadata(), tier));
+        Ok(Self { partitions, loads, replication, host, tier, inventory, usage_counters, followed })
+    }
+
+    /// Starts the jobs that change logs or move them, once the store is known to have no newer history.
+    pub(super) fn maintain(&self, process: &Process, joined: &Joined, audit: Option<AuditLines>) {
+        let Process { settings, supervisor, node_id, .. } = process;
+        let metadata = || joined.metadata.clone();
+        if let Some((name, lines)) = settings.get(&AUDIT_TOPIC).zip(audit) {
+            let (partitions, clock) = (Arc::clone(&self.partitions), Arc::clone(&process.clock));
+            AuditTopic { name, metadata: metadata(), partitions, clock }.start(lines, supervisor);
+        }
+        if joined.link.is_some() {
+            Balancer::new(*node_id, Arc::clone(settings), metadata(), self.loads.clone())
+                .start(supervisor);
+            supervisor.spawn("load_requests", Phase::Background, self.loads.clone().serve());
+        }
+        if process.is_read_only {
+            return;
+        }
+        UntieredRetention::new(self.host.clone(), settings).start(supervisor);
+        DeletedTopics::new(self.host.clone(), metadata(), self.tier.clone(), *node_id)
+            .start(supervisor);
+        let compactor = Compactor::new(
+            Arc::clone(&self.partitions),
+            metadata(),
+            Arc::clone(settings),
+            Arc::clone(&process.clock),
+            self.tier.clone(),
+            &process.memory,
+            &process.metrics,
+        );
+        compactor.start(supervisor);
+    }
+
+    /// On a read-only replica, returns when it has caught up with the store.
+    pub(crate) async fn follow_original(&self, process: &Process, joined: &Joined) {
+        let Some((manifests, tier)) = self.followed.clone().zip(self.tier.clone()) else { return };
+        let options = ReadOnlyOptions {
+            tail_interval: process.settings.get(&TIER_TAIL_INTERVAL),
+            metadata: joined.metadata.clone(),
+            journal: Arc::clone(&joined.journal),
+            partitions: Arc::clone(&self.partitions),
+            tier,
+            manifests,
+            clock: Arc::clone(&process.clock),
+        };
+        ReadOnlyReplica::start(options, &process.supervisor).await;
+    }
+}
+
+/// Creates and leads the partitions that the metadata gives this broker.
+async fn open_partitions(
+    process: &Process,
+    joined: &Joined,
+    partitions: Arc<Partitions>,
+    replication: Option<Arc<Replication>>,
+) -> Result<Applier, StartError> {
+    let metadata = joined.metadata.clone();
+    let mut applier = Applier::new(
+        Arc::clone(&process.settings),
+        process.node_id,
+        metadata.clone(),
+        Arc::clone(&joined.journal),
+        Arc::clone(&partitions),
+        Arc::clone(&process.metrics),
+    )
+    .with_replication(replication);
+    process.metrics.add_source(Box::new(Arc::clone(&partitions)));
+    process.metrics.add_source(Box::new(OfflinePartitionMetrics { metadata, partitions }));
+    let starting = tokio::task::spawn_blocking(move || (applier.start(), applier));
+    match starting.await.map_err(|error| StartError::Panicked(error.to_string()))? {
+        // Something else took the disk's last space. It is tried again while clients are served.
+        (Err(LogError::NoSpace), applier) => {
+            tracing::error!("not enough disk space to apply all metadata changes");
+            Ok(applier)
+        }
+        (started, applier) => Ok(started.map(|()| applier)?),
+    }
+}

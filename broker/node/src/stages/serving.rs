@@ -1,0 +1,317 @@
+//! The last stage: the request handlers, and the capabilities that work through them.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use strandline_activity::LagWatch;
+use strandline_backup::{PartitionRecovery, RecoveryOptions, StoreEraser};
+use strandline_broker::api::{Broker, BrokerParts, Forwarding, Identity};
+use strandline_broker::server::Acceptor;
+use strandline_client::{Client, ClientError, Forwarder};
+use strandline_console::{Console, ConsoleOptions, Login, Usages, User};
+use strandline_erasure::{Completion, DataDirectory, ErasureStatus, LocalEraser};
+use strandline_link::{Forwarders, Links, LinksOptions};
+use strandline_metering::{History, Reporter};
+use strandline_operations::Operations;
+use strandline_replica::tier::StoreLocator;
+use strandline_security::{AuditLines, Tenant};
+use strandline_settings::own_settings::{METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TIER_URL};
+use strandline_supervisor::Phase;
+use strandline_tables::{Tables, TablesOptions};
+use strandline_telemetry::Exporter;
+
+use super::{Joined, Process, Replicas, StoreServices, reachable};
+use crate::diagnostics::Warnings;
+use crate::http;
+use crate::metrics::MemoryMetrics;
+
+#[derive(Debug)]
+pub(crate) struct Serving {
+    pub(crate) replicas: Replicas,
+    /// `None` without an object store that this broker writes to. So are `tables`.
+    pub(crate) store: Option<StoreServices>,
+    pub(crate) tables: Option<Tables>,
+    /// `None` on a read-only replica.
+    pub(crate) links: Option<Links>,
+    pub(crate) forwarding: Forwarding,
+    pub(crate) lags: Arc<LagWatch>,
+    pub(crate) usage_history: History,
+    pub(crate) operations: Operations,
+    pub(crate) console: Console,
+}
+
+/// What is opened first, so that a wrong setting is reported at once, and is written to only now.
+#[derive(Debug)]
+pub(crate) struct Outputs {
+    pub(crate) audit_lines: Option<AuditLines>,
+    pub(crate) exporter: Option<Exporter>,
+}
+
+/// What every capability can be built from.
+struct Wiring<'a> {
+    process: &'a Process,
+    joined: &'a Joined,
+    replicas: &'a Replicas,
+    store: Option<&'a StoreServices>,
+    forwarding: &'a Forwarding,
+}
+
+impl Serving {
+    pub(crate) fn start(
+        process: &Arc<Process>,
+        joined: &Joined,
+        replicas: Replicas,
+        store: Option<StoreServices>,
+        acceptors: &[Acceptor],
+        outputs: Outputs,
+    ) -> Arc<Self> {
+        let Process { supervisor, clock, is_read_only, .. } = &**process;
+        replicas.maintain(process, joined, outputs.audit_lines);
+        let broker = start_broker(process, joined, &replicas, store.as_ref(), outputs.exporter);
+        let listener = Arc::clone(acceptors[0].listener());
+        let forwarding = Forwarding { broker, listener, link: joined.link.clone() };
+        forwarding.start(supervisor);
+        let wiring = Wiring {
+            process,
+            joined,
+            replicas: &replicas,
+            store: store.as_ref(),
+            forwarding: &forwarding,
+        };
+        let tables = wiring.tables();
+        wiring.erasure(tables.clone());
+        let (links, lags, usage_history) = (wiring.links(), wiring.lags(), wiring.usage());
+        let console = wiring.console(acceptors);
+        let operations = Operations::new(
+            joined.metadata.clone(),
+            supervisor.clone(),
+            Arc::clone(clock),
+            *is_read_only,
+        );
+        joined.health.add(Arc::new(operations.clone()));
+        // After the sources that report to its pools.
+        process.metrics.add_source(Box::new(MemoryMetrics(process.memory.clone())));
+        let serving = Self {
+            replicas,
+            store,
+            tables,
+            links,
+            forwarding,
+            lags,
+            usage_history,
+            operations,
+            console,
+        };
+        let serving = Arc::clone(process.stages.serving.get_or_init(|| Arc::new(serving)));
+        http::start_jobs(process, joined, &serving);
+        serving
+    }
+
+    pub(crate) fn broker(&self) -> &Arc<Broker> {
+        &self.forwarding.broker
+    }
+}
+
+fn start_broker(
+    process: &Process,
+    joined: &Joined,
+    replicas: &Replicas,
+    store: Option<&StoreServices>,
+    exporter: Option<Exporter>,
+) -> Arc<Broker> {
+    let recovery = Arc::new(PartitionRecovery::new(RecoveryOptions {
+        metadata: joined.metadata.clone(),
+        partitions: Arc::clone(&replicas.partitions),
+        journal: Arc::clone(&joined.journal),
+        tier: replicas.tier.clone(),
+        store: store.map(|store| Arc::clone(&store.service)),
+        link: joined.link.clone(),
+        clock: Arc::clone(&process.clock),
+    }));
+    if !process.is_read_only {
+        Arc::clone(&recovery).start(&process.supervisor);
+    }
+    let parts = BrokerParts {
+        settings: Arc::clone(&process.settings),
+        clock: Arc::clone(&process.clock),
+        metrics: Arc::clone(&process.metrics),
+        memory: process.memory.clone(),
+        metadata: joined.metadata.clone(),
+        journal: Arc::clone(&joined.journal),
+        partitions: Arc::clone(&replicas.partitions),
+        link: joined.link.clone(),
+        tier: replicas.tier.clone(),
+        restore_points: store.map(|store| Arc::clone(&store.restore_points)),
+        users: joined.access.users.clone(),
+        authorizer: Arc::clone(&joined.access.authorizer),
+        audit: Arc::clone(&joined.access.audit),
+        recovery,
+        exporter,
+    };
+    let broker = Broker::start(parts, &process.supervisor);
+    joined.health.add(Arc::new(broker.groups.clone()));
+    joined.health.add(Arc::clone(&broker.tenancy) as _);
+    broker
+}
+
+impl Wiring<'_> {
+    fn lags(&self) -> Arc<LagWatch> {
+        let (process, broker) = (self.process, &self.forwarding.broker);
+        let lags = Arc::new(LagWatch::new(
+            broker.groups.clone(),
+            self.joined.metadata.clone(),
+            broker.high_watermarks.clone(),
+            Arc::clone(&process.clock),
+            usize::try_from(process.settings.get(&METRICS_SERIES_MAX)).unwrap_or(0),
+        ));
+        process.metrics.add_source(Box::new(Arc::clone(&lags)));
+        Arc::clone(&lags).start(&process.supervisor);
+        lags
+    }
+
+    fn links(&self) -> Option<Links> {
+        let (process, broker) = (self.process, &self.forwarding.broker);
+        if process.is_read_only {
+            return None;
+        }
+        let links = Links::new(LinksOptions {
+            node_id: process.node_id,
+            metadata: self.joined.metadata.clone(),
+            partitions: Arc::clone(&self.replicas.partitions),
+            host: self.replicas.host.clone(),
+            registry: broker.registry.clone(),
+            forwarders: Box::new(self.clients()),
+            tenancy: Arc::clone(&broker.tenancy),
+            high_watermarks: broker.high_watermarks.clone(),
+            settings: Arc::clone(&process.settings),
+            clock: Arc::clone(&process.clock),
+        });
+        links.start(&process.supervisor);
+        self.joined.health.add(Arc::new(links.clone()));
+        Some(links)
+    }
+
+    fn tables(&self) -> Option<Tables> {
+        let (process, metadata, clients) = (self.process, &self.joined.metadata, self.clients());
+        let tables = Tables::new(TablesOptions {
+            settings: Arc::clone(&process.settings),
+            metadata: metadata.clone(),
+            tier: self.store.and_then(|_| self.replicas.tier.clone())?,
+            locator: Box::new(StoreLocator::new(
+                metadata.clone(),
+                process.settings.get(&TIER_URL)?,
+            )),
+            registry: self.forwarding.broker.registry.clone(),
+            forwarders: Box::new(move |tenant| clients.of(&Tenant::new(tenant))),
+        });
+        tables.start(&process.supervisor);
+        process.metrics.add_source(Box::new(tables.clone()));
+        self.joined.health.add(Arc::new(tables.clone()));
+        Some(tables)
+    }
+
+    fn erasure(&self, tables: Option<Tables>) {
+        let Process { settings, supervisor, .. } = self.process;
+        let metadata = || self.joined.metadata.clone();
+        let directory = DataDirectory {
+            path: settings.data_dir(),
+            journal: Arc::clone(&self.joined.journal),
+            partitions: Arc::clone(&self.replicas.partitions),
+            tier: self.replicas.tier.clone(),
+            drills: self.store.map(|store| Arc::clone(&store.drills)),
+            tables,
+            stored_topics: self.store.map(|store| Arc::clone(&store.topics)),
+        };
+        LocalEraser::new(metadata(), directory, settings).start(supervisor);
+        self.process.metrics.add_source(Box::new(ErasureStatus(metadata())));
+        self.joined.health.add(Arc::new(ErasureStatus(metadata())));
+        if !self.process.is_read_only {
+            let store =
+                self.store.map(|store| StoreEraser::new(Arc::clone(&store.service), settings));
+            Completion::new(metadata(), store, Arc::clone(&self.joined.access.audit))
+                .start(supervisor);
+        }
+    }
+
+    fn usage(&self) -> History {
+        let (metadata, tier) = (&self.joined.metadata, &self.replicas.tier);
+        if let Some(counters) = self.replicas.usage_counters.clone() {
+            let tenancy = Arc::clone(&self.forwarding.broker.tenancy);
+            let connections = move || {
+                let open = tenancy.connections_here().into_iter();
+                open.map(|(tenant, count)| (tenant.name().to_owned(), count)).collect()
+            };
+            let reporter = Reporter {
+                counters,
+                metadata: metadata.clone(),
+                partitions: Arc::clone(&self.replicas.partitions),
+                tier: tier.clone(),
+                connections: Box::new(connections),
+                clock: Arc::clone(&self.process.clock),
+                interval: self.process.settings.get(&TENANT_USAGE_INTERVAL),
+            };
+            reporter.start(&self.process.supervisor);
+        }
+        History::new(metadata.clone(), tier.clone())
+    }
+
+    /// Answers the consoles of other brokers, even if this one shows none.
+    fn console(&self, acceptors: &[Acceptor]) -> Console {
+        let (process, access) = (self.process, &self.joined.access);
+        let usages = Usages {
+            node: Arc::new(self.clients()),
+            metadata: self.joined.metadata.clone(),
+            partitions: Arc::clone(&self.replicas.partitions),
+            tier: self.replicas.tier.clone(),
+            metrics: Arc::clone(&process.metrics),
+            audit: Arc::clone(&access.audit),
+            link: self.joined.link.clone(),
+        };
+        process.supervisor.spawn("console_requests", Phase::Background, usages.clone().serve());
+        let listeners = || acceptors.iter().map(Acceptor::listener);
+        let client_login = listeners().find_map(|listener| {
+            let authenticator = listener.authenticator.clone()?;
+            Some(Login { listener: listener.name.clone(), authenticator })
+        });
+        let mut encrypted = listeners().filter_map(|listener| listener.tls.as_ref());
+        Console::new(ConsoleOptions {
+            usages,
+            registry: self.forwarding.broker.registry.clone(),
+            settings: Arc::clone(&process.settings),
+            clock: Arc::clone(&process.clock),
+            users: access.users.clone(),
+            authorizer: Arc::clone(&access.authorizer),
+            bootstrap: reachable(self.forwarding.listener.bound).to_string(),
+            client_login,
+            clients_need_certificate: encrypted.any(|tls| tls.needs_certificate()),
+        })
+    }
+
+    fn clients(&self) -> Clients {
+        Clients { forwarding: self.forwarding.clone(), warnings: self.process.warnings.clone() }
+    }
+}
+
+/// Gives capabilities Kafka clients that need no socket.
+#[derive(Debug)]
+struct Clients {
+    forwarding: Forwarding,
+    warnings: Warnings,
+}
+
+impl Forwarders for Clients {
+    fn of(&self, tenant: &Tenant) -> Arc<dyn Forwarder> {
+        self.forwarding.forwarder(Identity::Broker { tenant: tenant.clone() })
+    }
+}
+
+impl strandline_console::Node for Clients {
+    fn client(&self, user: User) -> BoxFuture<'_, Result<Client, ClientError>> {
+        let User { tenant, principal, host } = user;
+        Box::pin(self.forwarding.client(Identity::User { tenant, principal, host }))
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.warnings.lines()
+    }
+}

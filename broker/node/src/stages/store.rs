@@ -1,0 +1,111 @@
+//! The fourth stage, for a broker that writes to an object store: uploads, restore points, and topics
+//! that are built from both.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_backup::{
+    BucketWatch, Collection, Drills, LineageCheck, RestorePoints, StoreHealth, StoreService,
+    StoredTopics, StoredTopicsOptions, TailUploads, TierMove,
+};
+use strandline_log::JournalOptions;
+use strandline_replica::tier::{StoreLocator, retention_interval};
+use strandline_security::TenantTurns;
+use strandline_settings::own_settings::{
+    JOURNAL_DIRECT_IO, TIER_DRILL_INTERVAL, TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL,
+    TIER_TRASH_RETENTION, TIER_URL,
+};
+use strandline_tiering::store::CurrentBucket;
+use strandline_tiering::{ScrubOptions, Scrubber, Tier, TierDriver, TierHost};
+
+use super::{Joined, Process, Replicas};
+
+#[derive(Debug)]
+pub(crate) struct StoreServices {
+    pub(super) service: Arc<StoreService>,
+    pub(crate) restore_points: Arc<RestorePoints>,
+    pub(crate) tier_move: TierMove,
+    pub(crate) topics: Arc<StoredTopics>,
+    /// The clones and undeletes of tenants.
+    pub(crate) topic_turns: TenantTurns,
+    pub(crate) drills: Arc<Drills>,
+    pub(crate) bucket: Arc<BucketWatch>,
+    pub(crate) lineage: Arc<LineageCheck>,
+}
+
+impl StoreServices {
+    /// First finds out whether the store has a newer history than this broker.
+    pub(crate) async fn start(
+        process: &Process,
+        joined: &Joined,
+        replicas: &Replicas,
+    ) -> Option<Self> {
+        let Process { settings, supervisor, .. } = process;
+        let own = replicas.tier.as_ref().filter(|_| !process.is_read_only)?;
+        let (tier, clock) = (|| Arc::clone(own), || Arc::clone(&process.clock));
+        let (metadata, partitions) =
+            (|| joined.metadata.clone(), || Arc::clone(&replicas.partitions));
+        let lineage = Arc::new(LineageCheck::new(metadata(), tier(), partitions(), clock()));
+        Arc::clone(&lineage).start(supervisor);
+        lineage.delay_start().await;
+
+        let locator = StoreLocator::new(metadata(), settings.get(&TIER_URL).unwrap_or_default());
+        let current = Arc::new(CurrentBucket::new(locator));
+        keep_segments(process, replicas, own, Arc::clone(&current));
+        let uploads =
+            Arc::new(TailUploads::new(replicas.host.clone(), metadata(), tier(), clock()));
+        Arc::clone(&uploads).start(settings.get(&TIER_TAIL_INTERVAL), supervisor);
+        let service = Arc::new(StoreService::new(metadata(), tier(), uploads, joined.link.clone()));
+        Arc::clone(&service).start(supervisor);
+        let (shared, health) = (Arc::clone(settings), joined.health.clone());
+        let restore_points =
+            RestorePoints::start(Arc::clone(&service), shared, clock(), health, supervisor);
+        let points = || Arc::clone(&restore_points);
+        let collection = Collection::new(Arc::clone(&service), Arc::clone(&current));
+        collection.start(retention_interval(settings), supervisor);
+
+        let (dir, direct_io) = (settings.data_dir(), settings.get(&JOURNAL_DIRECT_IO));
+        let journal = JournalOptions { direct_io, ..JournalOptions::new(dir.clone()) };
+        let drills =
+            Drills::new(points(), partitions(), dir.join("drill"), journal.clone(), clock());
+        let drills = Arc::new(drills);
+        Arc::clone(&drills).start(settings.get(&TIER_DRILL_INTERVAL), supervisor);
+        process.metrics.add_source(Box::new(Arc::clone(&drills)));
+        let bucket = Arc::new(BucketWatch::new(tier(), current, settings));
+        Arc::clone(&bucket).start(supervisor);
+        let health =
+            StoreHealth { metadata: metadata(), tier: tier(), bucket: Arc::clone(&bucket) };
+        joined.health.add(Arc::new(health));
+
+        let retention = settings.get(&TIER_TRASH_RETENTION);
+        let options = StoredTopicsOptions { dir: dir.join("stored-topics"), journal, retention };
+        Some(Self {
+            topics: Arc::new(StoredTopics::new(options, metadata(), tier(), points(), clock())),
+            topic_turns: TenantTurns::new(4),
+            tier_move: TierMove::new(settings, metadata(), tier(), points(), clock()),
+            service,
+            restore_points,
+            drills,
+            bucket,
+            lineage,
+        })
+    }
+}
+
+/// Uploads sealed segments, applies the retention to them, and checks them.
+fn keep_segments(
+    process: &Process,
+    replicas: &Replicas,
+    tier: &Arc<Tier>,
+    bucket: Arc<CurrentBucket>,
+) {
+    let Process { settings, clock, supervisor, .. } = process;
+    let host: Arc<dyn TierHost> = Arc::new(replicas.host.clone());
+    let cold_days = settings.storage_classes().into_keys().next();
+    let cold_age = cold_days.map(|days| Duration::from_hours(24) * days.unsigned_abs());
+    let options = ScrubOptions { interval: settings.get(&TIER_SCRUB_INTERVAL), cold_age, bucket };
+    Scrubber::new(Arc::clone(tier), Arc::clone(&host), Arc::clone(clock), options)
+        .start(supervisor);
+    let driver = TierDriver::new(Arc::clone(tier), host, Arc::clone(clock));
+    driver.with_waker(replicas.partitions.tier_waker().clone()).start(supervisor);
+}

@@ -1,0 +1,22 @@
+//! Kafka's APIs, asked as clients ask a whole node on loopback.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::too_many_lines,
+    clippy::type_complexity,
+    reason = "a test panics, and tells one story"
+)]
+
+mod admin;
+mod audit;
+mod authorization;
+mod connections;
+mod deny_all;
+mod fixture;
+mod groups;
+mod offsets;
+mod produce;
+mod quotas;
+mod share;
+mod tenants;
+mod transactions;

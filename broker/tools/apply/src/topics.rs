@@ -1,0 +1,207 @@
+//! The section `topics`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use strandline_admin::configs::plain_value;
+use strandline_admin_api::types::{
+    self, AddPartitions, AlterTopicConfigs, CreateTopic, DeleteTopic, GetPlan, GetTenant,
+    LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics,
+};
+use strandline_metadata::Plan;
+use strandline_security::check_topic_name;
+use strandline_settings::registry::{nearest, topic_setting};
+use strandline_settings::topic_settings::{REMOTE_STORAGE_ENABLE, TOPIC};
+
+use crate::links::Selections;
+use crate::yaml::{Entries, Entry};
+use crate::{CONCURRENT_READS, Change, Declaration, Target};
+
+const KIND: &str = "topic";
+
+type Configs = BTreeMap<String, String>;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Topic {
+    partitions: Option<std::num::NonZeroU16>,
+    replication_factor: Option<std::num::NonZeroU8>,
+    /// A config without a value has its default.
+    configs: Option<Entries<Option<String>>>,
+}
+
+pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+    let Some(declared) = &file.sections.topics else { return Ok(Vec::new()) };
+    let (existing, links) = (list(target).await?, Selections::new(file));
+    let kept = if target.prune { Some(set_at_creation(target).await?) } else { None };
+    let compared = stream::iter(declared.iter()).map(async |entry| {
+        check_topic_name(&entry.name).map_err(|error| file.error(entry.line, error))?;
+        let wanted = wanted_configs(file, &entry.value)?;
+        let Some(topic) = existing.get(&entry.name) else {
+            return check_links(file, &links, entry, create(entry, wanted)).map(Some);
+        };
+        let mut change = resize(entry, topic).map_err(|text| file.error(entry.line, text))?;
+        if entry.value.configs.is_some() {
+            let set = set_configs(target, &entry.name).await?;
+            configure(&mut change, wanted, &set, kept.as_ref());
+        }
+        Ok(change.if_needed())
+    });
+    let changes: Vec<_> = compared.buffered(CONCURRENT_READS).try_collect().await?;
+    let mut changes: Vec<Change> = changes.into_iter().flatten().collect();
+    if target.prune {
+        let linked = linked(target).await?;
+        let omitted = existing.keys().filter(|name| !declared.has(name) && !linked.contains(*name));
+        changes.extend(
+            omitted.map(|name| Change::delete(KIND, name, DeleteTopic { name: name.clone() })),
+        );
+    }
+    Ok(changes)
+}
+
+pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
+    let (topics, linked) = (list(target).await?, linked(target).await?);
+    let own = topics.into_values().filter(|topic| !linked.contains(&topic.name));
+    let exported = stream::iter(own).map(async |topic| {
+        let configs = set_configs(target, &topic.name).await?;
+        let types::Topic { name, partitions, replication_factor, .. } = topic;
+        let content =
+            json!({ "partitions": partitions, "replication_factor": replication_factor, "configs": configs });
+        anyhow::Ok((name, content))
+    });
+    Ok(Value::Object(exported.buffered(CONCURRENT_READS).try_collect().await?))
+}
+
+fn wanted_configs(file: &Declaration, topic: &Topic) -> Result<BTreeMap<String, Option<String>>> {
+    let wanted = |Entry { line, name, value }: &Entry<Option<String>>| {
+        let Some(setting) = topic_setting(name) else {
+            let hint = nearest(name, TOPIC.iter().map(|setting| setting.name));
+            let hint = hint.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default();
+            return Err(file.error(*line, format!("there is no topic config `{name}`{hint}")));
+        };
+        let parsed = value.as_ref().map(|text| setting.parse_humane(text)).transpose();
+        let parsed = parsed.map_err(|error| file.error(*line, error))?;
+        Ok((name.clone(), parsed.map(|value| value.to_string())))
+    };
+    topic.configs.iter().flat_map(|configs| configs.iter()).map(wanted).collect()
+}
+
+fn create(entry: &Entry<Topic>, wanted: BTreeMap<String, Option<String>>) -> Change {
+    let Topic { partitions, replication_factor, .. } = entry.value;
+    let mut change = Change::set(false, KIND, &entry.name, entry.line);
+    let configs: Configs =
+        wanted.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    change.details.extend(partitions.map(|count| format!("partitions: {count}")));
+    change.details.extend(replication_factor.map(|count| format!("replication_factor: {count}")));
+    change.details.extend(configs.iter().map(|(name, value)| format!("{name}: {value}")));
+    change.with(CreateTopic {
+        name: entry.name.clone(),
+        partitions: partitions.map(|count| count.get().into()),
+        replication_factor: replication_factor.map(|count| count.get().into()),
+        configs,
+    })
+}
+
+/// A link does not copy a topic that exists here. With a wildcard, the source may not have one of
+/// that name, so the plan only mentions it.
+fn check_links(
+    file: &Declaration,
+    links: &Selections<'_>,
+    entry: &Entry<Topic>,
+    mut creation: Change,
+) -> Result<Change> {
+    for (link, pattern) in links.of(&entry.name) {
+        let text = format!("link {link} cannot copy topic {} if it is created here", entry.name);
+        if pattern.as_name().is_some() {
+            return Err(file.error(entry.line, format!("{text}; remove it from one of the two")));
+        }
+        creation.details.push(text);
+    }
+    Ok(creation)
+}
+
+fn resize(entry: &Entry<Topic>, topic: &types::Topic) -> Result<Change, String> {
+    let (name, mut change) = (&entry.name, Change::set(true, KIND, &entry.name, entry.line));
+    let factors = entry.value.replication_factor.zip(topic.replication_factor);
+    if let Some((wanted, has)) = factors.filter(|(wanted, has)| usize::from(wanted.get()) != *has) {
+        return Err(format!(
+            "topic {name} has a replication factor of {has}, not {wanted}; change that with \
+             kafka-reassign-partitions.sh"
+        ));
+    }
+    let Some(total) = entry.value.partitions.map(std::num::NonZero::get) else { return Ok(change) };
+    if usize::from(total) < topic.partitions {
+        let has = topic.partitions;
+        return Err(format!(
+            "topic {name} has {has} partitions, and that number cannot be lowered"
+        ));
+    }
+    if usize::from(total) > topic.partitions {
+        change.note("partitions", Some(topic.partitions), total);
+        change.request(AddPartitions { name: name.clone(), total: total.into(), dry_run: false });
+    }
+    Ok(change)
+}
+
+/// With `kept`, the configs that neither it nor the file has are reset.
+fn configure(
+    change: &mut Change,
+    mut configs: BTreeMap<String, Option<String>>,
+    set: &Configs,
+    kept: Option<&BTreeSet<String>>,
+) {
+    for name in set.keys().filter(|name| kept.is_some_and(|kept| !kept.contains(*name))) {
+        configs.entry(name.clone()).or_default();
+    }
+    configs.retain(|name, value| value.as_ref() != set.get(name));
+    for (name, value) in &configs {
+        let old = set.get(name).map_or("default", String::as_str);
+        change.note(name, Some(old), value.as_deref().unwrap_or("default"));
+    }
+    if !configs.is_empty() {
+        change.request(AlterTopicConfigs { name: change.name.clone(), configs, dry_run: false });
+    }
+}
+
+async fn list(target: Target<'_>) -> Result<BTreeMap<String, types::Topic>> {
+    let topics = target.admin.all(ListTopics::default()).await.context("cannot list topics")?;
+    let own = topics.into_iter().filter(|topic| !topic.is_internal);
+    Ok(own.map(|topic| (topic.name.clone(), topic)).collect())
+}
+
+async fn set_configs(target: Target<'_>, topic: &str) -> Result<Configs> {
+    let request = ListTopicConfigs { name: topic.to_owned(), ..Default::default() };
+    let configs = target.admin.all(request).await;
+    let configs = configs.with_context(|| format!("cannot read the configs of topic {topic}"))?;
+    let set = configs.into_iter().filter(|config| config.is_set).map(|config| {
+        let value = plain_value(topic_setting(&config.name), &config.value.unwrap_or_default());
+        (config.name, value)
+    });
+    Ok(set.collect())
+}
+
+/// The topics that belong to a link.
+async fn linked(target: Target<'_>) -> Result<BTreeSet<String>> {
+    let topics = target.admin.all(ListLinkedTopics::default()).await;
+    let topics = topics.context("cannot list linked topics")?.into_iter();
+    Ok(topics.filter(|it| it.state != LinkedState::Open).map(|it| it.topic).collect())
+}
+
+/// The configs that a broker sets on new topics by itself, and that pruning therefore keeps.
+async fn set_at_creation(target: Target<'_>) -> Result<BTreeSet<String>> {
+    let policy = match target.tenant() {
+        Some(tenant) => {
+            target.admin.call(GetTenant { tenant: tenant.to_owned() }).await.map(|it| it.policy)
+        }
+        None => {
+            target.admin.call(GetPlan { name: Plan::CLUSTER.to_owned() }).await.map(|it| it.policy)
+        }
+    };
+    let policy = crate::plans::unless_missing(policy).context("cannot read the topic policy")?;
+    let rules = policy.iter().flat_map(BTreeMap::keys);
+    let defaults = rules.filter_map(|rule| rule.strip_suffix(".default"));
+    Ok(defaults.chain([REMOTE_STORAGE_ENABLE.name]).map(str::to_owned).collect())
+}

@@ -1,0 +1,640 @@
+//! The command line. The doc comments are the `--help` texts.
+
+use std::path::PathBuf;
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap_complete::Shell;
+use strandline_client::{ACKS_ALL, ACKS_LEADER};
+use strandline_protocol::compression::Codec;
+
+mod access;
+mod activity;
+mod apply;
+mod bench;
+mod cluster;
+mod consume;
+mod erasure;
+mod filter;
+mod kubernetes;
+mod link;
+mod operation;
+mod replay;
+mod restore;
+mod schema;
+mod table;
+mod tenant;
+mod tenant_restore;
+mod tier;
+mod usage;
+
+pub(super) use self::access::*;
+pub(super) use self::activity::{ClientCommand, Clients, Top};
+pub(super) use self::apply::{Apply, Export};
+pub(super) use self::bench::Bench;
+pub(super) use self::cluster::{
+    BrokerConfig, CanStop, Cluster, ClusterCommand, Configured, DepartureTarget,
+};
+pub(super) use self::consume::{Consume, Short};
+pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
+pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
+pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
+pub(super) use self::operation::{Operation, OperationCommand};
+pub(super) use self::replay::{Position, Replay};
+pub(super) use self::restore::Restore;
+pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
+pub(super) use self::table::{Engine, Table, TableCommand};
+pub(super) use self::tenant::{Plan, PlanCommand, Tenant, TenantCommand};
+pub(super) use self::tenant_restore::TenantRestore;
+pub(super) use self::tier::{Approval, Bucket, Tier, TierCommand, TierRecover, TierSetup};
+pub(super) use self::usage::{TenantUsage, UsageFormat, UsageRows};
+use super::timestamp::timestamp;
+
+/// An event-streaming broker that speaks the Kafka protocol.
+#[derive(Debug, Parser)]
+#[command(name = "strandline", version, about, propagate_version = true)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    pub(super) command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Start a broker for development, with data and object store in local directories
+    Dev(Dev),
+    /// Start a broker from a configuration file
+    Server(Server),
+    /// Show the current settings, or translate Kafka's server.properties
+    Config(Config),
+    /// Create, list, describe, alter, empty, delete and repair topics
+    Topic(Topic),
+    /// Send lines of standard input as records
+    Produce(Produce),
+    /// Print records
+    Consume(Consume),
+    /// List, register, check, compare and import the schemas of the built-in registry
+    Schema(Schema),
+    /// Replay part of a topic's history into another topic or a file, at any speed
+    Replay(Replay),
+    /// Measure the throughput and latency of this or any other Kafka-compatible cluster
+    ///
+    /// Creates a temporary topic, writes to it, reads every record back, and deletes the topic.
+    /// Exits with status 0 only if records were acknowledged and none of them is missing.
+    Bench(Bench),
+    /// List, describe, explain, reset and delete consumer groups
+    Group(Group),
+    /// List the connected clients with their software, user and rates
+    Client(Clients),
+    /// Show the busiest topics and the groups with the largest lag, updated continuously
+    Top(Top),
+    /// Create, list and delete users
+    User(User),
+    /// List, create and delete ACLs
+    Acl(Acl),
+    /// Manage quotas for users, clients and IP addresses
+    Quota(Quota),
+    /// Create, limit, bill, suspend and delete the tenants of a shared cluster
+    Tenant(Tenant),
+    /// Manage plans: the limits and the topic policy of tenants
+    Plan(Plan),
+    /// Make topics, schemas, users, ACLs, quotas, plans, tenants and links match a YAML file
+    ///
+    /// Prints a plan, changes only what differs, and deletes only with --prune. Exits with status 0
+    /// once the cluster matches the file.
+    Apply(Apply),
+    /// Print topics, schemas, users, ACLs, quotas, plans, tenants and links as a file for `apply`
+    Export(Export),
+    /// Create certificates for tests and small installations
+    Security(Security),
+    /// Replicate topics from another cluster with the same offsets, for migration or failover
+    Link(Link),
+    /// Copy topics and committed offsets from another cluster once, then make the topics writable
+    Import(Import),
+    /// Inspect the Iceberg tables of topics, and connect query engines to them
+    Table(Table),
+    /// Inspect and manage the object store
+    Tier(Tier),
+    /// List, watch and cancel long-running work, such as a move or a verification
+    Operation(Operation),
+    /// Show how far the erasure of deleted tenants and topics is
+    Erasure(Erasure),
+    /// Show the disk space, upload backlog and slow requests of a running broker
+    Status(Status),
+    /// Create a cluster; add, drain, replace and upgrade its brokers
+    Cluster(Cluster),
+    /// The steps that the Helm chart runs in its pods
+    #[command(hide = true)]
+    Kubernetes {
+        #[command(subcommand)]
+        command: KubernetesCommand,
+    },
+    /// Inspect the journal of a stopped broker, or a copy of it
+    Journal(Journal),
+    /// Print a shell completion script
+    Completion {
+        /// The shell to generate the script for
+        shell: Shell,
+    },
+    /// Save connection settings as named profiles, and select the default cluster
+    Profile {
+        #[command(flatten)]
+        output: Output,
+        #[command(subcommand)]
+        command: ProfileCommand,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum ProfileCommand {
+    /// Save the connection settings of a cluster as a profile
+    Set {
+        /// Profile name
+        name: String,
+        /// Bootstrap servers, HOST:PORT[,HOST:PORT]...
+        #[arg(long, short = 'b', alias = "bootstrap-server", value_name = "HOST:PORT")]
+        bootstrap: String,
+        /// Kafka client properties file with TLS and SASL settings
+        #[arg(long, value_name = "FILE")]
+        command_config: Option<PathBuf>,
+        /// Admin port of a broker
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+    /// Make a profile the default for commands that do not name a cluster
+    Use {
+        /// Profile name
+        name: String,
+    },
+    /// Clear the default profile, so that commands use the broker on this machine
+    Clear,
+    /// List profiles
+    #[command(visible_alias = "ls")]
+    List,
+    /// Delete a profile
+    Delete {
+        /// Profile name
+        name: String,
+    },
+}
+
+/// The default address of a broker, and that of its admin port.
+pub(super) const BOOTSTRAP: &str = "127.0.0.1:9092";
+pub(super) const ADMIN: &str = "127.0.0.1:9644";
+
+/// The address of a broker.
+#[derive(Debug, Clone, Args)]
+pub(super) struct Bootstrap {
+    /// Bootstrap servers, HOST:PORT[,HOST:PORT]... [default: those of --profile or
+    /// --command-config, $BOOTSTRAP_SERVERS, those of the current profile, or 127.0.0.1:9092]
+    #[arg(long, short = 'b', alias = "bootstrap-server", value_name = "HOST:PORT", global = true)]
+    pub(super) bootstrap: Option<String>,
+    #[command(flatten)]
+    pub(super) config: CommandConfig,
+}
+
+/// The connection settings of a command.
+#[derive(Debug, Clone, Default, Args)]
+pub(super) struct CommandConfig {
+    /// Use this profile, as saved by `strandline profile set`
+    #[arg(long, value_name = "NAME", global = true)]
+    pub(super) profile: Option<String>,
+    /// Kafka client properties file with TLS and SASL settings, such as security.protocol
+    #[arg(long, value_name = "FILE", global = true)]
+    pub(super) command_config: Option<PathBuf>,
+}
+
+/// Where the subcommands of a command find the admin port, and how they log in.
+#[derive(Debug, Args)]
+pub(super) struct AdminTarget {
+    /// Admin port of any broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT", global = true)]
+    pub(super) admin: Option<String>,
+    #[command(flatten)]
+    pub(super) config: CommandConfig,
+}
+
+/// The format of results.
+#[derive(Debug, Clone, Copy, Args)]
+pub(super) struct Output {
+    /// Output format of results; messages go to standard error
+    #[arg(long, short, value_enum, default_value_t = DataFormat::Text, global = true)]
+    pub(super) output: DataFormat,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Dev {
+    /// Address for clients; port 0 picks a free one [default: 127.0.0.1:9092]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(super) listen: Option<String>,
+    /// Address that clients are told to connect to [default: the address they connected to]
+    #[arg(long, value_name = "HOST[:PORT]")]
+    pub(super) advertise: Option<String>,
+    /// Data directory [default: strandline-data]
+    #[arg(long, value_name = "DIR")]
+    pub(super) data: Option<PathBuf>,
+    /// Before starting, delete Strandline's files in the data directory; asks for confirmation
+    #[arg(long)]
+    pub(super) reset: bool,
+    /// Skip the confirmation of --reset
+    #[arg(long, requires = "reset")]
+    pub(super) yes: bool,
+    /// Keep all data in a temporary directory that is deleted when the broker stops
+    #[arg(long, conflicts_with_all = ["data", "reset"])]
+    pub(super) ephemeral: bool,
+    /// Object store: a directory, or a URL with s3://, gs:// or az:// [default: DATA/tier]
+    #[arg(long, value_name = "DIR-or-URL")]
+    pub(super) tier: Option<String>,
+    /// Override a setting by its Kafka or Strandline name, e.g. num.partitions=4
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    pub(super) set: Vec<String>,
+    /// Write the ready line to this file as well
+    #[arg(long, value_name = "FILE")]
+    pub(super) ready_file: Option<PathBuf>,
+    /// Start a cluster of this many brokers, each in its own process. Their settings are saved in
+    /// the data directory
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99), conflicts_with_all = ["advertise", "node"])]
+    pub(super) nodes: Option<u32>,
+    /// Start only this broker of a cluster that was created with --nodes, for example after it was
+    /// killed
+    #[arg(long, value_name = "ID", conflicts_with_all = ["listen", "advertise", "tier", "set", "ephemeral", "reset"])]
+    pub(super) node: Option<u32>,
+    /// Stop when standard input is closed
+    #[arg(long, hide = true)]
+    pub(super) with_parent: bool,
+    /// Run a command with BOOTSTRAP_SERVERS set; when it exits, stop the broker and exit with the
+    /// same status
+    #[arg(long, num_args = 1.., trailing_var_arg = true, allow_hyphen_values = true, value_name = "CMD")]
+    pub(super) exec: Vec<String>,
+}
+
+#[derive(Debug, Default, Args)]
+pub(super) struct Server {
+    /// Configuration file in TOML
+    #[arg(long, value_name = "FILE")]
+    pub(super) config: Option<PathBuf>,
+    /// Data directory; same as --set data.dir=DIR
+    #[arg(long, value_name = "DIR")]
+    pub(super) data: Option<PathBuf>,
+    /// Override a setting by its Kafka or Strandline name, e.g. num.partitions=4
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    pub(super) set: Vec<String>,
+    /// Run as a read-only replica that serves consumers from another cluster's object store and
+    /// never writes to it
+    #[arg(long)]
+    pub(super) read_only: bool,
+    /// Object store for --read-only: a directory, or a URL with s3://, gs:// or az:// [default:
+    /// tier.url]
+    #[arg(long, value_name = "DIR-or-URL", requires = "read_only")]
+    pub(super) from: Option<String>,
+    /// Write the ready line to this file as well
+    #[arg(long, value_name = "FILE")]
+    pub(super) ready_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Config {
+    /// Configuration file in TOML whose settings to show
+    #[arg(long, value_name = "FILE")]
+    pub(super) config: Option<PathBuf>,
+    /// Translate Kafka's server.properties to TOML, and list the settings that have no equivalent
+    #[arg(long, value_name = "FILE", conflicts_with = "config")]
+    pub(super) from: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) output: Output,
+    /// Print docs/config.md
+    #[arg(long, hide = true)]
+    pub(super) docs: bool,
+    /// Print docs/metrics.md
+    #[arg(long, hide = true)]
+    pub(super) metrics_docs: bool,
+    /// Print docs/admin-api.md
+    #[arg(long, hide = true)]
+    pub(super) api_docs: bool,
+    /// Write a manual page for each command to this directory
+    #[arg(long, hide = true, value_name = "DIR")]
+    pub(super) man: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Topic {
+    #[command(flatten)]
+    pub(super) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(super) output: Output,
+    #[command(subcommand)]
+    pub(super) command: TopicCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum TopicCommand {
+    /// Create topics
+    Create {
+        /// Topic names
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// Number of partitions [default: num.partitions of the broker]
+        #[arg(long, short)]
+        partitions: Option<i32>,
+        /// Replicas of each partition [default: default.replication.factor of the broker]
+        #[arg(long, short, alias = "replicas")]
+        replication_factor: Option<i16>,
+        /// A topic config, e.g. retention.ms=1h
+        #[arg(long = "set", short = 'c', visible_alias = "config", value_name = "NAME=VALUE")]
+        set: Vec<String>,
+    },
+    /// List topics
+    #[command(visible_alias = "ls")]
+    List {
+        /// List only these topics; each is a name or a pattern such as 'logs-*'
+        names: Vec<String>,
+    },
+    /// Show partitions and configs of topics
+    Describe {
+        /// Topics; each is a name or a pattern such as 'logs-*'
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
+    /// Change configs of topics, or add partitions
+    Alter {
+        /// Topics; each is a name or a pattern such as 'logs-*'
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// New number of partitions
+        #[arg(long, short)]
+        partitions: Option<i32>,
+        /// Set a config, e.g. retention.ms=1h
+        #[arg(long = "set", short = 'c', visible_alias = "config", value_name = "NAME=VALUE")]
+        set: Vec<String>,
+        /// Reset a config to its default
+        #[arg(long = "unset", value_name = "NAME")]
+        unset: Vec<String>,
+        /// Only show what would be changed
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Delete all records of topics, and keep the topics, their configs and their offsets
+    Empty {
+        /// Topics; each is a name or a pattern such as 'logs-*'
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// Only show what would be deleted
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Delete topics with all their data
+    Delete {
+        /// Topics; each is a name or a pattern such as 'logs-*'
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// Only show what would be deleted
+        #[arg(long)]
+        dry_run: bool,
+        #[command(flatten)]
+        erase: Erase,
+    },
+    /// Create a topic with the records that another topic has now, or had at a given time
+    ///
+    /// Cloning is fast regardless of size, because data in the object store is shared instead of
+    /// copied. Either topic can then be changed or deleted without affecting the other.
+    Clone {
+        /// The topic to clone
+        source: String,
+        /// Name of the new topic
+        name: String,
+        /// Clone the state at this time: an age such as 2h, or a date [default: now]
+        #[arg(long, value_name = "TIME", value_parser = timestamp)]
+        at: Option<i64>,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+    /// Restore a deleted topic with its records and configs
+    ///
+    /// A topic can be restored for tier.trash.retention after it was deleted, one day by default.
+    Undelete {
+        /// Topic name
+        name: String,
+        /// If several topics with this name were deleted, restore the one that existed at this time
+        /// [default: the most recent one]
+        #[arg(long, value_name = "TIME", value_parser = timestamp)]
+        at: Option<i64>,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+    /// Find and discard the damaged offsets of a partition, so that consumers can continue after
+    /// them
+    ///
+    /// All other records are kept.
+    Repair {
+        /// Topic name
+        name: String,
+        /// Partition number
+        #[arg(long)]
+        partition: i32,
+        /// Apply the change; without this option it is only shown
+        #[arg(long)]
+        execute: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Produce {
+    #[command(flatten)]
+    pub(super) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(super) output: Output,
+    /// Topic to write to
+    pub(super) topic: String,
+    /// Partition to write to [default: by key, otherwise round robin]
+    #[arg(long, short)]
+    pub(super) partition: Option<i32>,
+    /// Separator between key and value in each line; \t is a tab [default: lines are values without
+    /// a key]
+    #[arg(long, value_name = "TEXT")]
+    pub(super) key_separator: Option<String>,
+    /// Input format: text, or JSON as printed by `consume --output json`
+    #[arg(long, value_enum, default_value_t = DataFormat::Text, conflicts_with = "key_separator")]
+    pub(super) input: DataFormat,
+    /// Read this file instead of standard input
+    #[arg(long, value_name = "FILE")]
+    pub(super) file: Option<PathBuf>,
+    /// Add this header to every record; may be repeated
+    #[arg(long = "header", value_name = "NAME=VALUE")]
+    pub(super) headers: Vec<String>,
+    /// Send lines with an empty value as tombstones (null values), which delete their key from a
+    /// compacted topic
+    #[arg(long)]
+    pub(super) tombstones: bool,
+    /// Compression codec
+    #[arg(long, default_value = "none", value_parser = codec(), alias = "compression-codec")]
+    pub(super) compression: Codec,
+    /// Required acknowledgements: from all in-sync replicas, or from the leader only
+    #[arg(long, value_enum, default_value_t = Acks::All)]
+    pub(super) acks: Acks,
+    /// Maximum number of records per second
+    #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) rate: Option<u32>,
+    #[command(flatten)]
+    pub(super) encoding: Encoding,
+}
+
+fn codec() -> impl TypedValueParser<Value = Codec> {
+    PossibleValuesParser::new(Codec::ALL.map(Codec::name))
+        .try_map(|name| Codec::from_name(&name).ok_or("unknown codec"))
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Acks {
+    #[value(alias = "-1")]
+    All,
+    #[value(name = "1", alias = "leader")]
+    Leader,
+}
+
+impl Acks {
+    /// The value in a Produce request.
+    pub(super) fn code(self) -> i16 {
+        match self {
+            Self::All => ACKS_ALL,
+            Self::Leader => ACKS_LEADER,
+        }
+    }
+}
+
+/// Human-readable or machine-readable format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum DataFormat {
+    Text,
+    /// All fields, machine-readable
+    Json,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Group {
+    #[command(flatten)]
+    pub(super) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(super) output: Output,
+    #[command(subcommand)]
+    pub(super) command: GroupCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum GroupCommand {
+    /// List groups
+    #[command(visible_alias = "ls")]
+    List,
+    /// Show members, committed offsets and lag of a group
+    Describe {
+        /// Group id
+        group: String,
+    },
+    /// Find out why a group is slow or stuck, and show its latest rebalances
+    Explain {
+        /// Group id
+        group: String,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
+    /// Set the committed offsets of a group without members
+    Reset {
+        /// Group id
+        group: String,
+        /// Topic whose offsets to set
+        #[arg(long)]
+        topic: String,
+        /// earliest, latest, an offset, or @ followed by a time: an age (@1h), a date, or Unix
+        /// time in milliseconds
+        #[arg(long)]
+        to: String,
+        /// Apply the change; without this option it is only shown
+        #[arg(long)]
+        execute: bool,
+    },
+    /// Delete groups without members, and their committed offsets
+    Delete {
+        /// Groups; each is an id or a pattern such as 'test-*'
+        #[arg(required = true)]
+        groups: Vec<String>,
+        /// Only show what would be deleted
+        #[arg(long)]
+        dry_run: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Security {
+    #[command(flatten)]
+    pub(super) output: Output,
+    #[command(subcommand)]
+    pub(super) command: SecurityCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum SecurityCommand {
+    /// Create a certificate authority (CA), and broker and client certificates signed by it
+    ///
+    /// If the directory already contains a CA, that CA signs the new certificates. Running brokers
+    /// use them immediately.
+    CreateCerts {
+        /// Directory for the files
+        #[arg(long, value_name = "DIR")]
+        out: PathBuf,
+        /// Host name or address by which clients reach a broker; may be repeated [default: this
+        /// machine only]
+        #[arg(long, value_name = "NAME")]
+        host: Vec<String>,
+        /// Name of a client that needs a certificate; may be repeated
+        #[arg(long, value_name = "NAME")]
+        client: Vec<String>,
+        /// Validity in days; a negative value creates expired certificates for testing clients
+        #[arg(long, default_value_t = 365, allow_hyphen_values = true, value_parser = clap::value_parser!(i64).range(-3650..=3650))]
+        days: i64,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Status {
+    /// Exit with status 1 if the health report has a finding
+    #[arg(long)]
+    pub(super) check: bool,
+    #[command(flatten)]
+    pub(super) output: Output,
+    #[command(flatten)]
+    pub(super) config: CommandConfig,
+    /// Admin port of the broker [default: 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(super) admin: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Journal {
+    #[command(flatten)]
+    pub(super) output: Output,
+    #[command(subcommand)]
+    pub(super) command: JournalCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum JournalCommand {
+    /// List the files with their state
+    #[command(visible_alias = "list")]
+    Ls {
+        /// Data directory of a stopped broker, or a copy of it
+        data: PathBuf,
+    },
+    /// Print the group commits and entries of one file
+    Dump {
+        /// Data directory
+        data: PathBuf,
+        /// File number
+        file: u64,
+    },
+    /// Verify every group commit, batch and footer; exits with status 0 if all are intact
+    Verify {
+        /// Data directory
+        data: PathBuf,
+    },
+}

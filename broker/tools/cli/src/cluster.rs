@@ -1,0 +1,120 @@
+//! `strandline cluster`.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, bail};
+use serde_json::json;
+use strandline_admin::pages::{ClusterStatus, Moves};
+use strandline_admin_api::types::{FinalizeLevel, GetLevel};
+use strandline_node::cluster::{certificates_dir, init};
+use strandline_settings::Settings;
+use strandline_settings::own_settings::CLUSTER_LISTENER;
+use strandline_transport::Authority;
+
+use super::admin::AdminPort;
+use super::arguments::{Cluster, ClusterCommand, Configured, DataFormat};
+use super::directory_owner::give_to_owner;
+use super::output::{note, report, result};
+use super::server::settings;
+use super::{add_scram, can_stop, client, cluster_config, cluster_drain, join, recover, restore};
+
+pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
+    match arguments.command {
+        ClusterCommand::Init { configured, add_scram, output } => {
+            initialize(&configured, &add_scram, output.output)
+        }
+        ClusterCommand::Certificate { node, out, output, configured } => {
+            certificate(node, &out, &settings(&configured)?)?;
+            result(output.output, &json!({ "broker": node, "directory": out.to_string_lossy() }))?;
+            Ok(ExitCode::SUCCESS)
+        }
+        ClusterCommand::Status { output, config, admin } => {
+            let admin = AdminPort::new(admin, &config)?;
+            client(async {
+                admin.show(&ClusterStatus::read(&admin).await, "/cluster", output.output).await
+            })
+        }
+        ClusterCommand::Moves { output, config, admin } => {
+            let admin = AdminPort::new(admin, &config)?;
+            client(async {
+                admin.show(&Moves::read(&admin).await, "/cluster/moves", output.output).await
+            })
+        }
+        ClusterCommand::Config(arguments) => client(cluster_config::run(arguments)),
+        ClusterCommand::CanStop(arguments) => client(can_stop::run(arguments)),
+        ClusterCommand::Add { node, bootstrap, output } => {
+            client(join::watch(node, bootstrap, output.output))
+        }
+        ClusterCommand::Drain { node, undo: true, target } => {
+            client(cluster_drain::undo(node, target))
+        }
+        ClusterCommand::Drain { node, undo: false, target } => {
+            client(cluster_drain::drain(node, target))
+        }
+        ClusterCommand::Remove { node, target } => client(cluster_drain::remove(node, target)),
+        ClusterCommand::Replace { node, unclean, target } => {
+            client(cluster_drain::replace(node, unclean, target))
+        }
+        ClusterCommand::Restore(arguments) => restore::run(arguments),
+        ClusterCommand::Recover { lost, yes, output, configured } => {
+            recover::run(&configured, &lost, yes, output.output)
+        }
+        ClusterCommand::Upgrade { finalize, output, config, admin } => {
+            client(upgrade(AdminPort::new(admin, &config)?, finalize, output.output))
+        }
+    }
+}
+
+fn initialize(configured: &Configured, users: &[String], format: DataFormat) -> Result<ExitCode> {
+    let settings = settings(configured)?;
+    let users = users.iter().map(|text| add_scram::parse(text)).collect::<Result<Vec<_>>>()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let names: Vec<String> = users.iter().map(|user| user.user.to_string()).collect();
+    let cluster_id = runtime.block_on(init(&settings, users))?;
+    give_to_owner(&settings.data_dir())?;
+    let made = json!({ "cluster_id": cluster_id.to_string(), "users": names });
+    report(format, &made, format!("cluster {cluster_id}"))?;
+    if !names.is_empty() {
+        note(format!("The password of {} is set.", names.join(", ")));
+    }
+    if settings.get(&CLUSTER_LISTENER).is_none() {
+        note("To let other brokers join, set cluster.listener before you start this one.");
+    }
+    note(format!(
+        "Issue a certificate for each new broker with: strandline cluster certificate NODE --out \
+         DIR. Like those in {}, these certificates are for brokers only.",
+        certificates_dir(&settings).display()
+    ));
+    Ok(ExitCode::SUCCESS)
+}
+
+fn certificate(node: u64, out: &Path, settings: &Settings) -> Result<()> {
+    let dir = certificates_dir(settings);
+    if out == dir {
+        bail!("{} contains this broker's own certificate; choose another directory", out.display());
+    }
+    let authority = Authority::open(&dir).context(
+        "cannot open the cluster's certificate authority; run this command on the broker where \
+         the cluster was created",
+    )?;
+    authority.issue(node, out)?;
+    note(format!(
+        "Copy {} to the new broker, point cluster.certificates to it, and set node.id = {node}. \
+         Keep these files secret.",
+        out.display()
+    ));
+    Ok(())
+}
+
+async fn upgrade(admin: AdminPort, finalize: bool, format: DataFormat) -> Result<()> {
+    let level = match finalize {
+        true => admin.call(FinalizeLevel {}).await?,
+        false if format == DataFormat::Text => {
+            let page = admin.call(GetLevel {}).await.map(|level| format!("{level}\n"));
+            return admin.show(&page, "/cluster/level", format).await;
+        }
+        false => admin.call(GetLevel {}).await?,
+    };
+    Ok(report(format, &json!(level), level.to_string())?)
+}

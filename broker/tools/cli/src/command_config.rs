@@ -1,0 +1,129 @@
+//! `--command-config`: a file with Kafka's client properties, for connections with TLS and SASL.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use strandline_client::{Client, ClientOptions, ClientProperties, Security};
+use strandline_settings::translate::parse_properties;
+
+use super::admin::AdminPort;
+use super::arguments::{BOOTSTRAP, Bootstrap, CommandConfig};
+use super::output::bootstrap_option;
+use super::profile::{self, Profile};
+
+const SERVERS: &str = "bootstrap.servers";
+
+impl CommandConfig {
+    /// TLS and SASL of a client.
+    pub(super) fn security(&self, profile: &Profile) -> Result<Security> {
+        Ok(self.read(profile)?.1)
+    }
+
+    /// The profile that supplies missing options. The default profile is ignored if `address`
+    /// already names a cluster.
+    pub(super) fn selected_profile(&self, address: Option<&str>) -> Result<Profile> {
+        if self.profile.is_none() && address.is_some() {
+            return Ok(Profile::default());
+        }
+        Ok(profile::selected(self.profile.as_deref())?.unwrap_or_default())
+    }
+
+    /// The properties in the file, and the TLS and SASL settings derived from them.
+    fn read(&self, profile: &Profile) -> Result<(ClientProperties, Security)> {
+        let Some(path) = self.command_config.as_ref().or(profile.command_config.as_ref()) else {
+            return Ok(Default::default());
+        };
+        let mut properties: ClientProperties = read_properties(path)?.into_iter().collect();
+        if self.command_config.is_none() {
+            // A profile is used in any directory. Older ones do not say where they were made.
+            let directories = [profile.directory.as_deref(), Some(Path::new(".")), path.parent()];
+            properties =
+                properties.with_files_in(&directories.into_iter().flatten().collect::<Vec<_>>());
+        }
+        let security = properties.security().with_context(|| path.display().to_string())?;
+        Ok((properties, security))
+    }
+
+    /// The options, after a space, for a suggested command.
+    fn suggested(&self) -> String {
+        let path = self.command_config.as_deref().map(Path::display);
+        let path = path.map(|path| format!(" --command-config {path}")).unwrap_or_default();
+        let profile = self.profile.as_deref();
+        profile.map(|name| format!(" --profile {name}")).unwrap_or_default() + &path
+    }
+}
+
+impl Bootstrap {
+    pub(super) async fn connect(&self) -> Result<Client> {
+        let (address, options) = self.resolve()?;
+        Ok(Client::connect(&address, options).await?)
+    }
+
+    /// The bootstrap servers, and the options for connections to the cluster.
+    pub(super) fn resolve(&self) -> Result<(String, ClientOptions)> {
+        let named = self.named()?;
+        let profile = self.config.selected_profile(named.as_deref())?;
+        let (properties, security) = self.config.read(&profile)?;
+        let of_profile = Some(&*profile.bootstrap).filter(|address| !address.is_empty());
+        let address = named.as_deref().or(of_profile).or_else(|| properties.get(SERVERS));
+        Ok((
+            address.unwrap_or(BOOTSTRAP).to_owned(),
+            ClientOptions { security, ..Default::default() },
+        ))
+    }
+
+    /// The brokers that are named outside a profile. Options take precedence over the environment.
+    pub(super) fn named(&self) -> Result<Option<String>> {
+        if self.bootstrap.is_some() || self.config.profile.is_some() {
+            return Ok(self.bootstrap.clone());
+        }
+        let file = self.config.command_config.as_deref().map(read_properties).transpose()?;
+        let of_file = file.and_then(|mut properties| properties.remove(SERVERS));
+        let all = of_file.into_iter().chain(std::env::var("BOOTSTRAP_SERVERS").ok());
+        Ok(all.map(|address| address.trim().to_owned()).find(|address| !address.is_empty()))
+    }
+
+    /// The admin port at `address`, or else that of the profile or the default. If the brokers are
+    /// named but the port is not, it must belong to their cluster.
+    pub(super) async fn admin(&self, address: Option<String>) -> Result<AdminPort> {
+        let named = if address.is_none() { self.named()? } else { None };
+        let admin = AdminPort::new(address, &self.config)?;
+        let Some(brokers) = named else { return Ok(admin) };
+        // Brokers of an older version do not tell, and a port that is down fails the command anyway.
+        let Ok(there) = strandline_registry::client::Client::new(&admin, None).cluster_id().await
+        else {
+            return Ok(admin);
+        };
+        let unknown = || format!("cannot identify the cluster of {brokers}; {NAME_THE_PORT}");
+        check_same_cluster(&there, &self.connect().await.with_context(unknown)?, &brokers).await?;
+        Ok(admin)
+    }
+
+    /// The options, after a space, with which a suggested command reaches the same brokers.
+    pub(super) fn suggested(&self) -> String {
+        self.bootstrap.as_deref().map(bootstrap_option).unwrap_or_default()
+            + &self.config.suggested()
+    }
+}
+
+/// The properties in a file by name; the last value of a name counts.
+pub(super) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>> {
+    let parsed = parse_properties(&crate::text_file::read(path)?).into_iter();
+    Ok(parsed.map(|(_, name, value)| (name, value)).collect())
+}
+
+const NAME_THE_PORT: &str = "name the admin port with --admin HOST:PORT";
+
+/// Checks that an admin port of the cluster `cluster_id` belongs to the `brokers` that `kafka` reaches.
+pub(super) async fn check_same_cluster(
+    cluster_id: &str,
+    kafka: &Client,
+    brokers: &str,
+) -> Result<()> {
+    ensure!(
+        kafka.metadata(Some(&[])).await?.cluster_id.as_deref() == Some(cluster_id),
+        "the admin port belongs to another cluster than {brokers}; {NAME_THE_PORT}"
+    );
+    Ok(())
+}

@@ -1,0 +1,325 @@
+//! `strandline cluster restore`: restores a cluster from its object store alone.
+
+use std::io::IsTerminal as _;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use object_store::ObjectStore;
+use serde_json::json;
+use strandline_admin_api::types;
+use strandline_backup::{
+    FormerSetting, Progress, Restore, Restored, RestoredTopic, Retention, point_date,
+};
+use strandline_log::JournalOptions;
+use strandline_node::cluster::{init_restored, joined_cluster, own_node};
+use strandline_protocol::clock::{Clock, SystemClock};
+use strandline_settings::Settings;
+use strandline_settings::broker_settings::NODE_ID;
+use strandline_settings::own_settings::{
+    CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, TIER_CREATE_BUCKET, TIER_URL,
+};
+use strandline_tiering::transfer::{Copied, open_existing, open_new};
+use strandline_tiering::{StoreLocation, cluster_of, last_seen_ms};
+
+use super::arguments::{DataFormat, Restore as Arguments};
+use super::directory_owner::give_to_owner;
+use super::operation::describe;
+use super::output::{confirm, note, table};
+use super::progress::ProgressLine;
+use super::server::settings;
+
+/// A running cluster refreshes its claim on the store once a minute.
+const ALIVE_AGE_MAX: Duration = Duration::from_secs(150);
+
+pub(super) fn run(arguments: Arguments) -> Result<ExitCode> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    runtime.block_on(restore(arguments))
+}
+
+async fn restore(arguments: Arguments) -> Result<ExitCode> {
+    let settings = settings(&arguments.configured)?;
+    let configured = settings.get(&TIER_URL);
+    let own =
+        arguments.from.clone().or_else(|| arguments.to.clone()).or_else(|| configured.clone());
+    let option = if arguments.copy_of.is_some() { "of the copy with --to" } else { "with --from" };
+    let own = own.with_context(|| {
+        format!(
+            "no object store given; specify the store {option}, or set tier.url in the --config \
+             file"
+        )
+    })?;
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
+    let original = arguments.copy_of.as_ref().unwrap_or(&own);
+    let opened = open(original, &clock).await?;
+    let data_dir = settings.data_dir();
+    note(match arguments.copy_of {
+        Some(_) => format!(
+            "The objects of {original} will be copied to {own}, and a second cluster will be \
+             created from them in {}.",
+            data_dir.display()
+        ),
+        None => format!(
+            "The cluster that wrote to {own} will be restored into {}. Any of its brokers that \
+             are still running will no longer write to the store.",
+            data_dir.display()
+        ),
+    });
+    if arguments.copy_of.is_none() {
+        warn_if_alive(opened.as_ref(), clock.unix_millis()).await;
+    }
+    if !arguments.yes && !confirm("Restore it?") {
+        note("nothing was changed; add --yes to skip the confirmation");
+        return Ok(ExitCode::FAILURE);
+    }
+    check_join(&settings, opened.as_ref(), arguments.copy_of.is_some()).await?;
+    let mut restore =
+        Restore { at_ms: arguments.at, ..new(&settings, Arc::clone(&opened), &clock) };
+    if arguments.copy_of.is_some() {
+        let (location, create) =
+            (own.parse().map_err(explained)?, settings.get(&TIER_CREATE_BUCKET));
+        restore.store = open_new(&location, create, clock).await.map_err(explained)?;
+        copy(&restore, opened).await?;
+        let at = arguments.at.map(|at| format!(" --at {at}")).unwrap_or_default();
+        note(format!(
+            "The objects are copied. Once the new cluster is running, `strandline tier verify` \
+             shows whether any were missing in the original. If the next step is interrupted, \
+             resume with --from {own}{at}"
+        ));
+    }
+    let code = finish(restore, settings, arguments.output.output).await?;
+    if configured.as_deref() != Some(own.as_str()) {
+        note(format!("Start the broker with tier.url={own}: most records are in that store."));
+    }
+    Ok(code)
+}
+
+async fn warn_if_alive(store: &dyn ObjectStore, now_ms: i64) {
+    // If there is no such record, the restore says so.
+    let Ok(Some(seen_ms)) = last_seen_ms(store).await else { return };
+    let age = Duration::from_millis(u64::try_from(now_ms - seen_ms).unwrap_or(0));
+    if age < ALIVE_AGE_MAX {
+        note(format!(
+            "That cluster was running {} s ago, and may still be. For a rehearsal, use --copy-of \
+             instead. If you restore over a running cluster by mistake, see \"A restore has taken \
+             over the bucket\" in docs/operations/runbook.md.",
+            age.as_secs()
+        ));
+    }
+}
+
+/// A restore of the newest state in `store`.
+pub(super) fn new(
+    settings: &Settings,
+    store: Arc<dyn ObjectStore>,
+    clock: &Arc<dyn Clock>,
+) -> Restore {
+    Restore {
+        store,
+        at_ms: None,
+        data_dir: settings.data_dir(),
+        broker_id: broker_id(settings),
+        journal: journal(settings),
+        retention: Retention::of(settings),
+        clock: Arc::clone(clock),
+    }
+}
+
+/// Runs a restore, prepares the broker for others to join, and reports the result.
+pub(super) async fn finish(
+    restore: Restore,
+    mut settings: Settings,
+    output: DataFormat,
+) -> Result<ExitCode> {
+    let is_former = restore.at_ms.is_some();
+    settings.assign(&NODE_ID, &restore.broker_id.to_string(), "the restore");
+    let restored = Box::pin(restore.run(show)).await?;
+    let has_peers = settings.get(&CLUSTER_LISTENER).is_some();
+    if has_peers {
+        // Others need certificates to join.
+        Box::pin(init_restored(&settings)).await?;
+    }
+    give_to_owner(&settings.data_dir())?;
+    report(output, &restored, is_former)?;
+    let factor = restored.topics.values().map(|topic| topic.replication_factor).max().unwrap_or(1);
+    if factor > 1 {
+        note(match has_peers {
+            true => format!(
+                "Topics get their replicas back as brokers join; they need {factor} brokers. A \
+                 partition rejects acks=all while it has fewer replicas than min.insync.replicas."
+            ),
+            false => format!(
+                "Topics had up to {factor} replicas, and now have one. To get them back, set \
+                 cluster.listener, run `strandline cluster init`, and add brokers."
+            ),
+        });
+    }
+    if !restored.uncertain.is_empty() {
+        note(format!(
+            "The restore may be incomplete: {} had no working leader at the restore point. Their \
+             newest records may be missing, including parts of transactions that other partitions \
+             show as committed. The broker can start with what was restored. For whole \
+             transactions, use --at with an earlier time and another data directory.",
+            restored.uncertain.join(", ")
+        ));
+    }
+    if restored.is_complete() {
+        return Ok(if restored.uncertain.is_empty() {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        });
+    }
+    note(
+        "The restore is incomplete, because objects are missing or damaged. If the bucket has \
+         versioning, first run `strandline tier recover`, and restore again into an empty data \
+         directory. Otherwise the broker can start with what was restored. To try an earlier point \
+         instead, use --at and another data directory.",
+    );
+    Ok(ExitCode::FAILURE)
+}
+
+/// A restore takes over the prefix in `cluster.join`, so that must not be in use by a cluster that
+/// keeps running.
+pub(super) async fn check_join(
+    settings: &Settings,
+    store: &dyn ObjectStore,
+    is_copy: bool,
+) -> Result<()> {
+    let Some(joined) = Box::pin(joined_cluster(settings)).await? else {
+        return Ok(());
+    };
+    // If the store has no cluster, the restore says so.
+    let is_same = cluster_of(store).await.ok().is_none_or(|restored| restored == joined);
+    ensure!(
+        is_same && !is_copy,
+        "the brokers of cluster {joined} use the prefix in cluster.join: choose another prefix"
+    );
+    Ok(())
+}
+
+pub(super) async fn open(url: &str, clock: &Arc<dyn Clock>) -> Result<Arc<dyn ObjectStore>> {
+    let location: StoreLocation = url.parse().map_err(explained)?;
+    if let StoreLocation::Directory(dir) = &location {
+        ensure!(dir.is_dir(), "there is no directory {}", dir.display());
+    }
+    open_existing(&location, Arc::clone(clock)).await.map_err(explained)
+}
+
+async fn copy(restore: &Restore, original: Arc<dyn ObjectStore>) -> Result<()> {
+    let (copied, mut progress) = (Copied::default(), ProgressLine::default());
+    let mut copying = Box::pin(restore.copy_from(original, &copied));
+    loop {
+        let done = tokio::time::timeout(Duration::from_secs(1), &mut copying).await;
+        let [objects, bytes] = [&copied.objects, &copied.bytes].map(|n| n.load(Ordering::Relaxed));
+        progress.show(&describe(&types::Progress::objects(objects, bytes)));
+        if let Ok(done) = done {
+            return Ok(done?);
+        }
+    }
+}
+
+pub(super) fn explained(error: strandline_tiering::TierError) -> anyhow::Error {
+    anyhow::Error::msg(error.explain())
+}
+
+fn broker_id(settings: &Settings) -> i32 {
+    let certified = own_node(settings).and_then(|node| i32::try_from(node).ok());
+    certified.unwrap_or_else(|| settings.get(&NODE_ID))
+}
+
+fn journal(settings: &Settings) -> JournalOptions {
+    let file_size = settings.get(&JOURNAL_FILE_SIZE).and_then(|size| u64::try_from(size).ok());
+    JournalOptions {
+        direct_io: settings.get(&JOURNAL_DIRECT_IO),
+        file_size_bytes: file_size.unwrap_or(0),
+        ..JournalOptions::new(settings.data_dir().join("journal"))
+    }
+}
+
+/// Updates a progress line on the terminal.
+fn show(progress: Progress) {
+    let Progress { done, all } = progress;
+    if std::io::stderr().is_terminal() && all > 0 {
+        eprint!("\r{done} of {all} partitions{}", if done == all { "\n" } else { "" });
+    }
+}
+
+fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()> {
+    for damaged in &restored.damaged {
+        note(format!("Left out: {damaged}"));
+    }
+    let rows: Vec<_> = restored
+        .topics
+        .iter()
+        .map(|((tenant, name), topic)| {
+            let name = if tenant.is_empty() { name.clone() } else { format!("{tenant}/{name}") };
+            let RestoredTopic { partitions, offsets, missing, uncertain, .. } = topic;
+            vec![json!(name), json!(partitions), json!(offsets), json!(missing), json!(uncertain)]
+        })
+        .collect();
+    table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING", "UNCERTAIN"], &rows)?;
+    for ((tenant, name), _) in restored.topics.iter().filter(|(_, t)| !t.is_tiered && t.missing > 0)
+    {
+        let slash = if tenant.is_empty() { "" } else { "/" };
+        note(format!("Left out: records of {tenant}{slash}{name}, which is not tiered"));
+    }
+    for erased in &restored.erased {
+        note(format!("Left out: {erased}, which was erased"));
+    }
+    for (topic, partitions) in &restored.left_out {
+        note(format!(
+            "Left out: {partitions} partitions of topic {topic}, which are newer than the restore point"
+        ));
+    }
+    if restored.revoked_commits > 0 {
+        note(format!(
+            "Left out: {} transactions that were committed after the restore point. They are \
+             aborted, because some of their records may not have been uploaded.",
+            restored.revoked_commits
+        ));
+    }
+    let Some(created_ms) = restored.created_ms else {
+        note(
+            "The store has no restore points, so only the records in its segments were restored, \
+             including those deleted within the last tier.trash.retention. The following are \
+             missing: newer records, partitions and topics without a segment, topic names and \
+             settings, group offsets, users, ACLs and quotas. Use `strandline topic clone` to \
+             give a topic its name.",
+        );
+        return Ok(());
+    };
+    report_retention(restored.former_retention.as_deref());
+    note(format!(
+        "Cluster {} was restored to its state at {}{}.",
+        restored.cluster_id,
+        point_date(created_ms),
+        if is_former { "" } else { ", plus the records that were stored since" }
+    ));
+    Ok(())
+}
+
+fn report_retention(former: Option<&[FormerSetting]>) {
+    let Some(former) = former else {
+        return note(
+            "An older version made this restore point, without the brokers' retention settings. \
+             Start the broker with the former log.retention.* and log.cleanup.policy, or it may \
+             delete records that the former cluster kept.",
+        );
+    };
+    for FormerSetting { name, value, is_restored } in former {
+        note(match is_restored {
+            true => format!(
+                "The former cluster's {name}={value} is now set for all brokers, because this \
+                 broker's value would delete more. To use the brokers' own value, run `strandline \
+                 cluster config --unset {name}`."
+            ),
+            false => format!(
+                "The former cluster had {name}={value}, and this broker has less. To keep as much, \
+                 add it to the configuration before you start the broker."
+            ),
+        });
+    }
+}

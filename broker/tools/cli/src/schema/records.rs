@@ -1,0 +1,155 @@
+//! `consume --decode` and `produce --schema`.
+
+use std::borrow::Cow;
+
+use anyhow::{Context as _, Result, ensure};
+use strandline_admin::configs::topic_value;
+use strandline_protocol::record_batch::RecordView;
+use strandline_registry::client::{Client, Encoder, RemoteDecoder};
+use strandline_schema::Part;
+use strandline_settings::SchemaValidation;
+use strandline_settings::topic_settings::CONFLUENT_SCHEMA_CONTEXT;
+
+use crate::admin::AdminPort;
+use crate::arguments::{ADMIN, Bootstrap, Consume, Encoding};
+use crate::command_config::check_same_cluster;
+use crate::lines::LineRecord;
+use crate::output::note;
+
+/// The values that do not decode and are named one by one.
+const NAMED_FAILURES_MAX: u64 = 10;
+
+#[derive(Debug)]
+pub(crate) struct Decoding {
+    decoder: RemoteDecoder,
+    /// The values with a schema id that do not decode.
+    failures: u64,
+}
+
+/// For keys and for values.
+#[derive(Debug, Default)]
+pub(crate) struct Encoders([Option<Encoder>; 2]);
+
+impl Decoding {
+    pub(crate) async fn open(
+        kafka: &strandline_client::Client,
+        arguments: &Consume,
+    ) -> Result<Self> {
+        let registry = connect(kafka, arguments.admin.clone(), &arguments.bootstrap).await?;
+        Ok(Self { decoder: decoder(kafka, &registry, &arguments.topic).await?, failures: 0 })
+    }
+
+    /// The key and the value as JSON, each if it has a schema.
+    pub(crate) async fn decode(
+        &mut self,
+        partition: i32,
+        record: &RecordView<'_>,
+    ) -> Result<[Option<String>; 2]> {
+        // A binary key, such as a number, often only looks like a schema id.
+        let key = self.decoder.decode(record, Part::Key).await?.and_then(Result::ok);
+        let value = self.decoder.decode(record, Part::Value).await?;
+        if let Some(Err(error)) = &value {
+            self.failures += 1;
+            if self.failures <= NAMED_FAILURES_MAX {
+                note(format!(
+                    "cannot decode offset {} of partition {partition}: {error}",
+                    record.offset
+                ));
+            }
+        }
+        Ok([key, value.and_then(Result::ok)])
+    }
+
+    pub(crate) fn finish(&self) -> Result<()> {
+        ensure!(
+            self.failures == 0,
+            "values that did not decode and were left as they are: {}",
+            self.failures
+        );
+        Ok(())
+    }
+}
+
+impl Encoders {
+    pub(crate) async fn open(
+        kafka: &strandline_client::Client,
+        (bootstrap, topic): (&Bootstrap, &str),
+        arguments: &Encoding,
+    ) -> Result<Self> {
+        let mut encoders = Self::default();
+        if arguments.schema.is_some() || arguments.key_schema.is_some() {
+            let registry = connect(kafka, arguments.admin.clone(), bootstrap).await?;
+            let topic = decoder(kafka, &registry, topic).await?;
+            if let Some(subject) = &arguments.key_schema {
+                encoders.0[0] = Some(topic.encoder(Part::Key, (subject, "latest"), None).await?);
+            }
+            if let Some(subject) = &arguments.schema {
+                let version = arguments
+                    .schema_version
+                    .map_or_else(|| "latest".to_owned(), |of| of.to_string());
+                encoders.0[1] = Some(
+                    topic
+                        .encoder(Part::Value, (subject, &version), arguments.message.as_deref())
+                        .await?,
+                );
+            }
+        }
+        Ok(encoders)
+    }
+
+    /// Replaces the JSON in a record with its encoding.
+    pub(crate) fn encode(&self, record: &mut LineRecord<'_>) -> Result<()> {
+        let parts = [(Part::Key, &mut record.key), (Part::Value, &mut record.value)];
+        for (encoder, (part, bytes)) in self.0.iter().zip(parts) {
+            if let Some((encoder, bytes)) = encoder.as_ref().zip(bytes.as_mut()) {
+                let encoded =
+                    encoder.encode(bytes).with_context(|| format!("invalid {}", part.name()))?;
+                *bytes = Cow::Owned(encoded);
+                // Deserializers would prefer an id that the record had before it was decoded.
+                record.headers.retain(|(name, _)| **name != *part.header());
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn decoder(
+    kafka: &strandline_client::Client,
+    registry: &Client,
+    topic: &str,
+) -> Result<RemoteDecoder> {
+    let context = topic_value(kafka, topic, CONFLUENT_SCHEMA_CONTEXT.name).await?;
+    Ok(registry.decoder(topic, context.as_deref().map_or("", SchemaValidation::context_named)))
+}
+
+/// Checks that the schema ids in the records of one topic mean the same in another.
+pub(crate) async fn check_same_context(
+    kafka: &strandline_client::Client,
+    from: &str,
+    to: &str,
+) -> Result<()> {
+    let config = CONFLUENT_SCHEMA_CONTEXT.name;
+    let wanted = topic_value(kafka, from, config).await?.unwrap_or_else(|| "default".to_owned());
+    let found = topic_value(kafka, to, config).await?.unwrap_or_default();
+    ensure!(
+        SchemaValidation::subject_prefix(&wanted) == SchemaValidation::subject_prefix(&found),
+        "`{from}` and `{to}` have their schemas in different contexts, so the records would decode \
+         wrongly; first run: strandline topic alter {to} --set {config}={wanted}"
+    );
+    Ok(())
+}
+
+/// The registry of the cluster that `kafka` is connected to. Another cluster has other schemas under
+/// the same ids.
+async fn connect(
+    kafka: &strandline_client::Client,
+    admin: Option<String>,
+    bootstrap: &Bootstrap,
+) -> Result<Client> {
+    // Brokers that are named outside a profile do not get the login of the default profile.
+    let is_named = bootstrap.config.profile.is_none() && bootstrap.named()?.is_some();
+    let admin = admin.or_else(|| is_named.then(|| ADMIN.to_owned()));
+    let registry = Client::new(&*AdminPort::new(admin, &bootstrap.config)?, None);
+    check_same_cluster(&registry.cluster_id().await?, kafka, "the brokers").await?;
+    Ok(registry)
+}

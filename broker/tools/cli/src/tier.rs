@@ -1,0 +1,231 @@
+//! `strandline tier`: shows the contents of the object store, as offset ranges or object by object
+//! from the manifests.
+
+use anyhow::{Context as _, Result, bail};
+use serde_json::json;
+use strandline_admin::pages::RestorePoints;
+use strandline_admin::topics::offsets;
+use strandline_admin_api::types::{
+    AdoptStore, CancelTierMove, CreateRestorePoint, ListObjects, MoveTier, Operation, VerifyTier,
+};
+use strandline_admin_api::{Limit, Paged as _};
+use strandline_client::Client;
+
+use super::admin::AdminPort;
+use super::answer::check_partition;
+use super::arguments::{DataFormat, Tier, TierCommand};
+use super::operation::{Interrupt, follow};
+use super::output::{changed, line, note, report, table};
+use super::{home, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover, tier_setup};
+
+const OBJECT_COLUMNS: [&str; 7] = ["TOPIC", "PARTITION", "USE", "START", "END", "BYTES", "KEY"];
+
+pub(super) async fn run(arguments: Tier) -> Result<()> {
+    let (bootstrap, format) = (&arguments.bootstrap, arguments.output.output);
+    match arguments.command {
+        TierCommand::Ls { topic } => ls(&bootstrap.connect().await?, format, topic).await,
+        TierCommand::Objects { topic, admin } => {
+            let request = ListObjects { topic, ..Default::default() };
+            let count = objects(&bootstrap.admin(admin).await?, request, format).await?;
+            note(format!("{count} objects"));
+            Ok(())
+        }
+        TierCommand::Verify { topic, admin } => {
+            let admin = bootstrap.admin(admin).await?;
+            let started = admin.call(VerifyTier { topic }).await?;
+            verified(&follow(&admin, started, Interrupt::Cancels).await?, format)
+        }
+        TierCommand::Cat { object, verbose } => tier_cat::run(&object, format, verbose).await,
+        TierCommand::Cost { retention, admin } => {
+            tier_cost::run(&bootstrap.admin(admin).await?, format, retention).await
+        }
+        TierCommand::Setup(setup) => Box::pin(tier_setup::run(setup, format)).await,
+        TierCommand::Check(bucket) => Box::pin(tier_bucket::check(&bucket, format)).await,
+        TierCommand::Recover(recover) => Box::pin(tier_recover::run(recover, format)).await,
+        TierCommand::Adopt { execute, admin } => {
+            adopt(&bootstrap.admin(admin).await?, execute, format).await
+        }
+        TierCommand::Move { url, cancel: _, admin } => {
+            move_store(&bootstrap.admin(admin).await?, url, format).await
+        }
+        TierCommand::Snapshot { admin } => snapshot(&bootstrap.admin(admin).await?, format).await,
+        TierCommand::Drill { at, light, admin } => {
+            tier_drill::run(&bootstrap.admin(admin).await?, at, light, format).await
+        }
+        TierCommand::Snapshots { admin } => {
+            let admin = bootstrap.admin(admin).await?;
+            admin.show(&RestorePoints::read(&admin).await, "/tier/restore-points", format).await
+        }
+        TierCommand::Home { topic } => home::run(&bootstrap.connect().await?, &topic, format).await,
+        TierCommand::Show { topic, partition } => {
+            show(&bootstrap.connect().await?, &topic, partition, format).await
+        }
+    }
+}
+
+/// Creates a restore point, and names the topics whose records it does not have.
+async fn snapshot(admin: &AdminPort, format: DataFormat) -> Result<()> {
+    let point = admin.call(CreateRestorePoint {}).await?;
+    if format == DataFormat::Json {
+        return Ok(super::output::json(&json!(point))?);
+    }
+    Ok(line(match point.not_tiered.is_empty() {
+        true => "created a restore point; the cluster can be restored to its current state".into(),
+        false => format!(
+            "created a restore point, without the records of these topics, which are not tiered \
+             (remote.storage.enable): {}",
+            point.not_tiered.join(", ")
+        ),
+    })?)
+}
+
+/// Prints the result of a verification, and fails unless all objects are intact.
+pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
+    ended.check().context("the verification is incomplete")?;
+    let (objects, found) = (ended.done(), ended.verification.clone().unwrap_or_default());
+    if found.damaged == 0 {
+        // As below, the result is the list of damaged objects.
+        return Ok(report(format, &json!([]), format!("{objects} objects are intact"))?);
+    }
+    let rows = found.damage.iter().map(|of| {
+        vec![json!(of.topic), json!(of.partition), json!(of.start), json!(of.end), json!(of.reason)]
+    });
+    table(format, &["TOPIC", "PARTITION", "START", "END", "DAMAGE"], &rows.collect::<Vec<_>>())?;
+    bail!(
+        "{} of {objects} objects are damaged. The broker uploads them again if it leads the \
+         partition and still has the records; otherwise try `strandline tier recover`, or \
+         discard them with `strandline topic repair`. Archived objects only need to be restored",
+        found.damaged
+    );
+}
+
+/// Moves the objects to `url`, or cancels a move without one.
+async fn move_store(admin: &AdminPort, url: Option<String>, format: DataFormat) -> Result<()> {
+    let Some(url) = url else {
+        let outcome = admin.call(CancelTierMove {}).await?;
+        return Ok(report(format, &json!(outcome), &outcome.message)?);
+    };
+    url.parse::<strandline_tiering::StoreLocation>()?;
+    let started = admin.call(MoveTier { url: url.clone() }).await?;
+    note(format!("Copying to {url}. Clients are not interrupted."));
+    let ended = follow(admin, started, Interrupt::Leaves).await?;
+    if let Some(problem) = &ended.error {
+        bail!("{problem}. Run the command again to resume the move, or cancel it with --cancel");
+    }
+    ended.check()?;
+    let text = format!(
+        "{} objects were copied, and the cluster uses {url}. Set tier.url to it on all brokers; \
+         then the old objects can be deleted",
+        ended.done()
+    );
+    Ok(report(format, &json!({ "url": url, "objects": ended.done() }), text)?)
+}
+
+/// Lists the objects that are missing from the store, and adopts the store if `execute` is set.
+async fn adopt(admin: &AdminPort, execute: bool, format: DataFormat) -> Result<()> {
+    let request = ListObjects { missing: true, ..Default::default() };
+    let missing = objects(admin, request, format).await?;
+    changed(
+        format,
+        format!(
+            "{missing} objects are missing in the store. Records that are still on a local disk will \
+         be uploaded again; the others can no longer be read, and `strandline topic repair` \
+         discards them"
+        ),
+    )?;
+    if !execute {
+        note(
+            "If the brokers were started from older disks, this gives up the newer records and \
+             topics in the store. `strandline cluster restore` keeps them.",
+        );
+        return Ok(changed(format, "nothing was changed; add --execute to apply the change")?);
+    }
+    admin.call(AdoptStore {}).await?;
+    Ok(changed(format, "the store belongs to this cluster now; tiering continues")?)
+}
+
+/// Prints objects page by page, or all together as JSON, and returns their number.
+async fn objects(admin: &AdminPort, request: ListObjects, format: DataFormat) -> Result<usize> {
+    let (mut after, mut count, mut rows) = (None, 0, Vec::new());
+    loop {
+        let is_first = after.is_none();
+        let page = admin.call(request.clone().at(after, Limit::MAX)).await;
+        let page = page.context("the list is not complete")?;
+        if is_first && format == DataFormat::Text {
+            line(OBJECT_COLUMNS.join(" "))?;
+        }
+        count += page.items.len();
+        for of in page.items {
+            match format {
+                DataFormat::Text => line(of.to_string())?,
+                DataFormat::Json => rows.push(vec![
+                    json!(of.topic),
+                    json!(of.partition),
+                    json!(of.used_as),
+                    json!(of.start),
+                    json!(of.end),
+                    json!(of.bytes),
+                    json!(of.key),
+                ]),
+            }
+        }
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    if format == DataFormat::Json {
+        table(format, &OBJECT_COLUMNS, &rows)?;
+    }
+    Ok(count)
+}
+
+async fn ls(client: &Client, format: DataFormat, topic: Option<String>) -> Result<()> {
+    let mut topics = match topic {
+        Some(topic) => vec![topic],
+        None => {
+            let answer = client.metadata(None).await?;
+            answer.topics.iter().filter_map(|of| Some(of.name.as_deref()?.to_owned())).collect()
+        }
+    };
+    topics.sort();
+    let mut rows = Vec::new();
+    // Partitions come by number.
+    for topic in topics {
+        for partition in client.partitions(&topic).await? {
+            let offsets = offsets(client, &topic, partition).await?;
+            let remote = offsets.tiered_end.map_or(0, |tiered| (tiered - offsets.start).max(0));
+            rows.push(vec![
+                json!(topic),
+                json!(partition),
+                json!(offsets.start),
+                json!(offsets.tiered_end),
+                json!(offsets.local_start),
+                json!(offsets.end),
+                json!(remote),
+            ]);
+        }
+    }
+    Ok(table(
+        format,
+        &["TOPIC", "PARTITION", "START", "TIERED-TO", "LOCAL-FROM", "END", "REMOTE-OFFSETS"],
+        &rows,
+    )?)
+}
+
+async fn show(client: &Client, topic: &str, partition: i32, format: DataFormat) -> Result<()> {
+    check_partition(topic, &client.partitions(topic).await?, partition)?;
+    let offsets = offsets(client, topic, partition).await?;
+    if format == DataFormat::Json {
+        return Ok(super::output::json(&json!(offsets))?);
+    }
+    line(format!("{topic}-{partition}"))?;
+    line(format!("  log        [{}, {})", offsets.start, offsets.end))?;
+    match offsets.tiered_end {
+        None => line("  remote     nothing")?,
+        Some(tiered) => line(format!("  remote     [{}, {tiered})", offsets.start.min(tiered)))?,
+    }
+    line(format!("  local      [{}, {})", offsets.local_start, offsets.end))?;
+    let only_local = offsets.end - offsets.tiered_end.unwrap_or(offsets.start);
+    Ok(line(format!("  not in the object store yet: {} offsets", only_local.max(0)))?)
+}

@@ -1,0 +1,34 @@
+//! Admin operations that the admin API, the CLI and the console share, implemented as requests of a
+//! [`Client`](strandline_client::Client).
+//!
+//! Nothing here prints or renders. Errors are human-readable; [`answer::error_code`] extracts the
+//! Kafka error code from them.
+
+#![allow(missing_docs, reason = "the library of one binary, not of others")]
+
+pub mod acls;
+pub mod answer;
+pub mod availability;
+pub mod condition;
+pub mod configs;
+pub mod csv;
+pub mod departure;
+pub mod encoding;
+pub mod ends;
+pub mod groups;
+pub mod json_record;
+pub mod lag;
+pub mod offsets;
+mod orphans;
+pub mod pages;
+pub mod partitioner;
+pub mod plans;
+pub mod quotas;
+pub mod reading;
+pub mod record_filter;
+pub mod repair;
+pub mod tier_cost;
+pub mod timestamp;
+pub mod topics;
+pub mod units;
+pub mod users;

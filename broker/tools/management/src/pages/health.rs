@@ -1,0 +1,45 @@
+//! The health report as text.
+
+use std::fmt;
+
+use strandline_admin_api::types::{Health, HealthFinding};
+
+use crate::units::duration;
+
+/// Findings of one kind that are shown.
+const SHOWN_MAX: usize = 5;
+
+pub(super) fn write(f: &mut fmt::Formatter<'_>, health: &Health) -> fmt::Result {
+    match health.findings.len() {
+        0 => write!(f, "health      ok")?,
+        1 => write!(f, "health      1 finding")?,
+        count => write!(f, "health      {count} findings")?,
+    }
+    if let Some(age) = health.restore_point_age_seconds {
+        write!(f, "; the last complete restore point is {} old", duration(age as f64))?;
+    }
+    writeln!(f)?;
+    for same_kind in health.findings.chunk_by(|one, other| one.kind == other.kind) {
+        for finding in same_kind.iter().take(SHOWN_MAX) {
+            writeln!(f, "{}", finding_lines(finding, health.time_ms))?;
+        }
+        if let more @ 1.. = same_kind.len().saturating_sub(SHOWN_MAX) {
+            writeln!(f, "            and {more} more of this kind; see --output json")?;
+        }
+    }
+    Ok(())
+}
+
+/// What is wrong and what to do; then where, since when, and what it affects.
+#[must_use]
+pub fn finding_lines(finding: &HealthFinding, now_ms: i64) -> String {
+    let brokers: Vec<String> = finding.brokers.iter().map(ToString::to_string).collect();
+    let place = match &brokers[..] {
+        [] => String::new(),
+        [one] => format!(", on broker {one}"),
+        many => format!(", on brokers {}", many.join(", ")),
+    };
+    let age = duration((now_ms - finding.since_ms).max(0) as f64 / 1e3);
+    let (severity, affects) = (finding.severity.word(), &finding.affects);
+    format!("  {severity:<9} {finding}\n            For {age}{place}. {affects}")
+}

@@ -1,0 +1,12 @@
+//! Pages that the command line prints, and that the routes which predate `/v1` return. Each is made
+//! of requests to `/v1`, and is text through `Display` and JSON through `Serialize`.
+
+mod cluster;
+mod health;
+mod restore_points;
+mod status;
+
+pub use cluster::{ClusterStatus, Moves};
+pub use health::finding_lines;
+pub use restore_points::RestorePoints;
+pub use status::StatusPage;
