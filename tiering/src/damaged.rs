@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use parking_lot::Mutex;
 use strandline_protocol::{TopicPartition, Uuid};
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 /// What checks have found.
 #[derive(Debug, Default)]
@@ -18,12 +19,14 @@ struct Found {
     objects: HashMap<Uuid, TopicPartition>,
     /// Partitions for which no re-upload has been attempted yet.
     new: HashSet<TopicPartition>,
+    last: Option<Instant>,
 }
 
 impl DamagedObjects {
     /// Returns true if the object was not already known to be damaged.
     pub(crate) fn insert(&self, tp: TopicPartition, id: Uuid) -> bool {
         let mut found = self.found.lock();
+        found.last = Some(Instant::now());
         let is_new = found.objects.insert(id, tp).is_none();
         if is_new {
             found.new.insert(tp);
@@ -60,6 +63,12 @@ impl DamagedObjects {
     /// Waits until [`Self::take_new`] has something.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
+    }
+
+    /// When damage was last found; `None` if none is left.
+    pub(crate) fn last_found(&self) -> Option<Instant> {
+        let found = self.found.lock();
+        found.last.filter(|_| !found.objects.is_empty())
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -34,6 +34,7 @@ mod compaction;
 mod damaged;
 mod driver;
 mod error;
+mod failed_reads;
 pub mod footprint;
 pub mod format;
 mod ids;

@@ -31,6 +31,7 @@ use crate::budget::Budget;
 use crate::cache::ChunkCache;
 use crate::collector::Collector;
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
+use crate::failed_reads::FailedReads;
 use crate::format::SegmentEntry;
 use crate::ids::Ids;
 use crate::inventory::{Inventory, ReferencedObject};
@@ -81,6 +82,7 @@ pub struct Tier {
     /// Segments in the store that are newer than our metadata, by partition.
     unknown: Mutex<HashMap<TopicPartition, u64>>,
     outage: Outage,
+    failed_reads: FailedReads,
     /// Held while lost objects are uploaded again: until they are committed they look like orphans.
     restoring: tokio::sync::Mutex<()>,
     lineage: watch::Sender<Lineage>,
@@ -188,6 +190,7 @@ impl Tier {
             backlog: Mutex::default(),
             unknown: Mutex::default(),
             outage: Outage::default(),
+            failed_reads: FailedReads::default(),
             restoring: tokio::sync::Mutex::default(),
             lineage: watch::Sender::new(Lineage::Current),
             writes: writes::Writes::default(),
@@ -272,6 +275,16 @@ impl Tier {
     pub(crate) fn possible_losses(&self) -> (u64, Uuid) {
         let adoptions = self.counters.adoptions.load(Ordering::Relaxed);
         (adoptions + self.ownership.doubts_ended(), self.writer.log.store_id())
+    }
+
+    /// The partitions whose reads keep failing, each with its last error.
+    pub fn failing_reads(&self) -> Vec<(TopicPartition, String)> {
+        self.failed_reads.lasting(self.clock.monotonic())
+    }
+
+    /// The time since a check last found one of the objects that are known to be damaged.
+    pub fn damage_age(&self) -> Option<Duration> {
+        self.reader.manifests().damaged().last_found().map(|at| at.elapsed())
     }
 
     /// The failure that keeps the tier from working now.
@@ -388,8 +401,17 @@ impl Tier {
         }
         count(&self.counters.reads, 1);
         match &result {
-            Ok(records) => count(&self.counters.read_bytes, records.len() as u64),
-            Err(_) => count(&self.counters.read_failures, 1),
+            Ok(records) => {
+                count(&self.counters.read_bytes, records.len() as u64);
+                self.failed_reads.succeeded(&tp);
+            }
+            Err(error) => {
+                count(&self.counters.read_failures, 1);
+                // An offset outside the store is the reader's mistake.
+                if error.kind() != ErrorKind::Invalid {
+                    self.failed_reads.failed(tp, error.explain(), self.clock.monotonic());
+                }
+            }
         }
         result
     }

@@ -16,6 +16,8 @@ const STORE_AHEAD: &str = "store.ahead";
 const MAJORITY_LOST_AT: &str = "majority.lost.at";
 const DRILL_TIME: &str = "drill.time";
 const DRILL_PASSED: &str = "drill.passed";
+const VERIFY_TIME: &str = "verify.time";
+const VERIFY_PASSED: &str = "verify.passed";
 
 /// The resource with the replication factors that topics have yet to reach, by topic id.
 const REPLICAS: &str = "replicas";
@@ -23,10 +25,10 @@ const REPLICAS: &str = "replicas";
 /// The resource with the broker settings that decide what is deleted.
 const RETENTION: &str = "retention";
 
-/// The result of a restore drill.
+/// The result of a restore drill, or of a verification of the objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DrillRecord {
-    /// When it ended, in milliseconds since 1970.
+    /// When a drill ended or a verification began, in milliseconds since 1970.
     pub time_ms: i64,
     /// Whether it found the backup complete.
     pub has_passed: bool,
@@ -60,6 +62,14 @@ impl Topology {
         Some(DrillRecord {
             time_ms: self.backup_value(STATE, DRILL_TIME)?.parse().ok()?,
             has_passed: self.backup_value(STATE, DRILL_PASSED)?.parse().ok()?,
+        })
+    }
+
+    /// The last verification that has found damage, or has checked all objects.
+    pub fn last_verification(&self) -> Option<DrillRecord> {
+        Some(DrillRecord {
+            time_ms: self.backup_value(STATE, VERIFY_TIME)?.parse().ok()?,
+            has_passed: self.backup_value(STATE, VERIFY_PASSED)?.parse().ok()?,
         })
     }
 
@@ -120,6 +130,16 @@ impl SetConfigs {
     pub fn last_drill(drill: DrillRecord) -> Self {
         let values =
             [(DRILL_TIME, drill.time_ms.to_string()), (DRILL_PASSED, drill.has_passed.to_string())];
+        Self::of_backup(STATE, values.map(|(name, value)| (name.to_owned(), Some(value))))
+    }
+
+    /// The change of [`Topology::last_verification`].
+    #[must_use]
+    pub fn last_verification(result: DrillRecord) -> Self {
+        let values = [
+            (VERIFY_TIME, result.time_ms.to_string()),
+            (VERIFY_PASSED, result.has_passed.to_string()),
+        ];
         Self::of_backup(STATE, values.map(|(name, value)| (name.to_owned(), Some(value))))
     }
 

@@ -50,7 +50,7 @@ fn no_majority(cluster: &mut Cluster) -> Result<()> {
     let (status, text) = http::get(cluster.admin_address(survivor)?, "/readyz")?;
     ensure!(status == 503 && text.contains("no majority"), "/readyz answers {status}: {text}");
     let page = cluster.admin(survivor, "/cluster")?;
-    let down = page.lines().filter(|line| line.contains(" down ")).count();
+    let down = page.lines().filter(|line| line.split_whitespace().nth(2) == Some("down")).count();
     ensure!(down == 2 && page.contains("strandline cluster recover"), "{page}");
     cluster.kill(survivor)
 }
@@ -94,8 +94,8 @@ fn offline(cluster: &mut Cluster) -> Result<()> {
         let count = http::metric_sum(&text, "strandline_partitions_offline", &[]);
         ensure!(count == 1.0, "broker {node} counts {count} partitions without a leader");
         let page = cluster.admin(node, "/cluster")?;
-        let first = page.lines().next().unwrap_or_default();
-        ensure!(first.contains("no leader") && first.contains("alone-0"), "{page}");
+        let is_named = |line: &str| line.contains("no leader") && line.contains("alone-0");
+        ensure!(page.lines().any(is_named), "{page}");
     }
     cluster.start_again(victim)?;
     cluster.wait_for_live(NODES.len())?;

@@ -3,11 +3,14 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use strandline_admin_api::types::{Damage, Progress};
+use strandline_metadata::DrillRecord;
 use strandline_metadata::Topic;
+use strandline_metadata::records::SetConfigs;
 use strandline_protocol::Uuid;
 use strandline_replica::tier::{TierInventory, selects_topic};
 use strandline_tiering::{BackupObject, BackupStore, ErrorKind, TierError};
@@ -15,6 +18,9 @@ use strandline_tiering::{BackupObject, BackupStore, ErrorKind, TierError};
 use crate::error::is_damage;
 use crate::point_reader::{Point, qualified_name};
 use crate::restore_points::{Effort, RestorePoints};
+
+/// A verification has to work while the metadata does not.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Objects that are read concurrently.
 const CONCURRENT_READS: usize = 4;
@@ -40,9 +46,20 @@ pub async fn verify(
     topic: Option<String>,
     observer: Observer,
 ) -> Result<(), TierError> {
+    let metadata = points.service.metadata.clone();
+    let time_ms = metadata.cluster_now_ms();
     let mut run = Verification { points, topic, observer, objects: 0, bytes: 0, damaged: 0 };
     run.segments().boxed().await?;
-    run.backup().boxed().await
+    run.backup().boxed().await?;
+    // So every broker's health report has the result, also after a restart.
+    if run.damaged > 0 || run.topic.is_none() {
+        let result = DrillRecord { time_ms, has_passed: run.damaged == 0 };
+        let recording = metadata.propose(SetConfigs::last_verification(result));
+        if !matches!(tokio::time::timeout(RECORD_TIMEOUT, recording).await, Ok(Ok(_))) {
+            tracing::warn!("cannot record the result of the verification in the metadata");
+        }
+    }
+    Ok(())
 }
 
 fn at(

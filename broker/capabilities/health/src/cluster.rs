@@ -12,7 +12,7 @@ use crate::partitions::about_partitions;
 
 pub(crate) fn broker_down(id: i32) -> HealthFinding {
     let finding = HealthKind::BrokerDown.finding(
-        format!("broker {id} is down or does not respond"),
+        format!("Broker {id} does not respond"),
         "The cluster survives fewer failures, and this report lacks what only that broker knows.",
         format!("Start it, or if it is permanently lost, run: strandline cluster replace {id}"),
     );

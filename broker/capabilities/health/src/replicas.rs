@@ -6,12 +6,13 @@ use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_log::{DiskLevel, Journal};
 use strandline_metadata::Metadata;
 use strandline_replica::{Partition, Partitions};
+use strandline_tiering::Tier;
 
 use crate::partitions::about_partitions;
 
 const FREE_SPACE: &str = "Delete topics or records, lower their retention, or enlarge the disk.";
 
-/// Reports what keeps this broker from accepting writes and commits.
+/// Reports what keeps this broker from accepting writes and commits, and from serving reads.
 #[derive(Debug)]
 pub struct ReplicaHealth {
     /// The metadata of this broker.
@@ -20,6 +21,23 @@ pub struct ReplicaHealth {
     pub journal: Arc<Journal>,
     /// Its replicas.
     pub partitions: Arc<Partitions>,
+    /// `None` without an object store.
+    pub tier: Option<Arc<Tier>>,
+}
+
+impl ReplicaHealth {
+    fn failing_reads(&self) -> Option<HealthFinding> {
+        let (partitions, errors): (Vec<_>, Vec<_>) =
+            self.tier.as_ref()?.failing_reads().into_iter().unzip();
+        let id = self.metadata.broker_id();
+        let finding = HealthKind::Reads.finding(
+            format!("cannot be read from the object store by broker {id}"),
+            "Consumers of their old records wait.",
+            "Fix the cause; `strandline tier verify` lists missing and damaged objects.",
+        );
+        let finding = finding.about(id).caused_by(errors.into_iter().min()?);
+        about_partitions(finding, &self.metadata.topology(), &partitions)
+    }
 }
 
 impl HealthSource for ReplicaHealth {
@@ -41,7 +59,7 @@ impl HealthSource for ReplicaHealth {
             "Their producers fail.",
             "Choose a history: see the finding `history`.",
         );
-        let mut found = Vec::new();
+        let mut found = Vec::from_iter(self.failing_reads());
         found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));
         found.extend(about(behind.about(format!("history {id}")), |partition| {
             partition.leader_epoch().is_some() && partition.is_behind_store()

@@ -52,6 +52,9 @@ impl Viewer<'_> {
         if !self.tenant.is_empty() && finding.tenant.as_deref() != Some(self.tenant) {
             return for_tenant(shown);
         }
+        if !self.tenant.is_empty() {
+            shown.brokers.clear();
+        }
         match &finding.topic {
             Some(topic) => shown.topic = Some(self.own_name(topic)?.to_owned()),
             None if !self.sees_all_topics && can_name_topics(finding.kind) => shown.cause = None,
@@ -80,6 +83,7 @@ fn for_tenant(finding: HealthFinding) -> Option<HealthFinding> {
     let problem = match kind {
         HealthKind::Offline if !partitions.is_empty() => "partitions are not served",
         HealthKind::RefusesWrites if !partitions.is_empty() => "partitions refuse writes",
+        HealthKind::Reads if !partitions.is_empty() => "old records cannot be read",
         HealthKind::NoMajority | HealthKind::RefusesCommits => "the cluster refuses changes",
         _ => return None,
     };

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::entry::{Entry, Work};
 use crate::operations::{ALL_TENANTS, EACH_TENANT, OPERATOR, Operations, RETRIES};
-use crate::record::{interrupt, life};
+use crate::record::{abandon, interrupt, life};
 
 const JOB: JobSpec = JobSpec {
     phase: Phase::Clients,
@@ -94,7 +94,7 @@ impl Operations {
         };
         let Some(continuation) = continuation.filter(|_| entry.life == life(topology)).cloned()
         else {
-            entry.reporter.update(interrupt);
+            entry.reporter.update(if entry.life == life(topology) { interrupt } else { abandon });
             let record = entry.record(entry.reporter.read(), stored.version);
             return self.metadata.propose(record).await.map(drop);
         };

@@ -58,3 +58,11 @@ pub(crate) fn interrupt(operation: &mut Operation) {
     operation.error = Some(Code::Unavailable.because(text));
     (operation.state, operation.is_interrupted) = (OperationState::Failed, true);
 }
+
+/// For an operation of another [`life`].
+pub(crate) fn abandon(operation: &mut Operation) {
+    interrupt(operation);
+    let text = "it is not continued, because the cluster was restored, copied or recovered after it \
+                began; `strandline status` says if anything is left to do";
+    operation.error = Some(Code::Conflict.because(text));
+}

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::tenancy::Tenancy;
 
 /// How long a refusal is reported if the tenant does not try again.
-const MEMORY: Duration = Duration::from_secs(300);
+const MEMORY: Duration = Duration::from_secs(60);
 
 /// The last refusals on this broker that no success has followed.
 #[derive(Debug, Default)]

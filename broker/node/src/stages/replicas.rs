@@ -88,7 +88,12 @@ impl Replicas {
             metrics.add_source(Box::new(TierMemoryReport::new(Arc::clone(tier), &process.memory)));
             metrics.add_source(Box::new(TierMetrics::new(Arc::clone(tier), host.clone())));
         }
-        let health = ReplicaHealth { metadata: metadata(), journal: journal(), partitions: all() };
+        let health = ReplicaHealth {
+            metadata: metadata(),
+            journal: journal(),
+            partitions: all(),
+            tier: tier.clone(),
+        };
         joined.health.add(Arc::new(health));
         apply_metadata::start(applier, all(), supervisor);
         let limiting = limit_tail_cache(journal(), process.memory.clone());

@@ -53,6 +53,9 @@ fn show(report: &TenantRestore) -> Result<()> {
     let row = |of: &TopicRestore| vec![json!(of.name), json!(of.action), json!(of.offsets)];
     let rows: Vec<_> = report.topics.iter().map(row).collect();
     table(DataFormat::Text, &["TOPIC", "ACTION", "OFFSETS"], &rows)?;
+    if let Some(undo_at_ms) = report.undo_at_ms {
+        line(format!("Undo with: --at {undo_at_ms}"))?;
+    }
     let users = if report.users.is_empty() { "none".to_owned() } else { report.users.join(", ") };
     line(format!("Groups with restored offsets: {}", report.groups))?;
     line(format!("Users that change: {users}"))?;

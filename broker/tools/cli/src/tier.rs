@@ -110,7 +110,9 @@ async fn move_store(admin: &AdminPort, url: Option<String>, format: DataFormat) 
     note(format!("Copying to {url}. Clients are not interrupted."));
     let ended = follow(admin, started, Interrupt::Leaves).await?;
     if let Some(problem) = &ended.error {
-        bail!("{problem}. Run the command again to resume the move, or cancel it with --cancel");
+        bail!(
+            "{problem}. If the move has begun, run the command again to resume it, or cancel it with --cancel"
+        );
     }
     ended.check()?;
     let text = format!(

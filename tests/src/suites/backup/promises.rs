@@ -164,7 +164,7 @@ pub(super) fn expect_failure(finished: &Finished, name: &str) -> Result<()> {
 
 /// The first snapshot has found all objects, which says nothing about the second.
 pub(super) fn lost_segments(site: &mut Site) -> Result<()> {
-    let node = site.start()?;
+    let mut node = site.start()?;
     let orders = Topic::create(&node, "orders", &[SEALED, ("local.retention.ms", "1")])?;
     orders.write(&node, "first")?;
     orders.wait_for_segments(&node)?;
@@ -176,5 +176,11 @@ pub(super) fn lost_segments(site: &mut Site) -> Result<()> {
     })?;
     node.snapshot()?;
     site.objects("segment")?.iter().try_for_each(std::fs::remove_file)?;
-    expect_failure(&node.admin("tier snapshot")?.finish()?, "is missing")
+    expect_failure(&node.admin("tier snapshot")?.finish()?, "is missing")?;
+    expect_failure(&node.admin("tier verify")?.finish()?, "damaged")?;
+    node.kill()?;
+    node.start()?;
+    let report = node.json("status")?["health"]["findings"].to_string();
+    ensure!(report.contains("damaged_objects"), "a restart has hidden the damage: {report}");
+    Ok(())
 }

@@ -85,7 +85,7 @@ pub(super) fn check(dir: &Path, minio: &Minio) -> Result<()> {
     let status_warns = |expected| {
         eventually(|| {
             let status = admin(&broker, "status")?.output()?;
-            ensure!(status.contains("\nbucket ") == expected, "{status}");
+            ensure!(status.contains("strandline tier check") == expected, "{status}");
             Ok(())
         })
     };

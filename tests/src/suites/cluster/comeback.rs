@@ -141,9 +141,10 @@ pub(super) fn fast_clock(cluster: &mut Cluster) -> Result<()> {
     }
     for node in NODES {
         let page = cluster.admin(node, "/cluster")?;
-        let named = if node == fast { "of this broker" } else { "of broker 1" };
-        let expected = format!("the clock {named} is 30 days ahead of most others");
-        ensure!(page.contains(&expected) || page.contains("29 days"), "broker {node}: {page}");
+        let is_named = |line: &str| {
+            line.contains("on broker 1, ") && line.contains("days ahead of most others")
+        };
+        ensure!(page.lines().any(is_named), "broker {node}: {page}");
     }
     // Retention looks several times.
     let began = Instant::now();

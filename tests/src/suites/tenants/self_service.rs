@@ -272,6 +272,8 @@ fn interrupted_restore(site: &mut Site, at_ms: i64) -> Result<i64> {
     let ended = site.api(OPERATOR).ended(&started)?;
     ensure!(ended["state"] == "succeeded", "{ended}");
     ensure!(ended["tenant_restore"]["undo_at_ms"] == undo_at_ms, "{ended}");
+    let topics = ended["tenant_restore"]["topics"].to_string();
+    ensure!(topics.contains("\"delete\""), "the deleted topics are not reported: {topics}");
     let tenant = site.api(OPERATOR).get("/v1/tenants/acme")?;
     ensure!(tenant["restore_at_ms"].is_null(), "{tenant}");
     Ok(undo_at_ms)

@@ -35,7 +35,7 @@ use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
 use self::offsets::Successors;
-use self::plan::{Plan, Present, group_name, groups_of, obstacle, topics_of};
+use self::plan::{Plan, Present, actions, group_name, groups_of, obstacle, topics_of};
 use crate::error::{RestoreError, RestorePointError};
 use crate::point_reader::{Point, point_date};
 use crate::restore_points::{Effort, Taken};
@@ -136,6 +136,9 @@ impl TenantRestoration<'_> {
         let RestoreTenant { tenant, at_ms, .. } = self.request;
         let unfinished = self.mark_unfinished(created_ms).await?;
         let undo_at_ms = unfinished.undo_at_ms;
+        if undo_at_ms != created_ms {
+            self.report_changes_since(undo_at_ms, &catalog, &plan).boxed().await;
+        }
         let undo = format!("strandline tenant restore {tenant} --at {undo_at_ms}");
         tracing::info!("restoring the tenant {tenant} to {}; undo with `{undo}`", plan.report.time);
         self.reporter
@@ -147,6 +150,24 @@ impl TenantRestoration<'_> {
             |reason| TenantRestoreError::Incomplete { reason, at_ms: *at_ms, undo_at_ms };
         self.replace(&point, &plan, &written).boxed().await.map_err(incomplete)?;
         self.mark_finished(unfinished).await.map_err(incomplete)
+    }
+
+    /// An interrupted restore may have deleted topics already, which the plan of this one lacks.
+    async fn report_changes_since(&self, undo_at_ms: i64, catalog: &Catalog, plan: &Plan) {
+        let (backup, now_ms) = (self.topics.tier.backup(), self.topics.points.now_ms());
+        match Point::find(&backup, catalog, Some(undo_at_ms), now_ms).await {
+            Ok((before, _)) => {
+                let mut deleted = topics_of(before.metadata.topology(), &self.request.tenant);
+                deleted.extend(plan.deleted.iter().cloned());
+                let topics = actions(&plan.restored, &deleted, &self.request.keep);
+                self.reporter.update(|operation| {
+                    operation.tenant_restore.get_or_insert_default().topics = topics;
+                });
+            }
+            Err(error) => self.reporter.note(format!(
+                "The list lacks the topics that the interrupted restore has deleted: {error}"
+            )),
+        }
     }
 
     async fn unless_cancelled<T>(&self, work: impl Future<Output = T>) -> Result<T> {

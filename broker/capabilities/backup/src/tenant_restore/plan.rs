@@ -185,7 +185,11 @@ fn offset_count(tables: &Tables, group: &str, topics: &BTreeSet<Uuid>) -> usize 
     committed.chain(shared).filter(|tp| topics.contains(&tp.topic_id)).count()
 }
 
-fn actions(restored: &[Arc<Topic>], deleted: &[Arc<Topic>], kept: &[String]) -> Vec<TopicRestore> {
+pub(super) fn actions(
+    restored: &[Arc<Topic>],
+    deleted: &[Arc<Topic>],
+    kept: &[String],
+) -> Vec<TopicRestore> {
     let mut actions = std::collections::BTreeMap::new();
     actions.extend(deleted.iter().map(|topic| (topic.name.to_string(), TopicAction::Delete)));
     for topic in restored {

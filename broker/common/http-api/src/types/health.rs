@@ -17,6 +17,8 @@ choices! {
         RefusesWrites = "refuses_writes",
         /// Offset commits are refused.
         RefusesCommits = "refuses_commits",
+        /// Records cannot be read from the object store.
+        Reads = "reads",
         /// The object store has a newer history than the brokers.
         History = "history",
         /// Records do not reach the object store.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use strandline_admin_api::types::{CancelOperation, GetOperation, ListOperations, Operation};
@@ -17,6 +17,10 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The longest wait for a recorded operation, after which the client asks again.
 const RECORD_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// How long a cancellation waits for the controller to take an operation, and how often it checks.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(45);
+const TAKEOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) async fn list(cx: &Session, request: ListOperations) -> Result<Page<Operation>> {
     let (all, user) = (&cx.serving()?.operations, cx.user());
@@ -80,24 +84,44 @@ pub(super) async fn get(cx: &Session, request: GetOperation) -> Result<Operation
     Ok(record)
 }
 
+/// If the broker of the operation stops meanwhile, the cancellation goes to the one that takes it.
 pub(super) async fn cancel(cx: &Session, request: CancelOperation) -> Result<Operation> {
-    let id = request.id.clone();
-    if let Some(entry) = local(cx, &id)? {
-        cx.authorize(entry.route.route(), &entry.request)?;
-        entry.cancel.cancel();
-        entry.reporter.ended().await;
-        if local(cx, &id)?.is_some() {
-            return Ok(entry.reporter.read());
+    let (id, deadline) = (&request.id, Instant::now() + TAKEOVER_TIMEOUT);
+    loop {
+        if let Some(entry) = local(cx, id)? {
+            cx.authorize(entry.route.route(), &entry.request)?;
+            entry.cancel.cancel();
+            entry.reporter.ended().await;
+            if local(cx, id)?.is_some() {
+                return Ok(entry.reporter.read());
+            }
+        }
+        let record = recorded(cx, id)?;
+        if let Some(broker) = elsewhere(cx, id, record.as_ref())? {
+            let peer = cx.on(broker);
+            tokio::select! {
+                answer = peer.call(request.clone()) => match answer {
+                    Err(problem) if problem.code == Code::Unavailable && record.is_some() => {}
+                    answer => return answer,
+                },
+                () = taken_from(cx, id, broker) => continue,
+            }
+        }
+        match record.ok_or_else(|| unknown(id))? {
+            ended if !ended.is_running() => return Ok(ended),
+            _ if Instant::now() < deadline => tokio::time::sleep(TAKEOVER_POLL_INTERVAL).await,
+            _ => {
+                let text = "it was not cancelled, because its broker does not respond; try again";
+                return Err(Code::Unavailable.because(text));
+            }
         }
     }
-    let record = recorded(cx, &id)?;
-    if let Some(broker) = elsewhere(cx, &id, record.as_ref())? {
-        return cx.on(broker).call(request).await;
-    }
-    match record.ok_or_else(|| unknown(&id))? {
-        record if record.is_running() => Err(Code::Unavailable
-            .because("its broker has stopped, and the controller is about to take it; try again")),
-        ended => Ok(ended),
+}
+
+/// Returns when the record of an operation names another broker.
+async fn taken_from(cx: &Session, id: &str, broker: i32) {
+    while !matches!(recorded(cx, id), Ok(Some(record)) if record.broker != Some(broker)) {
+        tokio::time::sleep(TAKEOVER_POLL_INTERVAL).await;
     }
 }
 

@@ -2,12 +2,32 @@
 
 use std::fmt;
 
-use strandline_admin_api::types::{Health, HealthFinding};
+use serde::Serialize;
+use strandline_admin_api::types::{GetHealth, Health, HealthFinding};
+use strandline_admin_api::{Client, Result};
 
 use crate::units::duration;
 
 /// Findings of one kind that are shown.
 const SHOWN_MAX: usize = 5;
+
+/// The report alone.
+#[derive(Debug, Serialize)]
+pub struct HealthPage {
+    pub health: Health,
+}
+
+impl HealthPage {
+    pub async fn read(api: &Client) -> Result<Self> {
+        Ok(Self { health: api.call(GetHealth {}).await? })
+    }
+}
+
+impl fmt::Display for HealthPage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write(f, &self.health)
+    }
+}
 
 pub(super) fn write(f: &mut fmt::Formatter<'_>, health: &Health) -> fmt::Result {
     match health.findings.len() {
@@ -31,8 +51,7 @@ pub(super) fn write(f: &mut fmt::Formatter<'_>, health: &Health) -> fmt::Result 
 }
 
 /// What is wrong and what to do; then where, since when, and what it affects.
-#[must_use]
-pub fn finding_lines(finding: &HealthFinding, now_ms: i64) -> String {
+fn finding_lines(finding: &HealthFinding, now_ms: i64) -> String {
     let brokers: Vec<String> = finding.brokers.iter().map(ToString::to_string).collect();
     let place = match &brokers[..] {
         [] => String::new(),

@@ -7,6 +7,6 @@ mod restore_points;
 mod status;
 
 pub use cluster::{ClusterStatus, Moves};
-pub use health::finding_lines;
+pub use health::HealthPage;
 pub use restore_points::RestorePoints;
 pub use status::StatusPage;

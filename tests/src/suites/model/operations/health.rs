@@ -123,9 +123,11 @@ fn expect_healthy(world: &mut World) -> Result<()> {
             let all = found.as_array_mut().context("no findings")?;
             // Such a tenant is refused by design.
             all.retain(|it| it["kind"] != "tenant_limit");
-            if all.iter().any(|it| it["kind"] == "drill") {
-                // The remedy that the finding names.
-                world.cluster.admin("tier drill")?.output()?;
+            // These stay until the check that they name has passed.
+            for (kind, remedy) in [("drill", "tier drill"), ("damaged_objects", "tier verify")] {
+                if all.iter().any(|it| it["kind"] == kind) {
+                    world.cluster.admin(remedy)?.output()?;
+                }
             }
             ensure!(found == json!([]), "everything works, but broker {id} reports {found}");
         }
