@@ -79,7 +79,7 @@ fn fail_and_cancel(dir: &Path, key: &Path, admin: &str, other: &str) -> Result<(
     let refusing = dir.join("refusing");
     std::fs::create_dir_all(refusing.join(key).join("in the way"))?;
     let url = refusing.display().to_string();
-    fails(strandline(&["tier", "move", &url, "--admin", admin])?, "Run the command again")?;
+    fails(strandline(&["tier", "move", &url, "--admin", admin])?, "run the command again")?;
     fails(restore(&dir.join("restored"), &["--from", &url])?, "only some of")?;
     fails(strandline(&["tier", "move", other, "--admin", admin])?, "in progress")?;
     strandline(&["tier", "move", "--cancel", "--admin", admin])?.output().map(drop)
