@@ -9,8 +9,8 @@ use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, failover, growth, headline, history, idle, link,
-    partitions, produce, rebalance, recovery, replication, schemas, start, tables, tenants, tls,
-    transactions,
+    partitions, produce, rebalance, recovery, replay, replication, schemas, start, tables, tenants,
+    tls, transactions,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -135,6 +135,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("consume", consume::rows),
     ("backlog", backlog::rows),
     ("history", history::rows),
+    ("replay", replay::rows),
     ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("schemas", schemas::rows),

@@ -33,6 +33,6 @@ impl Transaction {
     }
 
     pub(crate) fn commit(mut self) -> Result<()> {
-        Ok(self.runtime.block_on(self.producer.commit("", &Offsets::new()))?)
+        Ok(self.runtime.block_on(self.producer.commit("", &Offsets::new(), ""))?)
     }
 }

@@ -218,7 +218,8 @@ impl BackupStore {
     ) -> Result<(), TierError> {
         let directory = format::encode(&TailDirectory { ranges: tail.ranges })?;
         let length = |stored: usize| tail.bytes + (stored + HEAD_BYTES) as u64;
-        let (head, body) = envelope::pack(Kind::Tail, &directory, length)?;
+        let (head, body) =
+            envelope::pack(Kind::Tail, envelope::FORMAT_VERSION, &directory, length)?;
         let payload: PutPayload = tail.batches.into_iter().chain([body, head]).collect();
         self.put(&self.key(&name::tail(metadata_index, created_ms, new_id())), payload).await
     }

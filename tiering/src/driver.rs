@@ -64,6 +64,16 @@ pub trait TierHost: Send + Sync {
         i64::MAX
     }
 
+    /// Whether the topic is compacted, which also merges its objects.
+    fn is_compacted(&self, _: TopicPartition) -> bool {
+        false
+    }
+
+    /// The same partition of the topic's clones.
+    fn clones(&self, _: TopicPartition) -> Vec<TopicPartition> {
+        Vec::new()
+    }
+
     /// Commits a new log start to the metadata and applies it to the local log.
     ///
     /// # Errors

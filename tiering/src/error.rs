@@ -384,6 +384,11 @@ impl TierError {
         self.store_class() == Some(StoreFaultClass::Archived)
     }
 
+    /// Whether an object is damaged, lost or archived, so that another attempt would not help.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        self.kind() == ErrorKind::Corrupt || self.is_archived()
+    }
+
     /// One word for what went wrong, to tell causes apart.
     pub fn cause(&self) -> &'static str {
         match (self, self.kind()) {

@@ -1,5 +1,7 @@
 //! Objects without a manifest: for tools, tests and fuzzing. Needs nothing but the store.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -7,9 +9,9 @@ use object_store::{ObjectStore, ObjectStoreExt};
 use crate::checksum::crc32c;
 use crate::error::TierError;
 use crate::format::{
-    self, EntryEpoch, FooterEpoch, ManifestPage, OwnerRecord, PageRef, SegmentEntry, SegmentFooter,
-    TrashList,
+    self, ManifestPage, OwnerRecord, PageRef, SegmentEntry, SegmentFooter, TrashList,
 };
+use crate::object::Blocks;
 use crate::object::{Footer, TAIL_BYTES};
 use crate::store::classify::classify;
 use crate::store::get_exact;
@@ -33,23 +35,11 @@ pub async fn read_footer(store: &dyn ObjectStore, key: &Path) -> Result<SegmentF
 pub async fn read_entry(store: &dyn ObjectStore, key: &Path) -> Result<SegmentEntry, TierError> {
     let (footer, object_bytes, stored) = read_end(store, key).await?;
     let object_bytes = i64::try_from(object_bytes).unwrap_or(i64::MAX);
-    let epoch = |epoch: &FooterEpoch| EntryEpoch {
-        leader_epoch: epoch.leader_epoch,
-        start_offset: epoch.start_offset,
-    };
     Ok(SegmentEntry {
-        object_id: footer.object_id,
-        leader_epoch: footer.leader_epoch,
-        base_offset: footer.base_offset,
-        end_offset: footer.end_offset,
-        data_bytes: footer.data_bytes,
         object_bytes,
         footer_position: object_bytes - stored.len() as i64,
         footer_checksum: crc32c(&stored),
-        max_timestamp: footer.max_timestamp,
-        created_at_ms: footer.created_at_ms,
-        leader_epochs: footer.leader_epochs.iter().map(epoch).collect(),
-        ..SegmentEntry::default()
+        ..SegmentEntry::describing(&footer)
     })
 }
 
@@ -77,7 +67,8 @@ async fn read_end(
 /// that contains `offset`.
 ///
 /// # Errors
-/// `Store` if the store fails. The batches are not compared with their checksums.
+/// `Store` if the store fails, `Corrupt` if a block does not decompress. The batches are not
+/// compared with their checksums.
 pub async fn read_batches(
     store: &dyn ObjectStore,
     key: &Path,
@@ -90,7 +81,39 @@ pub async fn read_batches(
     let end = footer.index.iter().skip(at).find(|entry| entry.position >= start + READ_BYTES);
     let end = end.map_or(footer.data_bytes, |entry| entry.position);
     let range = start.unsigned_abs()..end.unsigned_abs();
-    Ok(get_exact(store, key, range, usize::MAX).await?.pop().unwrap_or_default())
+    let blocks = Blocks::of(footer).map_err(|why| TierError::corrupt("footer", key, why))?;
+    let stored = blocks.stored(&blocks.covering(&range));
+    let stored = get_exact(store, key, stored, usize::MAX).await?.pop().unwrap_or_default();
+    decode_blocks(key, &blocks, &range, &stored)
+}
+
+/// The original batches of a whole segment object, not compared with their checksums.
+///
+/// # Errors
+/// `Corrupt` or `FormatFromTheFuture`.
+pub fn decode_object(object: &Bytes) -> Result<Bytes, TierError> {
+    let key = Path::from("object");
+    let footer = Footer::from_tail(&key, object.len() as u64, object)?;
+    decode_blocks(&key, footer.blocks(), &(0..footer.data_bytes()), object)
+}
+
+/// The original bytes at `positions`, from the stored blocks that cover them.
+fn decode_blocks(
+    key: &Path,
+    blocks: &Blocks,
+    positions: &Range<u64>,
+    stored: &[u8],
+) -> Result<Bytes, TierError> {
+    let (covering, mut original) = (blocks.covering(positions), Vec::new());
+    let from = blocks.position(covering.start);
+    // Block by block, so that a footer cannot make it reserve more than the blocks yield.
+    let start = blocks.stored(&covering).start;
+    for block in covering.map(|block| block..block + 1) {
+        let stored = stored.get((blocks.stored(&block).start - start) as usize..);
+        blocks.decode(key, block, stored.unwrap_or_default(), &mut original)?;
+    }
+    let wanted = (positions.start - from) as usize..(positions.end - from) as usize;
+    Ok(Bytes::from(original).slice(wanted))
 }
 
 /// Decodes a footer from the end of an object of `object_bytes`.

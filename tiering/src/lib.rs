@@ -11,6 +11,7 @@
 //!                                     └─ entry ──ManifestLog──> tail ──fold──> page objects   [`manifest`]
 //! read(offset) ──> manifest ──> footer ──> chunks: cache | GET                                [`read`]
 //! objects ──> without superseded records ──> one object in their place                       [`compaction`]
+//! small objects ──> one object with the same batches                                         [`merge`]
 //! ```
 //!
 //! Rules that hold everywhere (numbers are those of the design):
@@ -42,6 +43,7 @@ pub mod inspect;
 mod inventory;
 mod manifest;
 mod manifest_log;
+mod merge;
 mod object;
 mod options;
 mod outage;
@@ -81,6 +83,7 @@ pub use manifest_log::{
     CommitOutcome, ManifestChange, ManifestChangeKind, ManifestLog, ManifestState, Member,
     RootEntry, TailEntry,
 };
+pub use merge::{MergeOptions, Merger};
 pub use object::{EPOCHS_PER_LIFE, Keys, ParsedKey};
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;

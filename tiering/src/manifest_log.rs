@@ -73,7 +73,7 @@ pub enum ManifestChangeKind {
         /// Entries of the tail, which is empty afterwards.
         replaced: usize,
     },
-    /// Objects were compacted into one: a new root covers what the old root and the first `folded`
+    /// Objects were compacted or merged into one: a new root covers what the old root and the first `folded`
     /// entries of the tail covered, or more below the log start.
     Swap {
         /// The new root.
@@ -160,6 +160,11 @@ pub trait ManifestLog: Send + Sync {
     /// True if the manifest of any partition refers to an object, or if a partition without a leader
     /// may have its only copy in tail objects.
     fn refers_to_objects(&self) -> bool;
+
+    /// Whether objects may be compressed and merged: every reader knows these formats.
+    fn allows_packed_objects(&self) -> bool {
+        false
+    }
 
     /// The other brokers of this cluster, which share the prefix. May wait until it is certain
     /// which are alive, because a copy of the whole cluster initially knows the same brokers.

@@ -75,6 +75,8 @@ pub struct TierOptions {
     pub upload_bytes: usize,
     /// How an object is checked before it is committed.
     pub verify: Verify,
+    /// Whether new objects are compressed (`tier.compression`).
+    pub compresses: bool,
     /// Chunk cache.
     pub chunk_cache: ChunkCacheOptions,
     /// Memory for decoded footers, in bytes.
@@ -167,6 +169,7 @@ impl TierOptions {
             upload_concurrency: UPLOADS_MIN,
             upload_bytes: 128 * MIB,
             verify: Verify::Full,
+            compresses: true,
             chunk_cache: ChunkCacheOptions {
                 memory_bytes: 64 * MIB,
                 dir: None,

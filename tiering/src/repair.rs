@@ -1,5 +1,6 @@
 //! Repairs a partition whose objects are lost or damaged. Empty batches replace exactly the offsets
-//! that cannot be read, so that readers continue after them.
+//! that cannot be read, so that readers continue after them. A merged object can reach into the
+//! local log, which then supplies those batches.
 //!
 //! The whole manifest is rewritten, because its pages may be lost as well.
 
@@ -7,7 +8,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_log::compaction::empty_batches;
+use strandline_log::compaction::{batch_from, batch_until};
 use strandline_protocol::TopicPartition;
+use strandline_protocol::codec::Records;
+use strandline_protocol::record_batch::RecordBatch;
 use tokio::sync::mpsc;
 
 use crate::compaction::{CompactedSegment, Piece, Sources};
@@ -15,6 +19,7 @@ use crate::error::{ErrorKind, TierError};
 use crate::format::{self, PageRef, ProducerSnapshot, SegmentEntry};
 use crate::manifest::Manifest;
 use crate::read::{RemoteReader, Wanted};
+use crate::segment_source::SegmentSource;
 use crate::segment_source::{EpochStart, ProducersAtEnd};
 use crate::uploader::Uploader;
 
@@ -27,6 +32,9 @@ pub(crate) struct Repair<'a> {
     pub(crate) uploader: &'a Uploader,
     pub(crate) tp: TopicPartition,
     pub(crate) leader_epoch: i32,
+    /// The sealed segments of the local log.
+    pub(crate) local: &'a [Arc<dyn SegmentSource>],
+    pub(crate) local_start: i64,
 }
 
 impl Repair<'_> {
@@ -117,11 +125,7 @@ impl Repair<'_> {
             leader_epochs: epochs
                 .map(|e| EpochStart { leader_epoch: e.leader_epoch, start_offset: e.start_offset })
                 .collect(),
-            // The producer state is lost.
-            producers: ProducersAtEnd {
-                snapshot: format::encode_versioned(&ProducerSnapshot::default())?,
-                open_transaction_offset: None,
-            },
+            producers: self.producers(entry).await?,
         };
         let (segment, to) = CompactedSegment::new(sources);
         let (tp, epoch) = (self.tp, self.leader_epoch);
@@ -134,6 +138,58 @@ impl Repair<'_> {
             }
             (new, _) => new.map(Some),
         }
+    }
+
+    /// The producers at the end of an object, as far as they are not lost.
+    async fn producers(&self, entry: &SegmentEntry) -> Result<ProducersAtEnd, TierError> {
+        // Unless the footer tells, any transaction among the local records may be open.
+        let mut open_transaction_offset = (entry.end_offset > self.local_start).then_some(0);
+        let read = async {
+            let object = self.reader.footers().open(self.tp, entry).await?;
+            open_transaction_offset = object.footer.open_transaction_offset();
+            object.read_producers(self.uploader.store.as_ref()).await
+        };
+        match read.await {
+            Err(error) if error.kind() == ErrorKind::Corrupt => {
+                let snapshot = format::encode_versioned(&ProducerSnapshot::default())?;
+                Ok(ProducersAtEnd { snapshot, open_transaction_offset })
+            }
+            producers => producers,
+        }
+    }
+
+    /// Sends these offsets from the local log. False if the upload has failed.
+    async fn copy_local(
+        &self,
+        offsets: Range<i64>,
+        to: &mpsc::Sender<Piece>,
+    ) -> Result<bool, TierError> {
+        let base_offset = offsets.start;
+        let unreadable = move |reason: String| TierError::Source { base_offset, reason };
+        if self.local.last().is_none_or(|last| last.end_offset() < offsets.end) {
+            return Err(unreadable("its end is in the active segment".to_owned()));
+        }
+        let (mut segments, to) = (self.local.to_vec(), to.clone());
+        segments.retain(|it| it.end_offset() > offsets.start && it.base_offset() < offsets.end);
+        let copy = move || {
+            for batches in segments.iter().flat_map(|segment| segment.batches()) {
+                for batch in Records::from(batches?).batches() {
+                    let batch = batch.map_err(|error| error.to_string())?;
+                    let header = batch.header();
+                    if header.last_offset() < offsets.start || header.base_offset >= offsets.end {
+                        continue;
+                    }
+                    let cut = batch_from(&batch, offsets.start)
+                        .and_then(|rest| batch_until(&RecordBatch::parse(&rest)?, offsets.end));
+                    let cut = cut.map_err(|error| error.to_string())?;
+                    if to.blocking_send(Piece::Batch(cut)).is_err() {
+                        return Ok(false);
+                    }
+                }
+            }
+            Ok(true)
+        };
+        tokio::task::spawn_blocking(copy).await.map_err(|_| TierError::Closed)?.map_err(unreadable)
     }
 
     /// Copies the readable batches of an object, and fills the gaps with empty ones. True if there
@@ -173,10 +229,16 @@ impl Repair<'_> {
                         break;
                     }
                 }
+                Err(error) if error.kind() == ErrorKind::Corrupt && next >= self.local_start => {
+                    if !self.copy_local(next..entry.end_offset, &to).await? {
+                        return Ok(true);
+                    }
+                    (next, has_lost) = (entry.end_offset, true);
+                }
                 Err(error) if error.kind() == ErrorKind::Corrupt && lost.contains(&next) => {
                     let after =
                         object.as_ref().and_then(|object| object.footer.indexed_after(next));
-                    let end = after.unwrap_or(entry.end_offset).min(entry.end_offset);
+                    let end = after.unwrap_or(i64::MAX).min(entry.end_offset).min(self.local_start);
                     let covered = empty_batches(next..end, &epochs, entry.max_timestamp);
                     batches = covered.map_err(|error| TierError::Invalid(error.to_string()))?;
                     next = end;

@@ -19,19 +19,21 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Buf;
 use bytes::Bytes;
 use object_store::path::Path;
 use parking_lot::Mutex;
+use strandline_protocol::codec::Records;
 use strandline_protocol::{TopicPartition, Uuid};
 
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::SegmentFooter;
+use crate::inspect::read_batches;
 use crate::inspect::read_footer;
 use crate::manifest::Manifest;
 use crate::manifest::writer::ManifestWriter;
-use crate::object::{ParsedKey, is_same_life, next_offset};
+use crate::object::{ParsedKey, is_same_life};
 use crate::read::{RemoteReader, Wanted};
-use crate::store::get_exact;
 use crate::trash::{Listed, Trash, item_of};
 
 /// Segments whose boundaries differ from ours are compared byte by byte up to this size. Larger
@@ -71,7 +73,7 @@ enum KeepReason {
     OnlyCopy,
     /// It may be the only copy for now, because it ends after the history in the manifest.
     Ahead { base_offset: i64 },
-    /// This leader's compaction may be about to commit it.
+    /// This leader's compaction or merging may be about to commit it.
     InProgress,
 }
 
@@ -262,7 +264,7 @@ impl Sweeper {
             Err(error) => return Err(error),
         };
         let is_compacted = footer.last_source_id != Uuid::ZERO;
-        if is_compacted && epoch >= leader_epoch {
+        if (is_compacted || !footer.parts.is_empty()) && epoch >= leader_epoch {
             return Ok(Some(KeepReason::InProgress));
         }
         if footer.end_offset <= manifest.log_start_offset {
@@ -315,50 +317,54 @@ impl Sweeper {
         footer: &SegmentFooter,
     ) -> Result<bool, TierError> {
         let (tp, base_offset) = (manifest.tp, footer.base_offset);
-        let Some(entry) = self.reader.manifests().entry_at(manifest, base_offset).await? else {
+        let first = base_offset.max(manifest.log_start_offset);
+        let Some(entry) = self.reader.manifests().entry_at(manifest, first).await? else {
             return Ok(false);
         };
         if (entry.base_offset, entry.end_offset) == (base_offset, footer.end_offset) {
             let ours = self.reader.footers().open(tp, &entry).await?;
             return Ok(ours.footer.has_data_of(footer));
         }
-        if base_offset < manifest.log_start_offset || footer.end_offset > manifest.tiered_end_offset
-        {
-            return Ok(false);
-        }
-        let data_bytes = u64::try_from(footer.data_bytes).unwrap_or(u64::MAX);
-        if data_bytes > COMPARED_BYTES_MAX {
-            return Ok(false);
-        }
-        self.is_same_data(tp, key, base_offset, data_bytes).await
+        let is_comparable = footer.data_bytes.unsigned_abs() <= COMPARED_BYTES_MAX;
+        Ok(is_comparable && self.is_same_data(manifest, key, footer).await?)
     }
 
-    /// Compares the batches of an object with the history from `offset` on.
+    /// Compares the batches of an object with the history, from the log start on.
     async fn is_same_data(
         &self,
-        tp: TopicPartition,
+        manifest: &Manifest,
         key: &Path,
-        mut offset: i64,
-        data_bytes: u64,
+        footer: &SegmentFooter,
     ) -> Result<bool, TierError> {
-        let mut position = 0;
-        while position < data_bytes {
-            let wanted = Wanted { offset, max_bytes: STEP_BYTES, limit_offset: i64::MAX };
-            let ours: Bytes = self.reader.read(tp, wanted).await?.to_bytes();
-            let end = data_bytes.min(position + ours.len() as u64);
-            if end == position {
-                return Ok(false);
+        let mut offset = footer.base_offset.max(manifest.log_start_offset);
+        let mut ours = Bytes::new();
+        loop {
+            let theirs = match read_batches(self.trash.store.as_ref(), key, footer, offset).await {
+                Err(TierError::Corrupt { .. }) => return Ok(false),
+                theirs => Records::from(theirs?),
+            };
+            let from = offset;
+            for batch in theirs.batches() {
+                let Ok(batch) = batch else {
+                    return Ok(false);
+                };
+                if batch.header().last_offset() < offset {
+                    continue;
+                }
+                if ours.is_empty() {
+                    let wanted = Wanted { offset, max_bytes: STEP_BYTES, limit_offset: i64::MAX };
+                    ours = self.reader.read(manifest.tp, wanted).await?.to_bytes();
+                }
+                if !ours.starts_with(batch.bytes()) {
+                    return Ok(false);
+                }
+                ours.advance(batch.bytes().len());
+                offset = batch.header().end_offset();
             }
-            let theirs =
-                get_exact(self.trash.store.as_ref(), key, position..end, usize::MAX).await?;
-            let theirs = theirs.first().map_or(&[][..], |bytes| &bytes[..]);
-            if !ours.starts_with(theirs) {
-                return Ok(false);
+            if offset == from || offset >= footer.end_offset {
+                return Ok(footer.index.last().is_none_or(|last| last.offset < offset));
             }
-            position = end;
-            offset = next_offset(&ours).unwrap_or(offset);
         }
-        Ok(true)
     }
 }
 

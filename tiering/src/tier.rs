@@ -1,6 +1,7 @@
 //! [`Tier`]: uploads, reads, retention and cleanup of one object store.
 
 mod checkpoint;
+mod expiry;
 mod leaving;
 mod lineage;
 mod new_history;
@@ -10,6 +11,7 @@ mod verify;
 mod writes;
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -41,7 +43,6 @@ use crate::object::Keys;
 use crate::options::TierOptions;
 use crate::outage::{Outage, Problem};
 use crate::read::{RemoteReader, Wanted};
-use crate::retention::{RetainedSegment, RetentionScan, RetentionSettings};
 use crate::segment_source::{EpochStart, SegmentSource};
 use crate::stats::TierStats;
 use crate::store::deadline::DeadlineStore;
@@ -78,7 +79,6 @@ pub struct Tier {
     trash: Arc<Trash>,
     sweeper: Sweeper,
     counters: Counters,
-    backlog: Mutex<HashMap<TopicPartition, u64>>,
     /// Segments in the store that are newer than our metadata, by partition.
     unknown: Mutex<HashMap<TopicPartition, u64>>,
     outage: Outage,
@@ -87,6 +87,7 @@ pub struct Tier {
     restoring: tokio::sync::Mutex<()>,
     lineage: watch::Sender<Lineage>,
     writes: writes::Writes,
+    rewriting: replacing::Rewriting,
 }
 
 #[derive(Debug, Default)]
@@ -177,6 +178,7 @@ impl Tier {
                 compaction_budget: Budget::new(
                     options.multipart_bytes().max(options.put_bytes_max),
                 ),
+                backlog: Mutex::default(),
                 has_timed_out: false.into(),
             },
             trash,
@@ -187,7 +189,7 @@ impl Tier {
             ownership,
             writer,
             counters: Counters::default(),
-            backlog: Mutex::default(),
+            rewriting: replacing::Rewriting::default(),
             unknown: Mutex::default(),
             outage: Outage::default(),
             failed_reads: FailedReads::default(),
@@ -354,8 +356,8 @@ impl Tier {
     /// result is empty if there is no batch between `offset` and the tiered end or the limit; the
     /// caller then continues in the local log at the tiered end.
     ///
-    /// May return less than `max_bytes`: it stops at the end of an object, and never returns more
-    /// than 8 MiB. Cancel-safe: data that was requested from the store still arrives, and the next
+    /// May return less than `max_bytes`: it stops at the end of a large object, and never returns
+    /// more than 8 MiB. Cancel-safe: data that was requested from the store still arrives, and the next
     /// call finds it.
     ///
     /// # Errors
@@ -429,6 +431,28 @@ impl Tier {
         from: i64,
     ) -> Result<Option<RecordBatch>, TierError> {
         self.reader.batch_for_timestamp(tp, timestamp, from).await
+    }
+
+    /// The first offset at or above `from` that is not in an object without records in `times`.
+    ///
+    /// # Errors
+    /// `Store` or `Corrupt` if a manifest page cannot be read.
+    pub async fn skip_outside(
+        &self,
+        tp: TopicPartition,
+        times: &Range<i64>,
+        from: i64,
+    ) -> Result<i64, TierError> {
+        self.reader.skip_outside(tp, times, from).await
+    }
+
+    /// No tiered record has a larger timestamp; -1 if there is none. The record that has it may
+    /// be deleted.
+    ///
+    /// # Errors
+    /// As [`Self::range`].
+    pub fn max_timestamp(&self, tp: TopicPartition) -> Result<i64, TierError> {
+        Ok(self.reader.manifests().manifest(tp)?.max_timestamp())
     }
 
     /// What is tiered, or `None` if nothing is.
@@ -533,65 +557,6 @@ impl Tier {
         self.reader.aborted_transactions(tp, start, end).await
     }
 
-    /// The offset that the log start should advance to by `retention.*`; `None` if nothing expires.
-    /// Scans the tiered segments, oldest first, and then the `local` ones, the active one last.
-    /// Only data between log start and log end counts, not objects that await deletion in the
-    /// store. Without `now_ms` nothing expires by time, and nothing above `limit_offset` expires.
-    ///
-    /// # Errors
-    /// `Store` or `Corrupt` if a manifest page cannot be read.
-    pub async fn start_after_retention(
-        &self,
-        tp: TopicPartition,
-        settings: &RetentionSettings,
-        now_ms: Option<i64>,
-        limit_offset: i64,
-        local: &[RetainedSegment],
-    ) -> Result<Option<i64>, TierError> {
-        let manifests = self.reader.manifests();
-        let manifest = manifests.manifest(tp)?;
-        let tiered_end = manifest.tiered_end_offset;
-        let border = tiered_end.max(manifest.log_start_offset);
-        let local: Vec<RetainedSegment> = local
-            .iter()
-            .filter(|segment| segment.end_offset > border)
-            .map(|segment| segment.above(tiered_end))
-            .collect();
-        let local_bytes: u64 = local.iter().map(|segment| segment.size_bytes).sum();
-        let (_, mut tiered_bytes) = manifest.totals();
-        let scan = |tiered_bytes| {
-            let total = tiered_bytes + local_bytes;
-            RetentionScan::total(settings, total, now_ms, limit_offset)
-        };
-        if scan(tiered_bytes).keeps_everything() {
-            return Ok(None);
-        }
-        let mut next = manifest.start_offset().unwrap_or(tiered_end);
-        if let Some(root) = &manifest.root
-            && root.end_offset <= manifest.log_start_offset
-        {
-            // No need for its pages, which may be gone.
-            tiered_bytes -= u64::try_from(root.data_bytes).unwrap_or(0).min(tiered_bytes);
-            next = root.end_offset;
-        }
-        while let Some(entry) = manifests.entry_at(&manifest, next).await?
-            && entry.end_offset <= manifest.log_start_offset
-        {
-            tiered_bytes = tiered_bytes.saturating_sub(retained(&entry).size_bytes);
-            next = entry.end_offset;
-        }
-        let mut scan = scan(tiered_bytes);
-        let mut start = None;
-        while let Some(entry) = manifests.entry_at(&manifest, next).await? {
-            if !scan.expires(&retained(&entry)) {
-                return Ok(start);
-            }
-            next = entry.end_offset;
-            start = Some(next);
-        }
-        Ok(crate::retention::start_after_retention(scan, local).or(start))
-    }
-
     /// Moves what lies below the log start from the manifest to the trash, by compare-and-set. Only
     /// the leader calls it.
     ///
@@ -632,7 +597,7 @@ impl Tier {
 
     /// Sets the upload backlog of a partition; 0 removes the entry.
     pub fn set_backlog(&self, tp: TopicPartition, bytes: u64) {
-        let mut backlog = self.backlog.lock();
+        let mut backlog = self.uploader.backlog.lock();
         if bytes == 0 {
             backlog.remove(&tp);
         } else {
@@ -657,7 +622,7 @@ impl Tier {
 
     /// Forgets the upload backlog of partitions that this broker no longer leads.
     pub(crate) fn retain_backlog(&self, led: impl Fn(&TopicPartition) -> bool) {
-        self.backlog.lock().retain(|tp, _| led(tp));
+        self.uploader.backlog.lock().retain(|tp, _| led(tp));
     }
 
     /// Counters and gauges now.
@@ -668,7 +633,7 @@ impl Tier {
             uploads: read(&self.counters.uploads),
             upload_bytes: read(&self.counters.upload_bytes),
             upload_failures: read(&self.counters.upload_failures),
-            upload_debt_bytes: self.backlog.lock().values().sum(),
+            upload_debt_bytes: self.uploader.backlog.lock().values().sum(),
             upload_reserved_bytes: self.uploader.budget.used() as u64,
             reads: read(&self.counters.reads),
             read_bytes: read(&self.counters.read_bytes),
@@ -712,18 +677,4 @@ impl Tier {
 
 fn count(counter: &AtomicU64, by: impl TryInto<u64>) {
     counter.fetch_add(by.try_into().unwrap_or(0), Ordering::Relaxed);
-}
-
-/// A tiered segment as retention sees it.
-fn retained(entry: &SegmentEntry) -> RetainedSegment {
-    RetainedSegment {
-        base_offset: entry.base_offset,
-        end_offset: entry.end_offset,
-        size_bytes: u64::try_from(entry.data_bytes).unwrap_or(0),
-        max_timestamp: if entry.max_timestamp >= 0 {
-            entry.max_timestamp
-        } else {
-            entry.created_at_ms
-        },
-    }
 }

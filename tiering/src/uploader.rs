@@ -9,11 +9,13 @@
 //! | commit was proposed | an object, perhaps committed | the manifest shows whether it was; a second upload of the range fails the compare-and-set |
 //! | commit | the entry | nothing to do; the next upload continues at its end |
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
+use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 
@@ -23,11 +25,24 @@ use crate::format::SegmentEntry;
 use crate::ids::Ids;
 use crate::manifest::Manifest;
 use crate::manifest::writer::ManifestWriter;
+use crate::object::{Encoding, Merged};
 use crate::object::{Keys, ObjectIdentity, RequestLimits, put_object, verify_object};
 use crate::options::TierOptions;
 use crate::read::ManifestReader;
 use crate::segment_source::SegmentSource;
 use crate::sweep::UncommittedObjects;
+
+/// A segment is uploaded as it is while more than this many bytes of its partition wait behind it.
+const BACKLOG_BYTES_MAX: u64 = 64 << 20;
+
+/// What an object is made from, if not from a segment of a local log.
+#[derive(Debug, Clone)]
+pub(crate) struct Rewrite {
+    /// The last source if records may be missing, and otherwise zero.
+    pub(crate) last_source_id: Uuid,
+    pub(crate) created_at_ms: i64,
+    pub(crate) merged: Option<Merged>,
+}
 
 /// Result of an upload.
 #[derive(Debug, Clone, PartialEq)]
@@ -49,7 +64,9 @@ pub(crate) struct Uploader {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) ids: Arc<Ids>,
     pub(crate) budget: Budget,
-    /// Memory for objects that compaction makes, one at a time.
+    /// Bytes that wait for upload, by partition.
+    pub(crate) backlog: Mutex<HashMap<TopicPartition, u64>>,
+    /// Memory for objects that compaction and merging make.
     pub(crate) compaction_budget: Budget,
     /// An object has timed out since the last success. Many parts may be too slow for their
     /// deadlines if they share a narrow link, so no memory is lent for more of them.
@@ -192,12 +209,43 @@ impl Uploader {
         base_offset: i64,
     ) -> Result<SegmentEntry, TierError> {
         let memory = self.options.memory_of(source.size_bytes());
-        let compacted = source.last_source().map(|last| (last.object_id, last.created_at_ms));
-        // Compaction can be slow, so it has its own budget and never blocks an upload.
-        let budget = if compacted.is_some() { &self.compaction_budget } else { &self.budget };
-        let _memory = budget.reserve(memory).await;
-        let (last_source_id, created_at_ms) =
-            compacted.unwrap_or_else(|| (Uuid::ZERO, self.clock.unix_millis()));
+        let rewrite = source.last_source().map(|last| Rewrite {
+            last_source_id: last.object_id,
+            created_at_ms: last.created_at_ms,
+            merged: None,
+        });
+        let _memory = self.budget_of(rewrite.as_ref()).reserve(memory).await;
+        self.put_reserved(tp, leader_epoch, source, base_offset, rewrite).await
+    }
+
+    /// A rewrite can be slow, so it has its own budget and never blocks an upload.
+    fn budget_of(&self, rewrite: Option<&Rewrite>) -> &Budget {
+        if rewrite.is_some() { &self.compaction_budget } else { &self.budget }
+    }
+
+    /// As [`Self::put`], for a caller that has reserved the memory.
+    pub(crate) async fn put_reserved(
+        &self,
+        tp: TopicPartition,
+        leader_epoch: i32,
+        source: Arc<dyn SegmentSource>,
+        base_offset: i64,
+        rewrite: Option<Rewrite>,
+    ) -> Result<SegmentEntry, TierError> {
+        let budget = self.budget_of(rewrite.as_ref());
+        let backlog = self.backlog.lock().get(&tp).copied().unwrap_or(0);
+        let has_time = rewrite.is_some() || backlog <= source.size_bytes() + BACKLOG_BYTES_MAX;
+        let is_packed = has_time && self.writer.log.allows_packed_objects();
+        let encoding = Encoding {
+            compresses: is_packed && self.options.compresses,
+            finds_min_timestamp: is_packed,
+        };
+        let Rewrite { last_source_id, created_at_ms, merged } =
+            rewrite.unwrap_or_else(|| Rewrite {
+                last_source_id: Uuid::ZERO,
+                created_at_ms: self.clock.unix_millis(),
+                merged: None,
+            });
         let id = self.ids.next();
         let identity = ObjectIdentity {
             tp,
@@ -208,6 +256,8 @@ impl Uploader {
             end_offset: source.end_offset(),
             created_at_ms,
             last_source_id,
+            merged,
+            encoding,
         };
         let key = identity.key.clone();
         let lender = (!self.has_timed_out.load(Ordering::Relaxed)).then_some(budget);

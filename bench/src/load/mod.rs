@@ -16,7 +16,7 @@ pub(crate) use leader::Leader;
 pub(crate) use producer::{ProduceLoad, Produced, batch, check, frame, produce, produce_one};
 pub(crate) use sink::generator_limit;
 pub(crate) use topic::{
-    create_led_topic, create_replicated_topic, create_topic, end_offsets, set_topic_config,
-    wait_until_served,
+    create_led_topic, create_replicated_topic, create_topic, end_offsets, offsets_at,
+    set_topic_config, wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

@@ -173,9 +173,19 @@ fn ends_of<'a>(
     name: &str,
     partitions: &[i32],
 ) -> Result<Vec<(i32, i64)>> {
+    offsets_at(bootstrap, name, partitions, LATEST)
+}
+
+/// The first offset of each partition with at least this timestamp, in one request.
+pub(crate) fn offsets_at<'a>(
+    bootstrap: impl Into<Address<'a>>,
+    name: &str,
+    partitions: &[i32],
+    timestamp: i64,
+) -> Result<Vec<(i32, i64)>> {
     let wanted = partitions.iter().map(|partition| ListOffsetsPartition {
         partition_index: *partition,
-        timestamp: LATEST,
+        timestamp,
         ..Default::default()
     });
     let topic = ListOffsetsTopic { name: name.into(), partitions: wanted.collect() };

@@ -22,7 +22,7 @@ use crate::row::{Row, Target, median};
 use crate::system::{Broker, free_port};
 
 /// Everything goes to the store at once, and is read from there.
-const CONFIGS: [(&str, &str); 4] = [
+pub(super) const CONFIGS: [(&str, &str); 4] = [
     ("retention.ms", "-1"),
     ("local.retention.ms", "1"),
     ("segment.bytes", "134217728"),
@@ -34,13 +34,13 @@ const EARLIEST_LOCAL: i64 = -4;
 
 /// What the raw reader asks for at once, and how often for each partition: as the broker reads ahead.
 const RANGE_BYTES: u64 = 8 << 20;
-const GETS: usize = 3;
+pub(super) const GETS: usize = 3;
 
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// A broker with a bucket of its own.
-struct Tiered {
-    broker: Broker,
+pub(super) struct Tiered {
+    pub(super) broker: Broker,
     admin: String,
 }
 
@@ -64,19 +64,20 @@ fn store(minio: &Minio) -> String {
 
 impl Tiered {
     /// Without a cache on the disk: a second replay comes from the store like the first.
-    fn start(run: &Run, data: &Path, minio: &Minio) -> Result<Self> {
+    pub(super) fn start(run: &Run, data: &Path, url: &str, more: &[&str]) -> Result<Self> {
         let [bootstrap, admin] =
             [free_port()?, free_port()?].map(|port| format!("127.0.0.1:{port}"));
         let settings = [
             format!("data.dir={}", data.display()),
             format!("listeners=PLAINTEXT://{bootstrap}"),
             format!("admin.listener={admin}"),
-            format!("tier.url={}", store(minio)),
+            format!("tier.url={url}"),
             "tier.create.bucket=true".to_owned(),
             "tier.cache.size=0".to_owned(),
         ];
         let command = run.strandline.command().arg("server");
-        let command = command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+        let settings = settings.iter().map(String::as_str).chain(more.iter().copied());
+        let command = command.args(settings.flat_map(|setting| ["--set", setting]));
         let spawned = Instant::now();
         let child = command.spawn(&File::create(data.with_extension("txt"))?)?;
         let mut broker = Broker::new(child, bootstrap, spawned);
@@ -85,7 +86,12 @@ impl Tiered {
     }
 
     /// Writes a load to a new topic several times, and waits until nothing of it is on the local disk.
-    fn fill(&self, load: &ProduceLoad<'_>, times: usize, configs: &[(&str, &str)]) -> Result<()> {
+    pub(super) fn fill(
+        &self,
+        load: &ProduceLoad<'_>,
+        times: usize,
+        configs: &[(&str, &str)],
+    ) -> Result<()> {
         let (bootstrap, partitions) =
             (&self.broker.bootstrap, i32::try_from(load.partitions.len())?);
         Wire::connect(bootstrap)?.create_topic(load.topic, partitions, configs)?;
@@ -93,20 +99,24 @@ impl Tiered {
         for _ in 0..times {
             produce(bootstrap, load)?;
         }
+        self.wait_until_evicted(load.topic, partitions)
+    }
+
+    pub(super) fn wait_until_evicted(&self, topic: &str, partitions: i32) -> Result<()> {
+        let bootstrap = &self.broker.bootstrap;
         let mut wire = Wire::connect(bootstrap)?;
-        (0..).zip(end_offsets(bootstrap, load.topic, partitions)?).try_for_each(
-            |(partition, end)| {
-                wait_until("everything is uploaded", UPLOAD_TIMEOUT, || {
-                    Ok(wire.list_offset(load.topic, partition, EARLIEST_LOCAL)? == end)
-                })
-            },
-        )
+        (0..).zip(end_offsets(bootstrap, topic, partitions)?).try_for_each(|(partition, end)| {
+            wait_until("everything is uploaded", UPLOAD_TIMEOUT, || {
+                Ok(wire.list_offset(topic, partition, EARLIEST_LOCAL)? == end)
+            })
+        })
     }
 
     /// Keys of the segments of a topic.
-    fn segments(&self, topic: &str) -> Result<Vec<String>> {
+    pub(super) fn segments(&self, topic: &str) -> Result<Vec<String>> {
         let listed = get_ok(&self.admin, &format!("/tier/objects?topic={topic}"))?;
-        let keys = listed.split_whitespace().filter(|word| word.ends_with(".segment"));
+        let live = listed.lines().filter(|line| line.split(' ').nth(2) == Some("segment"));
+        let keys = live.flat_map(|line| line.split(' ')).filter(|word| word.ends_with(".segment"));
         Ok(keys.map(str::to_owned).collect())
     }
 }
@@ -117,7 +127,7 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
     } else {
         (2_000_000_000, 10_000_000_000, 1 << 30)
     };
-    let tiered = Tiered::start(run, &dir.join("data"), minio)?;
+    let tiered = Tiered::start(run, &dir.join("data"), &store(minio), &[])?;
     let bootstrap = &tiered.broker.bootstrap;
     let mut rows = Vec::new();
     for (topic, partitions, bytes) in [("one", 1, one), ("four", 4, four)] {
@@ -132,7 +142,7 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
         )?;
         let (mut ours, mut raw) = (Vec::new(), Vec::new());
         for _ in 0..run.rounds() {
-            raw.push(raw_gets(minio, &tiered.segments(topic)?, connections * GETS)?);
+            raw.push(raw_gets(&minio.endpoint(), &tiered.segments(topic)?, connections * GETS)?);
             ours.push(consume(bootstrap, topic, partitions)?.megabytes_per_second());
         }
         // The share is asked for with four partitions only.
@@ -163,18 +173,22 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
     // The first gigabyte of a broker is slower.
     produce(bootstrap, &load(live))?;
     let p99 = || anyhow::Ok(share_of(&produce(bootstrap, &load(live))?.latencies, 0.99));
-    let ratio = |_| Ok(beside_replays(bootstrap, p99)? / p99()?);
+    let ratio = |_| Ok(beside_replays(bootstrap, &[("one", 1), ("four", 4)], p99)? / p99()?);
     let ratios = (0..run.rounds()).map(ratio).collect::<Result<Vec<_>>>()?;
     let metric = "produce p99 while two consumers replay, against alone";
     rows.push(Row::new(metric, "ratio", &ratios, &[], Target::AtMost(1.5)));
     Ok(rows)
 }
 
-/// Measures while each of the two topics is read from its beginning again and again.
-fn beside_replays(bootstrap: &str, measure: impl FnOnce() -> Result<f64>) -> Result<f64> {
+/// Measures while each of these topics, with its number of partitions, is read from its beginning again and again.
+pub(super) fn beside_replays(
+    bootstrap: &str,
+    topics: &[(&str, i32)],
+    measure: impl FnOnce() -> Result<f64>,
+) -> Result<f64> {
     let is_over = &AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let consumers = [("one", 1), ("four", 4)].map(|(topic, partitions)| {
+        let consumers = topics.iter().map(|&(topic, partitions)| {
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     consume(bootstrap, topic, partitions)?;
@@ -182,6 +196,7 @@ fn beside_replays(bootstrap: &str, measure: impl FnOnce() -> Result<f64>) -> Res
                 anyhow::Ok(())
             })
         });
+        let consumers: Vec<_> = consumers.collect();
         let measured = measure();
         is_over.store(true, Ordering::Relaxed);
         for consumer in consumers {
@@ -192,9 +207,9 @@ fn beside_replays(bootstrap: &str, measure: impl FnOnce() -> Result<f64>) -> Res
 }
 
 /// Megabytes a second with which the objects come in ranges, `gets` at a time, and nothing is done with them.
-fn raw_gets(minio: &Minio, keys: &[String], gets: usize) -> Result<f64> {
+pub(super) fn raw_gets(endpoint: &str, keys: &[String], gets: usize) -> Result<f64> {
     let store = AmazonS3Builder::new()
-        .with_endpoint(minio.endpoint())
+        .with_endpoint(endpoint)
         .with_allow_http(true)
         .with_region("us-east-1")
         .with_bucket_name("bench")
@@ -207,7 +222,7 @@ fn raw_gets(minio: &Minio, keys: &[String], gets: usize) -> Result<f64> {
         objects.retain(|object| keys.iter().any(|key| object.location.as_ref().ends_with(key)));
         ensure!(
             objects.len() == keys.len(),
-            "MinIO has {} of {} segments",
+            "the store has {} of {} segments",
             objects.len(),
             keys.len()
         );
@@ -228,7 +243,7 @@ fn raw_gets(minio: &Minio, keys: &[String], gets: usize) -> Result<f64> {
 /// From the command until a new broker answers for every partition.
 fn restore(run: &Run, dir: &Path, minio: &Minio) -> Result<Row> {
     let (partitions, segments) = if run.quick { (100, 500) } else { (1_000, 100_000) };
-    let mut tiered = Tiered::start(run, &dir.join("data"), minio)?;
+    let mut tiered = Tiered::start(run, &dir.join("data"), &store(minio), &[])?;
     // Each round gives every partition one small segment.
     let configs = [CONFIGS[0], CONFIGS[1], CONFIGS[3], ("segment.ms", "1")];
     let all =
@@ -244,7 +259,7 @@ fn restore(run: &Run, dir: &Path, minio: &Minio) -> Result<Row> {
         let command =
             run.strandline.command().args(["cluster", "restore", "--yes", "--from", &store(minio)]);
         command.arg("--set").arg(format!("data.dir={}", data.display())).output()?;
-        let restored = Tiered::start(run, &data, minio)?;
+        let restored = Tiered::start(run, &data, &store(minio), &[])?;
         wait_until_served(&restored.broker.bootstrap, TOPIC, (0..partitions).collect())?;
         let took = started.elapsed().as_secs_f64();
         ensure!(

@@ -15,6 +15,7 @@ pub(crate) mod partitions;
 pub(crate) mod produce;
 pub(crate) mod rebalance;
 pub(crate) mod recovery;
+pub(crate) mod replay;
 pub(crate) mod replication;
 pub(crate) mod schemas;
 pub(crate) mod start;

@@ -287,6 +287,11 @@ impl Topology {
         level::allows(self.level, level::FIFTH)
     }
 
+    /// Whether objects in the store may be compressed and merged.
+    pub fn supports_packed_objects(&self) -> bool {
+        level::allows(self.level, level::FIFTH)
+    }
+
     /// Whether compacted topics may be in the object store: brokers of an older version do not read them there.
     pub fn supports_compacted_tier(&self) -> bool {
         level::supports_compacted_tier(self.level)

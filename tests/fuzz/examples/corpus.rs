@@ -164,7 +164,18 @@ fn write_records() -> io::Result<()> {
         block_bytes: 65_536,
         ..SegmentFooter::default()
     };
+    // A zstd frame with 200 zeros.
+    let block = [0x28, 0xb5, 0x2f, 0xfd, 0x20, 200, 0x43, 0x06, 0, 0];
+    let compressed = SegmentFooter {
+        data_bytes: 200,
+        stored_block_bytes: Bytes::from_static(&[0, 0, 0, 10]),
+        block_checksums: Bytes::from_static(&[0; 4]),
+        index: vec![Default::default()],
+        ..footer.clone()
+    };
+    let object = [&[10][..], &block, &framed(encode_record(&compressed))].concat();
     let records = [
+        (10, object.into()),
         (4, framed(encode_record(&footer))),
         (5, framed(encode_record(&ManifestPage::default()))),
         (6, framed(encode_record(&TrashList::default()))),

@@ -71,3 +71,19 @@ pub fn encode_record<M: Message>(record: &M) -> Bytes {
         .expect("what was decoded can be encoded");
     writer.into_bytes()
 }
+
+/// A segment object. The first byte of `input` is the length of its stored blocks, which follow.
+/// The rest becomes its footer, as in [`seal`].
+#[must_use]
+pub fn seal_object(input: &Bytes) -> Bytes {
+    let (length, rest) = input.split_first().unwrap_or((&0, &[]));
+    let (blocks, footer) = rest.split_at(rest.len().min(usize::from(*length)));
+    let mut object = [blocks, &seal(Envelope::Footer, &Bytes::copy_from_slice(footer))].concat();
+    let total = object.len();
+    let head = &mut object[total - 36..];
+    head[8..10].copy_from_slice(&2u16.to_be_bytes());
+    head[24..32].copy_from_slice(&(total as u64).to_be_bytes());
+    let checksum = crc32c(&head[..32]);
+    head[32..].copy_from_slice(&checksum.to_be_bytes());
+    object.into()
+}

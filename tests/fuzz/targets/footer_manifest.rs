@@ -1,11 +1,12 @@
 //! What files and objects say about themselves: journal footers and state records, footers of
-//! segment objects, manifest pages and the entries in the metadata, trash lists, the owner.
+//! segment objects and their compressed blocks, manifest pages and the entries in the metadata,
+//! trash lists, the owner.
 
 #![no_main]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use strandline_fuzz::{Envelope, decode_record, encode_record, seal};
+use strandline_fuzz::{Envelope, decode_record, encode_record, seal, seal_object};
 use strandline_log::format::footer::{FileFooter, PartitionState, Trailer};
 use strandline_log::inspect::walk_footer;
 use strandline_protocol::codec::Message;
@@ -16,7 +17,7 @@ fuzz_target!(|data: &[u8]| {
         return;
     };
     let body = Bytes::copy_from_slice(body);
-    match kind % 10 {
+    match kind % 11 {
         0 => {
             let walked = walk_footer(&body).unwrap_or_default();
             assert!(walked <= body.len());
@@ -38,7 +39,14 @@ fuzz_target!(|data: &[u8]| {
         6 => again(inspect::decode_trash(&seal(Envelope::Trash, &body)).ok()),
         7 => again(inspect::decode_owner(seal(Envelope::Owner, &body)).ok()),
         8 => again(inspect::decode_entry(&body).ok()),
-        _ => again(inspect::decode_page_ref(&body).ok()),
+        9 => again(inspect::decode_page_ref(&body).ok()),
+        _ => {
+            let object = seal_object(&body);
+            if let Ok(batches) = inspect::decode_object(&object) {
+                let footer = inspect::decode_footer(object.len() as u64, &object);
+                assert_eq!(batches.len() as i64, footer.expect("it was read").data_bytes);
+            }
+        }
     }
 });
 

@@ -3,6 +3,8 @@
 //! Replays that are killed again and again, clones, deleted topics that come back, damaged objects, the records of one object,
 //! and the costs.
 
+mod replays;
+
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{Seek as _, SeekFrom, Write as _};
@@ -32,7 +34,7 @@ pub(crate) const SUITE: Suite = Suite {
     class: Class::Waiting,
     budget_seconds: 220,
     needs: &[Need::Go],
-    inputs: &["docs/operations/backup.md"],
+    inputs: &["docs/operations/backup.md", "docs/operations/replay.md"],
     run,
 };
 
@@ -69,6 +71,9 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("a damaged object is found, and uploaded again", repair(run, &broker, &store));
     let shared = clone_and_undelete(run, &mut broker, &source);
     run.check("clones and deleted topics share objects", shared);
+    run.check("a time range has every record in it", replays::time_range(run, &broker));
+    run.check("another replay does not take over", replays::other_request(run, &broker));
+    run.check("the commands of docs/operations/replay.md", replays::manual(run, &broker, &store));
     run.check("the commands of docs/operations/backup.md", manual(run, &mut broker, &store));
     run.check("no other warnings", broker.check_diagnostics());
     Ok(())
@@ -236,7 +241,6 @@ fn manual(run: &Run, broker: &mut Broker, store: &Path) -> Result<()> {
     let is_restore = |command: &str| command.starts_with("cluster restore --from");
     commands.sort_by_key(|command| (is_restore(command), command.starts_with("tier move")));
     strandline(broker, &["topic", "create", "orders", "-p", "1"])?.output()?;
-    strandline(broker, &["topic", "create", "orders-again"])?.output()?;
     strandline(broker, &["produce", "orders"])?.input("a record\n").output()?;
     let dir = run.dir().join("manual");
     std::fs::create_dir_all(&dir)?;
@@ -263,7 +267,7 @@ fn manual(run: &Run, broker: &mut Broker, store: &Path) -> Result<()> {
         let done = match words[..2] {
             ["server", _] => serve(run_it.args(data)),
             ["cluster", _] => run_it.arg("--yes").args(data).output().map(drop),
-            ["replay", _] | [_, "delete" | "cat"] => run_it.output().map(drop),
+            [_, "delete" | "cat"] => run_it.output().map(drop),
             _ => run_it.args(["--admin", broker.admin()]).output().map(drop),
         };
         done.with_context(|| line.clone())?;
@@ -273,20 +277,26 @@ fn manual(run: &Run, broker: &mut Broker, store: &Path) -> Result<()> {
 
 /// Starts a replica, and reads the record of the manual's topic from it.
 fn serve(command: Cmd) -> Result<()> {
+    let (mut replica, bootstrap) = start_replica(command)?;
+    let end = Wire::connect(&bootstrap)?.list_offset("orders", 0, -1)?;
+    ensure!(end == 1, "orders ends at {end}");
+    ensure!(replica.stop(TIMEOUT)?.success(), "it said: {:?}", replica.lines());
+    Ok(())
+}
+
+/// Returns the process and the address for its clients.
+fn start_replica(command: Cmd) -> Result<(Process, String)> {
     let settings = [
         "listeners=PLAINTEXT://127.0.0.1:0",
         "admin.listener=127.0.0.1:0",
         "journal.prealloc=268435456",
     ];
     let command = command.args(settings.into_iter().flat_map(|setting| ["--set", setting]));
-    let mut replica = Process::start("the replica", command)?;
+    let replica = Process::start("the replica", command)?;
     let bootstrap = replica.wait_for("it was ready", TIMEOUT, |line| {
         Some(line.strip_prefix("ready bootstrap=")?.split(' ').next()?.to_owned())
     })?;
-    let end = Wire::connect(&bootstrap)?.list_offset("orders", 0, -1)?;
-    ensure!(end == 1, "orders ends at {end}");
-    ensure!(replica.stop(TIMEOUT)?.success(), "it said: {:?}", replica.lines());
-    Ok(())
+    Ok((replica, bootstrap))
 }
 
 fn cost(broker: &Broker, store: &Path) -> Result<()> {

@@ -123,6 +123,12 @@ impl Configuration {
         matches!(self.versioning, Ok(Versioning::Off) | Err(BucketError::Unsupported { .. }))
     }
 
+    /// Whether Object Lock retains every new object for some time.
+    #[must_use]
+    pub fn locks_objects(&self) -> bool {
+        matches!(self.lock_days, Ok(Some(1..)))
+    }
+
     /// The KMS key that encrypts new objects, unless the cloud manages it.
     #[must_use]
     pub fn kms_key(&self) -> Option<&str> {

@@ -85,7 +85,10 @@ fn with_only(former: &[u8], ranges: Vec<TailRange>) -> Result<Bytes, TierError> 
     }
     let length = |stored: usize| former.len().max(object.len() + stored + HEAD_BYTES);
     let directory = format::encode(&TailDirectory { ranges })?;
-    let (head, body) = envelope::pack(Kind::Tail, &directory, |stored| length(stored) as u64)?;
+    let (head, body) =
+        envelope::pack(Kind::Tail, envelope::FORMAT_VERSION, &directory, |stored| {
+            length(stored) as u64
+        })?;
     let directory_at = length(body.len()) - body.len() - HEAD_BYTES;
     object.resize(directory_at, 0);
     object.extend([body, head]);

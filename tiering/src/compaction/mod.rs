@@ -36,6 +36,7 @@ use async_trait::async_trait;
 
 pub(crate) use compacted_segment::{CompactedSegment, Piece, Sources};
 pub(crate) use pass::{Pass, Unreadable};
+pub(crate) use swapper::Swapper;
 
 /// What compaction needs from the broker.
 #[async_trait]

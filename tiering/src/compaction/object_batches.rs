@@ -1,18 +1,15 @@
 //! Reads the batches of an object once, in order.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use object_store::ObjectStore;
 use strandline_protocol::record_batch::RecordBatch;
 
-use crate::cache::Chunk;
 use crate::error::TierError;
+use crate::object::ObjectHandle;
 use crate::object::parse_batch;
 use crate::options::CHUNK_BYTES;
-use crate::read::{ObjectHandle, verified};
-use crate::store::get_exact;
 
 /// Chunks that are read with one GET.
 const GET_CHUNKS: u32 = 2;
@@ -40,13 +37,7 @@ impl<'a> ObjectBatches<'a> {
             // Twice as much each time within a large batch, whose beginning is copied at every step.
             let held = u32::try_from(self.rest.len() / CHUNK_BYTES).unwrap_or(0);
             let end = (self.next_chunk + GET_CHUNKS.max(held)).min(chunks);
-            let range = self.next_chunk..end;
-            let read = match self.read(&range).await {
-                // The bytes may have been damaged in transit, so read once more before reporting
-                // corruption.
-                Err(TierError::Corrupt { .. }) => self.read(&range).await?,
-                other => other?,
-            };
+            let read = self.object.read_chunks(self.store, &(self.next_chunk..end)).await?;
             self.next_chunk = end;
             let mut joined = BytesMut::with_capacity(self.rest.len() + read.len() * CHUNK_BYTES);
             joined.extend_from_slice(&self.rest);
@@ -71,13 +62,6 @@ impl<'a> ObjectBatches<'a> {
             batches.push(RecordBatch::parse(&batch).map_err(|e| self.corrupt(&e.to_string()))?);
         }
         Ok(())
-    }
-
-    async fn read(&self, chunks: &Range<u32>) -> Result<Vec<Chunk>, TierError> {
-        let footer = &self.object.footer;
-        let bytes = footer.chunk_range(chunks.start).start..footer.chunk_range(chunks.end - 1).end;
-        let buffers = get_exact(self.store, &self.object.key, bytes, CHUNK_BYTES).await?;
-        verified(&self.object, chunks, buffers)
     }
 
     fn corrupt(&self, detail: &str) -> TierError {

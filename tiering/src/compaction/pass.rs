@@ -21,9 +21,9 @@ use super::{CompactionHost, TierCompactionOptions};
 use crate::error::{ErrorKind, TierError};
 use crate::format::SegmentEntry;
 use crate::manifest::{Manifest, Swap};
-use crate::read::{ObjectHandle, RemoteReader};
-use crate::segment_source::{EpochStart, ProducersAtEnd};
-use crate::store::get_exact;
+use crate::object::ObjectHandle;
+use crate::read::RemoteReader;
+use crate::segment_source::EpochStart;
 use crate::uploader::Uploader;
 
 /// Small batches are joined up to this size, in bytes.
@@ -343,22 +343,8 @@ impl Pass<'_> {
         let Some(last) = last else {
             return Ok(None);
         };
-        let producers = self.producers(&last).await?;
+        let producers = last.read_producers(self.uploader.store.as_ref()).await?;
         Ok(Some(Sources { entries, leader_epochs, producers }))
-    }
-
-    /// Producers at the end of an object.
-    async fn producers(&self, object: &ObjectHandle) -> Result<ProducersAtEnd, TierError> {
-        let (range, checksum) = object.footer.producer_snapshot();
-        let store = self.uploader.store.as_ref();
-        let snapshot = get_exact(store, &object.key, range, usize::MAX).await?;
-        let snapshot = snapshot.into_iter().next().unwrap_or_default();
-        if crate::checksum::crc32c(&snapshot) != checksum {
-            let detail = "it does not match the checksum in the footer";
-            return Err(TierError::corrupt("producer snapshot", &object.key, detail));
-        }
-        let open_transaction_offset = object.footer.open_transaction_offset();
-        Ok(ProducersAtEnd { snapshot, open_transaction_offset })
     }
 
     /// Compacts the batches of some objects and sends them to the upload. Returns false if the host

@@ -27,8 +27,11 @@ use crate::error::TierError;
 
 /// Bytes of the head.
 pub const HEAD_BYTES: usize = 36;
-/// Version written, and highest version read.
+/// The version of everything but [`COMPRESSED_BLOCKS_VERSION`].
 pub const FORMAT_VERSION: u16 = 1;
+/// The version of a footer whose object has compressed blocks, so that an older reader names the
+/// cause instead of reporting damage. It is the highest version that is read.
+pub const COMPRESSED_BLOCKS_VERSION: u16 = 2;
 /// zstd level of footers and pages: they are written once and small.
 const ZSTD_LEVEL: i32 = 3;
 
@@ -96,6 +99,7 @@ pub struct Head {
 /// Compresses a body and makes its head; returns both, because their order depends on the kind.
 pub(crate) fn pack(
     kind: Kind,
+    version: u16,
     body: &Bytes,
     place: impl FnOnce(usize) -> u64,
 ) -> Result<(Bytes, Bytes), TierError> {
@@ -113,7 +117,7 @@ pub(crate) fn pack(
     };
     let mut head = BytesMut::with_capacity(HEAD_BYTES);
     head.put_slice(&kind.magic());
-    head.put_u16(FORMAT_VERSION);
+    head.put_u16(version);
     head.put_u8(flag);
     head.put_u8(0);
     head.put_u32(length(&stored)?);
@@ -127,7 +131,7 @@ pub(crate) fn pack(
 
 /// Head and body of a record that is an object of its own.
 pub(crate) fn seal(kind: Kind, body: &Bytes) -> Result<Bytes, TierError> {
-    let (head, stored) = pack(kind, body, |_| 0)?;
+    let (head, stored) = pack(kind, FORMAT_VERSION, body, |_| 0)?;
     Ok([head, stored].concat().into())
 }
 
@@ -168,11 +172,12 @@ pub(crate) fn read_head(
         return Err(corrupt("the header does not match its checksum".to_owned()));
     }
     let version = u16::from_be_bytes([head[8], head[9]]);
-    if version != FORMAT_VERSION {
+    let supported = if kind == Kind::Footer { COMPRESSED_BLOCKS_VERSION } else { FORMAT_VERSION };
+    if !(FORMAT_VERSION..=supported).contains(&version) {
         return Err(TierError::FormatFromTheFuture {
             key: key.to_string(),
             found: i32::from(version),
-            supported: i32::from(FORMAT_VERSION),
+            supported: i32::from(supported),
         });
     }
     let compressed = match head[10] {
@@ -259,7 +264,8 @@ mod tests {
 
     #[test]
     fn a_newer_version_is_named() {
-        let (head, stored) = pack(Kind::Owner, &Bytes::from_static(b"x"), |_| 0).unwrap();
+        let (head, stored) =
+            pack(Kind::Owner, FORMAT_VERSION, &Bytes::from_static(b"x"), |_| 0).unwrap();
         let mut newer = head.to_vec();
         newer[9] = 2;
         let checksum = crc32c(&newer[..32]);

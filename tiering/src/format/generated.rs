@@ -31,6 +31,11 @@ pub struct SegmentFooter {
     pub aborted_transactions: Vec<AbortedTransaction>,
     pub open_transaction_offset: i64,
     pub last_source_id: Uuid,
+    pub stored_block_bytes: Bytes,
+    pub min_timestamp: i64,
+    pub parts: Vec<MergedPart>,
+    pub merges: i8,
+    pub first_created_at_ms: i64,
 }
 
 impl Default for SegmentFooter {
@@ -55,6 +60,11 @@ impl Default for SegmentFooter {
             aborted_transactions: Default::default(),
             open_transaction_offset: -1,
             last_source_id: Default::default(),
+            stored_block_bytes: Default::default(),
+            min_timestamp: -1,
+            parts: Default::default(),
+            merges: Default::default(),
+            first_created_at_ms: Default::default(),
         }
     }
 }
@@ -85,6 +95,11 @@ impl SegmentFooter {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.last_source_id = r.uuid()?,
+                    1 => s.stored_block_bytes = r.bytes(f, "stored_block_bytes")?,
+                    2 => s.min_timestamp = r.i64()?,
+                    3 => s.parts = r.array(f, "parts", |r| Ok(MergedPart::read(r, v)?))?,
+                    4 => s.merges = r.i8()?,
+                    5 => s.first_created_at_ms = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -115,8 +130,13 @@ impl SegmentFooter {
         w.array(f, &s.aborted_transactions, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.i64(s.open_transaction_offset);
         if f {
-            w.unsigned_varint(u32::from(!s.last_source_id.is_zero()));
+            w.unsigned_varint(u32::from(!s.last_source_id.is_zero()) + u32::from(!s.stored_block_bytes.is_empty()) + u32::from(s.min_timestamp != -1) + u32::from(!s.parts.is_empty()) + u32::from(s.merges != 0) + u32::from(s.first_created_at_ms != 0));
             if !s.last_source_id.is_zero() { w.tagged_field(0, |w| { w.uuid(s.last_source_id); Ok(()) })?; }
+            if !s.stored_block_bytes.is_empty() { w.tagged_field(1, |w| { w.bytes(f, &s.stored_block_bytes)?; Ok(()) })?; }
+            if s.min_timestamp != -1 { w.tagged_field(2, |w| { w.i64(s.min_timestamp); Ok(()) })?; }
+            if !s.parts.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.parts, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+            if s.merges != 0 { w.tagged_field(4, |w| { w.i8(s.merges); Ok(()) })?; }
+            if s.first_created_at_ms != 0 { w.tagged_field(5, |w| { w.i64(s.first_created_at_ms); Ok(()) })?; }
         }
         Ok(())
     }
@@ -145,6 +165,11 @@ impl SegmentFooter {
         s.aborted_transactions = (0..g.count()).map(|_| AbortedTransaction::sample(g, v)).collect();
         s.open_transaction_offset = g.i64();
         s.last_source_id = g.uuid();
+        s.stored_block_bytes = g.bytes();
+        s.min_timestamp = g.i64();
+        s.parts = (0..g.count()).map(|_| MergedPart::sample(g, v)).collect();
+        s.merges = g.i8();
+        s.first_created_at_ms = g.i64();
         let _ = (g, v);
         s
     }
@@ -269,6 +294,47 @@ impl AbortedTransaction {
     }
 }
 
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct MergedPart {
+    pub end_offset: i64,
+    pub data_bytes: i64,
+    pub timestamp: i64,
+}
+
+impl MergedPart {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.end_offset = r.i64()?;
+        s.data_bytes = r.i64()?;
+        s.timestamp = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.end_offset);
+        w.i64(s.data_bytes);
+        w.i64(s.timestamp);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl MergedPart {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.end_offset = g.i64();
+        s.data_bytes = g.i64();
+        s.timestamp = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
 impl Message for SegmentFooter {
     const NAME: &'static str = "SegmentFooter";
     const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
@@ -294,7 +360,7 @@ impl SegmentFooter {
     pub const KIND: u16 = 1;
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct SegmentEntry {
     pub object_id: Uuid,
     pub leader_epoch: i32,
@@ -308,6 +374,29 @@ pub struct SegmentEntry {
     pub created_at_ms: i64,
     pub leader_epochs: Vec<EntryEpoch>,
     pub topic_id: Uuid,
+    pub min_timestamp: i64,
+    pub merged: Vec<MergeState>,
+}
+
+impl Default for SegmentEntry {
+    fn default() -> Self {
+        Self {
+            object_id: Default::default(),
+            leader_epoch: Default::default(),
+            base_offset: Default::default(),
+            end_offset: Default::default(),
+            data_bytes: Default::default(),
+            object_bytes: Default::default(),
+            footer_position: Default::default(),
+            footer_checksum: Default::default(),
+            max_timestamp: Default::default(),
+            created_at_ms: Default::default(),
+            leader_epochs: Default::default(),
+            topic_id: Default::default(),
+            min_timestamp: -1,
+            merged: Default::default(),
+        }
+    }
 }
 
 impl SegmentEntry {
@@ -329,6 +418,8 @@ impl SegmentEntry {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.topic_id = r.uuid()?,
+                    1 => s.min_timestamp = r.i64()?,
+                    2 => s.merged = r.array(f, "merged", |r| Ok(MergeState::read(r, v)?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -352,8 +443,10 @@ impl SegmentEntry {
         w.i64(s.created_at_ms);
         w.array(f, &s.leader_epochs, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.topic_id.is_zero()));
+            w.unsigned_varint(u32::from(!s.topic_id.is_zero()) + u32::from(s.min_timestamp != -1) + u32::from(!s.merged.is_empty()));
             if !s.topic_id.is_zero() { w.tagged_field(0, |w| { w.uuid(s.topic_id); Ok(()) })?; }
+            if s.min_timestamp != -1 { w.tagged_field(1, |w| { w.i64(s.min_timestamp); Ok(()) })?; }
+            if !s.merged.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.merged, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -375,6 +468,8 @@ impl SegmentEntry {
         s.created_at_ms = g.i64();
         s.leader_epochs = (0..g.count()).map(|_| EntryEpoch::sample(g, v)).collect();
         s.topic_id = g.uuid();
+        s.min_timestamp = g.i64();
+        s.merged = (0..g.count()).map(|_| MergeState::sample(g, v)).collect();
         let _ = (g, v);
         s
     }
@@ -412,6 +507,67 @@ impl EntryEpoch {
         let mut s = Self::default();
         s.leader_epoch = g.i32();
         s.start_offset = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct MergeState {
+    pub merges: i8,
+    pub parts: i32,
+    pub first_created_at_ms: i64,
+    pub next_end_offset: i64,
+    pub next_data_bytes: i64,
+    pub next_timestamp: i64,
+    pub deleted_bytes: i64,
+    pub deleted_at_ms: i64,
+}
+
+impl MergeState {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.merges = r.i8()?;
+        s.parts = r.i32()?;
+        s.first_created_at_ms = r.i64()?;
+        s.next_end_offset = r.i64()?;
+        s.next_data_bytes = r.i64()?;
+        s.next_timestamp = r.i64()?;
+        s.deleted_bytes = r.i64()?;
+        s.deleted_at_ms = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i8(s.merges);
+        w.i32(s.parts);
+        w.i64(s.first_created_at_ms);
+        w.i64(s.next_end_offset);
+        w.i64(s.next_data_bytes);
+        w.i64(s.next_timestamp);
+        w.i64(s.deleted_bytes);
+        w.i64(s.deleted_at_ms);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl MergeState {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.merges = g.i8();
+        s.parts = g.i32();
+        s.first_created_at_ms = g.i64();
+        s.next_end_offset = g.i64();
+        s.next_data_bytes = g.i64();
+        s.next_timestamp = g.i64();
+        s.deleted_bytes = g.i64();
+        s.deleted_at_ms = g.i64();
         let _ = (g, v);
         s
     }

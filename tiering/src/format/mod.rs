@@ -15,8 +15,9 @@ use strandline_protocol::codec::{Message, Reader, Writer};
 
 pub use generated::{
     AbortedTransaction, EntryEpoch, ErasureEntry, FooterEpoch, IndexEntry, ManifestPage,
-    NamedSegment, OwnerRecord, PageRef, ProducerEntry, ProducerSnapshot, RestoreEnd, RestorePoint,
-    SegmentEntry, SegmentFooter, SnapshotBatch, TailDirectory, TailRange, TrashItem, TrashList,
+    MergeState, MergedPart, NamedSegment, OwnerRecord, PageRef, ProducerEntry, ProducerSnapshot,
+    RestoreEnd, RestorePoint, SegmentEntry, SegmentFooter, SnapshotBatch, TailDirectory, TailRange,
+    TrashItem, TrashList,
 };
 
 use self::envelope::Kind;

@@ -112,7 +112,11 @@ impl Page {
         match self {
             Self::Entries(entries) => entries
                 .iter()
-                .map(|entry| size_of::<SegmentEntry>() + 16 * entry.leader_epochs.len())
+                .map(|entry| {
+                    size_of::<SegmentEntry>()
+                        + 16 * entry.leader_epochs.len()
+                        + size_of_val(&entry.merged[..])
+                })
                 .sum(),
             Self::Pages(pages) => pages.len() * size_of::<PageRef>(),
         }
@@ -158,7 +162,7 @@ impl Totals {
         self.start_offset = self.start_offset.min(entry.base_offset);
         self.end_offset = entry.end_offset;
         self.entries += 1;
-        self.data_bytes += entry.data_bytes;
+        self.data_bytes += entry.live_bytes();
         self.object_bytes += entry.object_bytes;
         self.max_timestamp = self.max_timestamp.max(entry.max_timestamp);
         self.last_leader_epoch =

@@ -102,6 +102,12 @@ impl Manifest {
         self.cleaner_checkpoint().clean_end_offset.max(self.first_offset())
     }
 
+    /// No record in the objects has a larger timestamp; -1 if there are none.
+    pub(crate) fn max_timestamp(&self) -> i64 {
+        let root = self.root.as_ref().map_or(-1, |root| root.max_timestamp);
+        self.tail.iter().map(|entry| entry.max_timestamp).fold(root, i64::max)
+    }
+
     /// Number of segments, and bytes of their batches.
     pub(crate) fn totals(&self) -> (u64, u64) {
         let root = self.root.as_ref().map_or((0, 0), |root| (root.entries, root.data_bytes));

@@ -1,4 +1,4 @@
-//! Plans a swap, which replaces objects with the compacted object made from them. Pure.
+//! Plans a swap, which replaces objects with the compacted or merged object made from them. Pure.
 
 use std::collections::HashSet;
 
@@ -6,7 +6,7 @@ use strandline_protocol::Uuid;
 
 use crate::format::{PageRef, SegmentEntry};
 
-/// A compacted object that is not in the manifest yet.
+/// An object that is not in the manifest yet.
 #[derive(Debug)]
 pub(crate) struct Swap {
     pub(crate) entry: SegmentEntry,

@@ -26,6 +26,7 @@ use crate::manifest_log::{
 };
 use crate::object::Keys;
 use crate::options::TierOptions;
+use crate::read::load_footer;
 use crate::read::{ManifestReader, load_page};
 use crate::store::classify::classify;
 use crate::store::get_all;
@@ -134,11 +135,16 @@ impl ManifestWriter {
             leaves => (leaves?, false),
         };
         let plan = plan_trim(&leaves, &manifest.tail, log_start_offset);
-        let (gone, left) = match &plan.border {
+        let (gone, mut left) = match &plan.border {
             Some(border) => cut(&self.reader.entries(manifest.tp, border).await?, log_start_offset),
             None => (Vec::new(), Vec::new()),
         };
-        let nothing = gone.is_empty() && plan.dropped_leaves.is_empty() && plan.removed_tail == 0;
+        let is_changed = match left.first_mut() {
+            Some(first) => self.delete_parts(manifest.tp, first, log_start_offset).await?,
+            None => false,
+        };
+        let keeps_border = gone.is_empty() && !is_changed;
+        let nothing = keeps_border && plan.dropped_leaves.is_empty() && plan.removed_tail == 0;
         if nothing && !lost {
             return Ok(());
         }
@@ -146,7 +152,7 @@ impl ManifestWriter {
             plan.dropped_leaves.iter().map(|page| trash_page(TRASH_LEAF, page)).collect();
         items.extend(gone.iter().map(trash_segment));
         items.extend(manifest.tail[..plan.removed_tail].iter().map(trash_segment));
-        if !gone.is_empty() {
+        if !keeps_border {
             items.extend(plan.border.iter().map(|page| trash_page(TRASH_PAGE, page)));
         }
         items.extend(replaced_root(manifest));
@@ -155,7 +161,7 @@ impl ManifestWriter {
         let change = async {
             let mut kept = Vec::new();
             match plan.border {
-                Some(border) if gone.is_empty() => kept.push(border),
+                Some(border) if keeps_border => kept.push(border),
                 Some(_) => {
                     kept.push(self.write_page(manifest, leader_epoch, &Page::Entries(left)).await?)
                 }
@@ -168,6 +174,26 @@ impl ManifestWriter {
             self.commit(manifest, leader_epoch, kind).await
         };
         self.keep_or_drop(change.await, trash).await
+    }
+
+    /// Records the parts of a merged object that the log start has passed. False if there are none,
+    /// or its footer cannot be read: it is then deleted as a whole.
+    async fn delete_parts(
+        &self,
+        tp: TopicPartition,
+        entry: &mut SegmentEntry,
+        log_start_offset: i64,
+    ) -> Result<bool, TierError> {
+        if !entry.has_parts_to_delete(log_start_offset) {
+            return Ok(false);
+        }
+        let footer =
+            match load_footer(self.store.as_ref(), &self.keys.object(tp, entry), entry).await {
+                Err(error) if error.is_unreadable() => return Ok(false),
+                footer => footer?,
+            };
+        entry.delete_parts(&footer.record().parts, log_start_offset, self.clock.unix_millis());
+        Ok(true)
     }
 
     /// Starts or cancels the topic's departure from the tier.

@@ -20,13 +20,3 @@ pub(crate) fn parse_batch(
     }
     Ok(header)
 }
-
-/// The offset after the last of some whole batches; `None` if there is none.
-pub(crate) fn next_offset(mut batches: &[u8]) -> Option<i64> {
-    let mut next = None;
-    while let Ok(header) = BatchHeader::parse(batches) {
-        next = Some(header.end_offset());
-        batches = batches.get(header.total_len()..).unwrap_or_default();
-    }
-    next
-}

@@ -5,13 +5,14 @@ use object_store::path::Path;
 use strandline_protocol::record_batch::{BatchHeader, ControlRecord, RecordBatch};
 use strandline_protocol::{TopicPartition, Uuid};
 
+use super::Footer;
 use super::batch::parse_batch;
+use super::blocks::{BlockCompressor, Blocks};
 use super::footer;
 use crate::checksum::{BlockChecksums, Crc32c, crc32c};
 use crate::error::TierError;
-use crate::format::{
-    AbortedTransaction, EntryEpoch, FooterEpoch, IndexEntry, SegmentEntry, SegmentFooter,
-};
+use crate::format::MergedPart;
+use crate::format::{AbortedTransaction, FooterEpoch, IndexEntry, SegmentEntry, SegmentFooter};
 use crate::options::BLOCK_BYTES;
 use crate::segment_source::{EpochStart, ProducersAtEnd};
 
@@ -21,8 +22,25 @@ const INDEX_ENTRIES_TARGET: u64 = 512;
 /// Smallest distance of two index entries, in bytes.
 const INDEX_INTERVAL_MIN: u64 = 64 * 1024;
 
-/// Epochs of a manifest entry: entries wait in the metadata and stay small.
-const ENTRY_EPOCHS_MAX: usize = 64;
+/// A batch whose records take more memory leaves the smallest timestamp unknown.
+const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
+
+/// How much work goes into an object.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Encoding {
+    pub(crate) compresses: bool,
+    /// It needs a pass over all records, also the compressed ones.
+    pub(crate) finds_min_timestamp: bool,
+}
+
+/// What a merged object takes over from its sources.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Merged {
+    pub(crate) parts: Vec<MergedPart>,
+    pub(crate) merges: i8,
+    pub(crate) first_created_at_ms: i64,
+    pub(crate) aborted: Vec<AbortedTransaction>,
+}
 
 /// Leader, range and key of an object.
 #[derive(Debug, Clone)]
@@ -36,6 +54,8 @@ pub(crate) struct ObjectIdentity {
     pub(crate) created_at_ms: i64,
     /// The last object that it was compacted from, if it was.
     pub(crate) last_source_id: Uuid,
+    pub(crate) merged: Option<Merged>,
+    pub(crate) encoding: Encoding,
 }
 
 /// What belongs to the range besides its batches.
@@ -51,6 +71,9 @@ pub(crate) struct ObjectBuilder {
     identity: ObjectIdentity,
     facts: SegmentFacts,
     blocks: BlockChecksums,
+    compressor: Option<BlockCompressor>,
+    /// `None` if it is not known.
+    min_timestamp: Option<i64>,
     index: Vec<IndexEntry>,
     index_interval: u64,
     indexed_at: u64,
@@ -65,6 +88,7 @@ pub(crate) struct ObjectBuilder {
 #[derive(Debug, Clone)]
 pub(crate) struct BuiltObject {
     pub(crate) entry: SegmentEntry,
+    pub(crate) blocks: Blocks,
     /// Checksums of the data blocks.
     pub(crate) block_checksums: Vec<u32>,
     /// Producer snapshot, footer and head: everything after the batches.
@@ -73,18 +97,14 @@ pub(crate) struct BuiltObject {
     pub(crate) end_checksum: u32,
 }
 
-impl BuiltObject {
-    /// Bytes after the batches.
-    pub(crate) fn end_bytes(&self) -> usize {
-        self.end.iter().map(Bytes::len).sum()
-    }
-}
-
 impl ObjectBuilder {
     pub(crate) fn new(identity: ObjectIdentity, facts: SegmentFacts) -> Self {
         let index_interval = (facts.size_bytes / INDEX_ENTRIES_TARGET).max(INDEX_INTERVAL_MIN);
         let next_offset = identity.base_offset;
+        let Encoding { compresses, finds_min_timestamp } = identity.encoding;
         Self {
+            compressor: compresses.then(BlockCompressor::new).flatten(),
+            min_timestamp: finds_min_timestamp.then_some(i64::MAX),
             identity,
             facts,
             blocks: BlockChecksums::new(BLOCK_BYTES),
@@ -99,13 +119,17 @@ impl ObjectBuilder {
         }
     }
 
-    /// Takes whole batches and returns those that belong to the object. Batches below the base
+    /// Takes whole batches, and adds what is ready to be stored to `stored`. Batches below the base
     /// offset were deleted, or uploaded by an earlier leader whose segments had different
     /// boundaries. Batches are never split, so the first one may begin below the base offset.
     ///
     /// # Errors
     /// `Source` if the batches are not whole, not in order, or reach beyond the end offset.
-    pub(crate) fn push(&mut self, mut batches: Bytes) -> Result<Bytes, TierError> {
+    pub(crate) fn push(
+        &mut self,
+        mut batches: Bytes,
+        stored: &mut Vec<Bytes>,
+    ) -> Result<(), TierError> {
         let mut at = 0;
         while at < batches.len() {
             let header = parse_batch(&batches[at..], &self.identity.key, self.position)
@@ -123,15 +147,24 @@ impl ObjectBuilder {
                 continue;
             }
             // A batch that was damaged on the local disk must not be uploaded.
-            RecordBatch::parse(&batches.slice(at..at + header.total_len()))
-                .and_then(|batch| batch.verify_crc())
+            let batch = RecordBatch::parse(&batches.slice(at..at + header.total_len()))
+                .and_then(|batch| batch.verify_crc().map(|()| batch))
                 .map_err(|error| self.bad_source(error.to_string()))?;
+            if !header.attributes.is_control() {
+                let smaller =
+                    |min: i64| Some(min.min(batch.min_timestamp(DECOMPRESSED_BYTES_MAX).ok()?));
+                self.min_timestamp = self.min_timestamp.and_then(smaller);
+            }
             self.see(&header)?;
             self.aborted.extend(aborted_by(&header, &batches[at..]));
             at += header.total_len();
         }
         self.blocks.update(&batches);
-        Ok(batches)
+        match &mut self.compressor {
+            Some(compressor) => compressor.push(batches, stored),
+            None => stored.push(batches),
+        }
+        Ok(())
     }
 
     fn see(&mut self, header: &BatchHeader) -> Result<(), TierError> {
@@ -160,17 +193,19 @@ impl ObjectBuilder {
         Ok(())
     }
 
-    /// Makes the end of the object.
+    /// Adds the last block to `stored`, and makes the end of the object.
     ///
     /// # Errors
     /// `Source` if there was no batch; `Invalid` if the footer does not fit its format.
-    pub(crate) fn finish(self) -> Result<BuiltObject, TierError> {
+    pub(crate) fn finish(self, stored: &mut Vec<Bytes>) -> Result<BuiltObject, TierError> {
         if self.position == 0 {
             return Err(self.bad_source("it holds no batch".to_owned()));
         }
         let block_checksums = self.blocks.finish();
         let snapshot = self.facts.producers.snapshot;
-        let footer_position = self.position + snapshot.len() as u64;
+        let aborted = self.aborted;
+        let merged =
+            self.identity.merged.unwrap_or_else(|| Merged { aborted, ..Merged::default() });
         let leader_epochs = epochs_within(
             &self.facts.leader_epochs,
             self.identity.base_offset,
@@ -197,30 +232,33 @@ impl ObjectBuilder {
             max_timestamp_offset: self.max_timestamp_offset,
             leader_epochs: leader_epochs.iter().map(footer_epoch).collect(),
             index: self.index,
-            aborted_transactions: self.aborted,
+            aborted_transactions: merged.aborted,
             open_transaction_offset: self.facts.producers.open_transaction_offset.unwrap_or(-1),
             last_source_id: self.identity.last_source_id,
+            stored_block_bytes: self.compressor.map(|it| it.finish(stored)).unwrap_or_default(),
+            min_timestamp: self.min_timestamp.map_or(-1, |min| min.max(-1)),
+            parts: merged.parts,
+            merges: merged.merges,
+            first_created_at_ms: merged.first_created_at_ms,
         };
+        let blocks = Blocks::of(&record).map_err(|why| TierError::Invalid(why.to_owned()))?;
+        let footer_position = blocks.stored_end() + snapshot.len() as u64;
         let sealed = footer::seal(&record, footer_position)?;
-        let object_bytes = footer_position + (sealed.body.len() + sealed.head.len()) as u64;
         let entry = SegmentEntry {
-            object_id: self.identity.id,
-            leader_epoch: self.identity.leader_epoch,
-            base_offset: self.identity.base_offset,
-            end_offset: self.identity.end_offset,
-            data_bytes: record.data_bytes,
-            object_bytes: position_i64(object_bytes),
+            object_bytes: position_i64(
+                footer_position + (sealed.body.len() + sealed.head.len()) as u64,
+            ),
             footer_position: position_i64(footer_position),
             footer_checksum: sealed.checksum,
-            max_timestamp: self.max_timestamp,
-            created_at_ms: self.identity.created_at_ms,
-            leader_epochs: newest_epochs(&leader_epochs),
-            topic_id: Uuid::ZERO,
+            ..SegmentEntry::describing(&record)
         };
+        // The upload only compares bytes, so it would not notice a footer that readers refuse.
+        let tail = [&sealed.body[..], &sealed.head].concat().into();
+        Footer::open(&self.identity.key, &entry, &tail)?;
         let end = vec![snapshot, sealed.body, sealed.head];
         let mut end_checksum = Crc32c::default();
         end.iter().for_each(|part| end_checksum.update(part));
-        Ok(BuiltObject { entry, block_checksums, end_checksum: end_checksum.finish(), end })
+        Ok(BuiltObject { entry, blocks, block_checksums, end_checksum: end_checksum.finish(), end })
     }
 
     fn bad_source(&self, reason: String) -> TierError {
@@ -257,15 +295,6 @@ fn epochs_within(epochs: &[EpochStart], base_offset: i64, end_offset: i64) -> Ve
 
 fn footer_epoch(epoch: &EpochStart) -> FooterEpoch {
     FooterEpoch { leader_epoch: epoch.leader_epoch, start_offset: epoch.start_offset }
-}
-
-/// The newest epochs, as many as a manifest entry holds; the footer has all.
-fn newest_epochs(epochs: &[EpochStart]) -> Vec<EntryEpoch> {
-    epochs[epochs.len().saturating_sub(ENTRY_EPOCHS_MAX)..].iter().map(entry_epoch).collect()
-}
-
-fn entry_epoch(epoch: &EpochStart) -> EntryEpoch {
-    EntryEpoch { leader_epoch: epoch.leader_epoch, start_offset: epoch.start_offset }
 }
 
 /// Positions are written as `int64`, which no object reaches.

@@ -3,8 +3,10 @@
 use bytes::Bytes;
 use object_store::path::Path;
 
+use super::blocks::{Blocks, words};
 use crate::checksum::{Crc32c, combine};
 use crate::error::TierError;
+use crate::format::MergedPart;
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
 use crate::format::{self, AbortedTransaction, FOOTER_BYTES_MAX, SegmentEntry, SegmentFooter};
 use crate::options::CHUNK_BYTES;
@@ -25,7 +27,11 @@ pub(crate) struct SealedFooter {
 /// Encodes a footer that starts at `position` of its object.
 pub(crate) fn seal(record: &SegmentFooter, position: u64) -> Result<SealedFooter, TierError> {
     let place = |stored: usize| position + (stored + HEAD_BYTES) as u64;
-    let (head, body) = envelope::pack(Kind::Footer, &format::encode(record)?, place)?;
+    let version = match record.stored_block_bytes.is_empty() {
+        true => envelope::FORMAT_VERSION,
+        false => envelope::COMPRESSED_BLOCKS_VERSION,
+    };
+    let (head, body) = envelope::pack(Kind::Footer, version, &format::encode(record)?, place)?;
     let mut checksum = Crc32c::default();
     checksum.update(&body);
     checksum.update(&head);
@@ -36,6 +42,7 @@ pub(crate) fn seal(record: &SegmentFooter, position: u64) -> Result<SealedFooter
 #[derive(Debug)]
 pub(crate) struct Footer {
     record: SegmentFooter,
+    blocks: Blocks,
     block_checksums: Vec<u32>,
     weight: usize,
 }
@@ -105,19 +112,10 @@ impl Footer {
         footer_position: u64,
     ) -> Result<Self, TierError> {
         let corrupt = |detail: &str| Err(TierError::corrupt("footer", key, detail));
-        let block_bytes = match u64::try_from(record.block_bytes) {
-            Ok(bytes) if bytes > 0 && (CHUNK_BYTES as u64).is_multiple_of(bytes) => bytes,
-            _ => return corrupt("the block size does not divide a chunk"),
-        };
-        let Ok(data_bytes) = u64::try_from(record.data_bytes) else {
-            return corrupt("the data length is negative");
-        };
+        let blocks = Blocks::of(&record).map_err(|why| TierError::corrupt("footer", key, why))?;
         let snapshot_bytes = u64::try_from(record.producer_snapshot_bytes).unwrap_or(u64::MAX);
-        if data_bytes.checked_add(snapshot_bytes) != Some(footer_position) {
+        if blocks.stored_end().checked_add(snapshot_bytes) != Some(footer_position) {
             return corrupt("data and snapshot do not end where the footer begins");
-        }
-        if record.block_checksums.len() as u64 != 4 * data_bytes.div_ceil(block_bytes) {
-            return corrupt("the number of block checksums is wrong");
         }
         if record.base_offset < 0 || record.end_offset <= record.base_offset {
             return corrupt("the offset range is empty");
@@ -131,15 +129,24 @@ impl Footer {
         if !ordered || !bounded {
             return corrupt("the index is not in order");
         }
-        let block_checksums = record
-            .block_checksums
-            .chunks_exact(4)
-            .map(|bytes| u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]))
-            .collect();
-        Ok(Self { record, block_checksums, weight })
+        if !has_valid_parts(&record) {
+            return corrupt("the parts do not add up to the object");
+        }
+        let block_checksums = words(&record.block_checksums).collect();
+        Ok(Self { record, blocks, block_checksums, weight })
     }
 
     /// The record as it was stored.
+    pub(crate) fn record(&self) -> &SegmentFooter {
+        &self.record
+    }
+
+    /// Where the blocks are stored.
+    pub(crate) fn blocks(&self) -> &Blocks {
+        &self.blocks
+    }
+
+    /// As [`Self::record`].
     pub(crate) fn into_record(self) -> SegmentFooter {
         self.record
     }
@@ -156,11 +163,6 @@ impl Footer {
         self.record.data_bytes as u64
     }
 
-    /// Bytes that one checksum covers.
-    pub(crate) fn block_bytes(&self) -> usize {
-        self.record.block_bytes as usize
-    }
-
     /// A checksum for each block.
     pub(crate) fn block_checksums(&self) -> &[u32] {
         &self.block_checksums
@@ -173,7 +175,9 @@ impl Footer {
 
     /// Bytes this footer occupies in memory, about.
     pub(crate) fn weight(&self) -> usize {
-        self.weight + self.block_checksums.len() * 4 + self.record.index.len() * 24
+        self.weight
+            + self.block_checksums.len() * 12
+            + (self.record.index.len() + self.record.parts.len()) * 24
     }
 
     /// Positions `[start, end)` of a chunk.
@@ -263,7 +267,7 @@ impl Footer {
 
     /// Positions `[start, end)` of the producer snapshot, and its checksum.
     pub(crate) fn producer_snapshot(&self) -> (std::ops::Range<u64>, u32) {
-        let start = self.data_bytes();
+        let start = self.blocks.stored_end();
         let bytes = self.record.producer_snapshot_bytes as u64;
         (start..start + bytes, self.record.producer_snapshot_checksum)
     }
@@ -272,6 +276,16 @@ impl Footer {
     pub(crate) fn aborted(&self) -> &[AbortedTransaction] {
         &self.record.aborted_transactions
     }
+}
+
+/// Whether the parts of a merged object are in order, and have exactly its offsets and bytes.
+fn has_valid_parts(record: &SegmentFooter) -> bool {
+    let add = |(end_offset, bytes): (i64, i64), part: &MergedPart| {
+        let is_valid = part.end_offset > end_offset && part.data_bytes > 0;
+        Some((part.end_offset, bytes.checked_add(part.data_bytes).filter(|_| is_valid)?))
+    };
+    let total = record.parts.iter().try_fold((record.base_offset, 0), add);
+    record.parts.is_empty() || total == Some((record.end_offset, record.data_bytes))
 }
 
 fn read_tail_head(

@@ -1,7 +1,7 @@
 //! One sealed segment, one immutable object.
 //!
 //! ```text
-//! 0                 data_bytes                                     object_bytes
+//! 0                                                                object_bytes
 //! +-----------------+-------------------+--------------------+----------+
 //! | batches         | producer snapshot | footer record      | head     |
 //! | as in the log   | opaque            | zstd, CRC-32C      | 36 bytes |
@@ -10,21 +10,27 @@
 //!  256 KiB block
 //! ```
 //!
-//! The first `data_bytes` are a valid Kafka segment file. The footer (`SegmentFooter` in
+//! The blocks, each decompressed if it is stored so, are a valid Kafka segment file.
+//! The footer (`SegmentFooter` in
 //! `schema/tiering.facts`) holds where everything is, the sparse index, leader epochs, aborted
 //! transactions and all checksums; it is a few KiB, so that the last 64 KiB of an object hold
 //! footer and index. A manifest entry repeats its place and checksum.
 
 mod batch;
+mod blocks;
 mod builder;
+mod chunks;
+mod entry;
 mod footer;
 mod key;
 mod put;
 mod requests;
 mod verify;
 
-pub(crate) use batch::{BATCH_HEADER_BYTES, next_offset, parse_batch};
-pub(crate) use builder::ObjectIdentity;
+pub(crate) use batch::{BATCH_HEADER_BYTES, parse_batch};
+pub(crate) use blocks::Blocks;
+pub(crate) use builder::{Encoding, Merged, ObjectIdentity};
+pub(crate) use chunks::ObjectHandle;
 pub(crate) use footer::{Footer, TAIL_BYTES};
 pub(crate) use key::is_same_life;
 pub use key::{EPOCHS_PER_LIFE, Keys, ParsedKey};

@@ -82,12 +82,14 @@ fn read_source(
         pieces.extend((!bytes.is_empty()).then_some(bytes));
         Ok::<_, TierError>(())
     };
+    let mut stored = Vec::new();
     for batches in source.batches() {
-        add(builder.push(batches.map_err(unreadable)?)?)?;
+        builder.push(batches.map_err(unreadable)?, &mut stored)?;
+        stored.drain(..).try_for_each(&mut add)?;
     }
-    let built = builder.finish()?;
+    let built = builder.finish(&mut stored)?;
     // The footer is split too: Cloudflare R2 rejects a last part that is larger than the others.
-    built.end.iter().cloned().try_for_each(add)?;
+    stored.iter().chain(&built.end).cloned().try_for_each(add)?;
     parts.blocking_send(Part { pieces, last: true }).map_err(|_| TierError::Closed)?;
     Ok(built)
 }

@@ -7,12 +7,13 @@ use futures::StreamExt;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore};
 
+use super::Blocks;
 use super::builder::BuiltObject;
 use super::requests::{RequestLimits, Requests};
-use crate::checksum::{BlockChecksums, Crc32c};
+use crate::checksum::Crc32c;
 use crate::error::TierError;
 use crate::format::SegmentEntry;
-use crate::options::{BLOCK_BYTES, Verify};
+use crate::options::Verify;
 use crate::read::load_footer;
 use crate::store::classify::classify;
 
@@ -31,9 +32,8 @@ pub(crate) async fn verify_stored(
     let footer = load_footer(store, key, entry).await?;
     let (snapshot, snapshot_checksum) = footer.producer_snapshot();
     let object_bytes = u64::try_from(entry.object_bytes).unwrap_or(0);
-    let blocks = BlockChecksums::new(footer.block_bytes());
-    let range = 0..snapshot.end;
-    let (blocks, end) = checksums(store, key, range, snapshot.start, object_bytes, blocks).await?;
+    let (blocks, end) =
+        checksums(store, key, footer.blocks(), 0, snapshot.end, object_bytes).await?;
     check_blocks(key, &blocks, footer.block_checksums())?;
     if end != snapshot_checksum {
         return Err(TierError::corrupt("producer snapshot", key, "it is damaged"));
@@ -53,18 +53,18 @@ pub(crate) async fn verify_object(
     limits: RequestLimits<'_>,
 ) -> Result<(), TierError> {
     let verify = limits.options.verify;
-    let data_bytes = built.entry.data_bytes as u64;
-    let object_bytes = data_bytes + built.end_bytes() as u64;
-    let start = match verify {
+    let (count, object_bytes) = (built.blocks.count(), built.entry.object_bytes.unsigned_abs());
+    let first = match verify {
         Verify::Full => 0,
-        Verify::Footer => data_bytes,
+        Verify::Footer => count,
     };
     let mut requests = Requests::new(limits);
-    for range in split(start..object_bytes, data_bytes, limits.options.part_bytes) {
-        let (store, key) = (Arc::clone(store), key.clone());
+    for part in split(&built.blocks, first..count, limits.options.part_bytes) {
+        let (store, key, blocks) = (Arc::clone(store), key.clone(), built.blocks.clone());
+        // The last request reads the end of the object too.
+        let end = if part.end == count { object_bytes } else { blocks.stored(&part).end };
         let read = || async move {
-            let blocks = BlockChecksums::new(BLOCK_BYTES);
-            checksums(store.as_ref(), &key, range, data_bytes, object_bytes, blocks).await
+            checksums(store.as_ref(), &key, &blocks, part.start, end, object_bytes).await
         };
         requests.start(read).await?;
     }
@@ -78,30 +78,34 @@ pub(crate) async fn verify_object(
     Ok(())
 }
 
-/// Splits a range at block boundaries, so that the checksums of the pieces are independent. The last
-/// piece has everything after `data_end`.
-fn split(range: Range<u64>, data_end: u64, bytes: usize) -> Vec<Range<u64>> {
-    let step = bytes.max(1).next_multiple_of(BLOCK_BYTES);
-    let mut bounds = vec![range.start];
-    bounds.extend((range.start..data_end).step_by(step).skip(1));
-    bounds.push(range.end);
-    bounds.windows(2).map(|pair| pair[0]..pair[1]).collect()
+/// Splits a range of blocks into at least one piece, each of about `bytes` in the store.
+fn split(blocks: &Blocks, range: Range<usize>, bytes: usize) -> Vec<Range<usize>> {
+    let (mut pieces, mut start) = (Vec::new(), range.start);
+    for end in range.start + 1..range.end {
+        let stored = blocks.stored(&(start..end));
+        if stored.end - stored.start >= bytes as u64 {
+            pieces.push(start..end);
+            start = end;
+        }
+    }
+    pieces.push(start..range.end);
+    pieces
 }
 
-/// Reads a range of an object. Returns the checksums of the blocks before `data_end`, and one
-/// checksum of everything after it.
+/// Reads an object from the block `first` to the position `until`. Returns the checksums of the
+/// blocks, and one checksum of everything after the last block of the object.
 async fn checksums(
     store: &dyn ObjectStore,
     key: &Path,
-    range: Range<u64>,
-    data_end: u64,
+    blocks: &Blocks,
+    first: usize,
+    until: u64,
     object_bytes: u64,
-    mut blocks: BlockChecksums,
-) -> Result<(Vec<u32>, u32), TierError> {
-    let mut end = Crc32c::default();
-    let mut position = range.start;
-    while position < range.end {
-        let stop = (position + VERIFY_RANGE_BYTES).min(range.end);
+) -> Result<(Vec<Option<u32>>, u32), TierError> {
+    let Range { start: mut position, end: data_end } = blocks.stored(&(first..blocks.count()));
+    let (mut blocks, mut end) = (blocks.checksums_from(first), Crc32c::default());
+    while position < until {
+        let stop = (position + VERIFY_RANGE_BYTES).min(until);
         read_range(store, key, position, stop, object_bytes, |at, piece| {
             let data = usize::try_from(data_end.saturating_sub(at)).unwrap_or(usize::MAX);
             let (data, rest) = piece.split_at(data.min(piece.len()));
@@ -114,8 +118,8 @@ async fn checksums(
     Ok((blocks.finish(), end.finish()))
 }
 
-fn check_blocks(key: &Path, found: &[u32], expected: &[u32]) -> Result<(), TierError> {
-    match (0..expected.len()).find(|at| found.get(*at) != expected.get(*at)) {
+fn check_blocks(key: &Path, found: &[Option<u32>], expected: &[u32]) -> Result<(), TierError> {
+    match (0..expected.len()).find(|at| found.get(*at) != Some(&Some(expected[*at]))) {
         Some(block) => Err(TierError::corrupt(
             format!("block {block}"),
             key,

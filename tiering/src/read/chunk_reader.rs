@@ -6,10 +6,8 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use bytes::Bytes;
 use futures::FutureExt;
 use object_store::ObjectStore;
-use object_store::path::Path;
 use parking_lot::Mutex;
 use strandline_protocol::Uuid;
 use strandline_supervisor::spawn_owned;
@@ -21,18 +19,12 @@ use crate::cache::{
     Chunk, ChunkCache, ChunkCacheStats, ChunkKey, FoyerChunkCache, remove_directory,
 };
 use crate::error::TierError;
-use crate::format::SegmentEntry;
-use crate::object::Footer;
+use crate::object::ObjectHandle;
 use crate::options::{CHUNK_BYTES, ChunkCacheOptions};
-use crate::store::get_exact;
 
-/// An object that can be read.
-#[derive(Debug)]
-pub(crate) struct ObjectHandle {
-    pub(crate) key: Path,
-    pub(crate) entry: SegmentEntry,
-    pub(crate) footer: Footer,
-}
+/// What a GET counts at least. It stands for the buffers of its connection, and so limits the
+/// number of concurrent requests for small objects.
+const GET_BYTES_MIN: usize = 128 << 10;
 
 /// Neighbouring chunks that came, or will come, with one GET.
 #[derive(Debug)]
@@ -198,8 +190,9 @@ impl ChunkReader {
             while end < range.end && !self.is_near(object, end, cache.as_deref()) {
                 end += 1;
             }
-            let Some(reservation) = self.reserve_ahead(share, (end - at) as usize * CHUNK_BYTES)
-            else {
+            let bytes =
+                object.footer.chunk_range(end - 1).end - object.footer.chunk_range(at).start;
+            let Some(reservation) = self.reserve_get(share, bytes as usize) else {
                 return (groups, false);
             };
             groups.push(self.start(object, at..end, Some(reservation)));
@@ -215,6 +208,29 @@ impl ChunkReader {
         bytes: usize,
     ) -> Option<Reservation> {
         self.inner.ahead.try_reserve_in(share, bytes)
+    }
+
+    /// Takes memory for a GET ahead of its reader, if it is free now.
+    pub(crate) fn reserve_get(&self, share: Option<&Budget>, bytes: usize) -> Option<Reservation> {
+        self.reserve_ahead(share, bytes.max(GET_BYTES_MIN))
+    }
+
+    /// Waits for the memory of a GET that a reader needs now.
+    pub(crate) async fn reserve_demand(&self, bytes: usize) -> Reservation {
+        self.inner.demand.reserve(bytes.max(GET_BYTES_MIN)).await
+    }
+
+    /// Returns a function that takes the only chunk of an object into the present cache, and the
+    /// number of bytes that were fetched for it.
+    pub(crate) async fn keeper(&self) -> impl FnOnce(ChunkKey, Chunk, u64) + use<> {
+        let (inner, cache) = (Arc::clone(&self.inner), self.cache().await);
+        let cache = cache.as_ref().map(Arc::downgrade);
+        move |key, chunk, fetched| {
+            inner.stats.fetched_bytes.fetch_add(fetched, Ordering::Relaxed);
+            if let Some(cache) = cache.as_ref().and_then(Weak::upgrade) {
+                cache.insert(key, chunk);
+            }
+        }
     }
 
     /// The size of the budget for reading ahead.
@@ -410,7 +426,7 @@ impl Drop for FlightGuard {
 
 async fn fetch(
     inner: &Inner,
-    object: &ObjectHandle,
+    object: &Arc<ObjectHandle>,
     range: Range<u32>,
     reservation: Option<Reservation>,
     cache: Option<Weak<dyn ChunkCache>>,
@@ -419,52 +435,13 @@ async fn fetch(
         Some(_) => None,
         None => Some(inner.demand.reserve(range.len() * CHUNK_BYTES).await),
     };
-    let chunks = match fetch_once(inner, object, &range).await {
-        // The bytes may have been damaged in transit, so read once more before reporting
-        // corruption.
-        Err(TierError::Corrupt { .. }) => fetch_once(inner, object, &range).await?,
-        other => other?,
-    };
+    let chunks = object.read_chunks(inner.store.as_ref(), &range).await?;
+    let stored = object.stored_range(&range);
+    inner.stats.fetched_bytes.fetch_add(stored.end - stored.start, Ordering::Relaxed);
     if let Some(cache) = cache.as_ref().and_then(Weak::upgrade) {
         for (chunk, value) in range.zip(&chunks) {
             cache.insert(ChunkKey { object_id: object.entry.object_id, chunk }, value.clone());
         }
     }
     Ok(Arc::new(Fetched { chunks, _reservation: reservation }))
-}
-
-async fn fetch_once(
-    inner: &Inner,
-    object: &ObjectHandle,
-    range: &Range<u32>,
-) -> Result<Vec<Chunk>, TierError> {
-    let footer = &object.footer;
-    let bytes = footer.chunk_range(range.start).start..footer.chunk_range(range.end - 1).end;
-    let buffers = get_exact(inner.store.as_ref(), &object.key, bytes.clone(), CHUNK_BYTES).await?;
-    inner.stats.fetched_bytes.fetch_add(bytes.end - bytes.start, Ordering::Relaxed);
-    verified(object, range, buffers)
-}
-
-/// The chunks that were read of an object, each in a buffer.
-///
-/// # Errors
-/// `Corrupt` if one does not match the footer.
-pub(crate) fn verified(
-    object: &ObjectHandle,
-    range: &Range<u32>,
-    buffers: Vec<Bytes>,
-) -> Result<Vec<Chunk>, TierError> {
-    let footer = &object.footer;
-    range
-        .clone()
-        .zip(buffers)
-        .map(|(chunk, data)| {
-            Chunk::verified(data.clone(), footer.chunk_checksum(chunk)).ok_or_else(|| {
-                let block = footer.damaged_block(chunk, &data);
-                let what = block
-                    .map_or_else(|| format!("chunk {chunk}"), |block| format!("block {block}"));
-                TierError::corrupt(what, &object.key, "it does not match the footer's checksum")
-            })
-        })
-        .collect()
 }

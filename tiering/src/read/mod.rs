@@ -5,6 +5,7 @@
 //!   ManifestReader   state -> tail entry | root page -> leaf page -> entry     pages cached, single flight
 //!   FooterReader     entry -> footer (index, checksums)                        footers cached, single flight
 //!   ChunkReader      footer + position -> chunks                               cache, flights, one GET per group
+//!   small objects    the next entries -> footer and chunk with one GET each     concurrently; one read spans many
 //!   Streams          sequential readers and their read-ahead                   bounded by a budget
 //! ```
 //!
@@ -19,11 +20,11 @@ mod manifest_reader;
 mod remote_reader;
 mod scan;
 mod single_flight;
+mod small_objects;
 mod streams;
 mod timestamps;
 
-pub(crate) use chunk_reader::{ObjectHandle, verified};
-pub(crate) use footer_reader::load_footer;
+pub(crate) use footer_reader::{load_footer, load_whole};
 pub(crate) use manifest_reader::{ManifestReader, load_page};
 pub(crate) use remote_reader::RemoteReader;
 pub(crate) use scan::Wanted;

@@ -12,7 +12,7 @@ use strandline_protocol::codec::Records;
 use strandline_supervisor::spawn_owned;
 use tokio::sync::watch;
 
-use super::chunk_reader::{ChunkReader, Nearby, ObjectHandle};
+use super::chunk_reader::{ChunkReader, Nearby};
 use super::footer_reader::FooterReader;
 use super::manifest_reader::ManifestReader;
 use super::scan::{Scan, ScanStep, Wanted, Window, records};
@@ -24,6 +24,7 @@ use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
 use crate::manifest_log::ManifestLog;
 use crate::object::Keys;
+use crate::object::ObjectHandle;
 use crate::options::{CHUNK_BYTES, TierOptions};
 
 /// One read asks for at most this many bytes, whatever the client wants.
@@ -61,13 +62,14 @@ impl RemoteReader {
         let (keys, store) = (Keys::new(options.cluster_id), || Arc::clone(store));
         let cache_options = options.chunk_cache.clone();
         let chunks = ChunkReader::new(store(), cache_options, options.read_ahead_bytes);
+        let chunks = match cache {
+            Some(cache) => chunks.with_cache(cache),
+            None => chunks,
+        };
         let inner = Inner {
             manifests: Arc::new(ManifestReader::new(store(), keys, log, options.page_cache_bytes)),
-            footers: FooterReader::new(store(), keys, options.footer_cache_bytes),
-            chunks: match cache {
-                Some(cache) => chunks.with_cache(cache),
-                None => chunks,
-            },
+            footers: FooterReader::new(store(), keys, chunks.clone(), options.footer_cache_bytes),
+            chunks,
             streams: Streams::new(),
             reads: Mutex::default(),
             options: options.clone(),
@@ -79,6 +81,14 @@ impl RemoteReader {
     /// The same reader, which reads ahead only within `share`.
     pub(crate) fn within(&self, share: Option<Budget>) -> Self {
         Self { inner: Arc::clone(&self.inner), share }
+    }
+
+    pub(super) fn share(&self) -> Option<&Budget> {
+        self.share.as_ref()
+    }
+
+    pub(super) fn options(&self) -> &TierOptions {
+        &self.inner.options
     }
 
     pub(crate) fn manifests(&self) -> &Arc<ManifestReader> {
@@ -111,6 +121,7 @@ impl RemoteReader {
             let earlier = std::mem::take(&mut *self.inner.reads.lock());
             earlier.closed().await;
         }
+        self.inner.footers.settle().await;
         self.inner.streams.clear();
         self.inner.chunks.discard_cache().await
     }
@@ -184,6 +195,7 @@ impl RemoteReader {
         check_tiered(manifest, wanted.offset)?;
         let wanted = Wanted { max_bytes: wanted.max_bytes.clamp(1, READ_BYTES_MAX), ..wanted };
         let stream = self.inner.streams.take(manifest.tp, wanted.offset);
+        let small = self.open_ahead(manifest, wanted, stream.is_some()).await;
         let mut offset = wanted.offset;
         // A range may end without a batch, because the log has gaps where records were removed.
         // Continue with the next object then.
@@ -192,8 +204,9 @@ impl RemoteReader {
             let object = self.inner.footers.open(manifest.tp, &entry).await?;
             let found = self.scan(&object, Wanted { offset, ..wanted }, stream.as_ref()).await?;
             if !found.slices.is_empty() {
+                let found = self.join_small(manifest, wanted, &small, found).await;
                 let reached = Reached {
-                    object: &object,
+                    object: &found.object,
                     chunk: chunk_of(found.end),
                     position: found.end,
                     offset: found.next_offset,
@@ -220,7 +233,7 @@ impl RemoteReader {
         entry.ok_or(TierError::Hole { tp: manifest.tp, offset })
     }
 
-    async fn scan(
+    pub(super) async fn scan(
         &self,
         object: &Arc<ObjectHandle>,
         wanted: Wanted,
@@ -238,6 +251,7 @@ impl RemoteReader {
                 ScanStep::Need(position) => need = position,
                 ScanStep::Done { start, end, next_offset } => {
                     return Ok(FoundBatches {
+                        object: Arc::clone(object),
                         slices: window.slices(start, end),
                         end,
                         current: window.chunks_from(chunk_of(end)),
@@ -361,13 +375,15 @@ impl RemoteReader {
     }
 }
 
-struct FoundBatches {
-    slices: Vec<bytes::Bytes>,
-    end: u64,
+/// The batches of a read, and where it has ended.
+pub(super) struct FoundBatches {
+    pub(super) slices: Vec<bytes::Bytes>,
+    pub(super) object: Arc<ObjectHandle>,
+    pub(super) end: u64,
     /// The chunk with that position and those after it, as far as they were needed already.
-    current: Vec<crate::cache::Chunk>,
-    next_offset: i64,
-    at_end: bool,
+    pub(super) current: Vec<crate::cache::Chunk>,
+    pub(super) next_offset: i64,
+    pub(super) at_end: bool,
 }
 
 pub(super) fn chunk_of(position: u64) -> u32 {

@@ -4,9 +4,9 @@ use bytes::{Bytes, BytesMut};
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::BatchHeader;
 
-use super::chunk_reader::ObjectHandle;
 use crate::cache::Chunk;
 use crate::error::TierError;
+use crate::object::ObjectHandle;
 use crate::object::{BATCH_HEADER_BYTES, parse_batch};
 use crate::options::CHUNK_BYTES;
 

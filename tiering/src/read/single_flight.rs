@@ -42,6 +42,12 @@ where
         Self { flights: Arc::default() }
     }
 
+    /// Waits for the requests that are in flight now.
+    pub(crate) async fn settle(&self) {
+        let flights: Vec<_> = self.flights.lock().values().cloned().collect();
+        futures::future::join_all(flights).await;
+    }
+
     /// Joins the request for `key` or starts it. `request` must put its result where the next
     /// caller looks first.
     pub(crate) fn join<F>(&self, key: K, request: impl FnOnce() -> F) -> Flight<V>

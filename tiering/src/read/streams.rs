@@ -12,9 +12,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_protocol::{TopicPartition, Uuid};
 
-use super::chunk_reader::{Group, Nearby, ObjectHandle};
+use super::chunk_reader::{Group, Nearby};
 use crate::budget::Reservation;
 use crate::cache::{Chunk, ChunkKey};
+use crate::object::ObjectHandle;
 use crate::options::{CHUNK_BYTES, TierOptions};
 
 /// Streams remembered.

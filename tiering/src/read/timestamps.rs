@@ -1,16 +1,18 @@
 //! Looks batches up by timestamp: manifest time ranges, then the footer's time index, then the
 //! headers of batches.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::RecordBatch;
 
-use super::chunk_reader::{Nearby, ObjectHandle};
+use super::chunk_reader::Nearby;
 use super::remote_reader::{RemoteReader, chunk_of};
 use super::scan::Window;
 use crate::error::TierError;
 use crate::object::BATCH_HEADER_BYTES;
+use crate::object::ObjectHandle;
 
 impl RemoteReader {
     /// See [`crate::Tier::batch_for_timestamp`].
@@ -35,6 +37,28 @@ impl RemoteReader {
             from = entry.end_offset;
         }
         Ok(None)
+    }
+
+    /// See [`crate::Tier::skip_outside`].
+    pub(crate) async fn skip_outside(
+        &self,
+        tp: TopicPartition,
+        times: &Range<i64>,
+        mut from: i64,
+    ) -> Result<i64, TierError> {
+        let manifest = self.manifests().manifest(tp)?;
+        if !(manifest.first_offset()..manifest.tiered_end_offset).contains(&from) {
+            return Ok(from);
+        }
+        while let Some(entry) =
+            self.manifests().entry_by_timestamp(&manifest, times.start, from).await?
+        {
+            if entry.min_timestamp < times.end {
+                return Ok(from.max(entry.base_offset));
+            }
+            from = entry.end_offset;
+        }
+        Ok(manifest.tiered_end_offset)
     }
 
     async fn search(

@@ -8,7 +8,7 @@ use strandline_bucket::Version;
 
 use super::history::History;
 use crate::backup::{BackupObject, BackupStore, POINT_BYTES_MAX};
-use crate::checksum::{BlockChecksums, crc32c};
+use crate::checksum::crc32c;
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
 use crate::object::Footer;
@@ -61,12 +61,12 @@ impl Contents<'_> {
         let head = self.read(of, end(HEAD_BYTES as u64)).await?;
         let stored = self.read(of, end(Footer::tail_bytes(&key, of.bytes, &head)?)).await?;
         let footer = Footer::from_tail(&key, of.bytes, &stored)?;
-        let mut blocks = BlockChecksums::new(footer.block_bytes());
-        for range in pieces(footer.data_bytes()) {
+        let mut blocks = footer.blocks().checksums_from(0);
+        for range in pieces(footer.blocks().stored_end()) {
             blocks.update(&self.read(of, range).await?);
         }
         let (snapshot, checksum) = footer.producer_snapshot();
-        Ok(blocks.finish() == footer.block_checksums()
+        Ok(blocks.finish().into_iter().eq(footer.block_checksums().iter().copied().map(Some))
             && crc32c(&self.read(of, snapshot).await?) == checksum
             && of.key.contains(&footer.into_record().object_id.to_string()))
     }

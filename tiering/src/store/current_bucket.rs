@@ -9,6 +9,7 @@ use strandline_bucket::{BucketError, Version, Versions};
 use tokio::sync::Mutex;
 
 use super::{Locator, StoreLocation, open_versions};
+use super::{StoreOptions, open_s3_bucket};
 use crate::error::TierError;
 
 /// Number of keys whose versions are removed concurrently.
@@ -49,6 +50,17 @@ impl CurrentBucket {
     pub(crate) async fn current(&self, key: &Path) -> Option<Version> {
         let versions = self.versions().await.ok()??.of_key(key.as_ref()).await.ok()?;
         versions.into_iter().find(|version| version.is_latest)
+    }
+
+    /// Whether the bucket is known to lock new objects for some time.
+    pub(crate) async fn locks_objects(&self) -> bool {
+        let Ok(StoreLocation::Bucket(location)) = self.location() else {
+            return false;
+        };
+        match open_s3_bucket(&location, &StoreOptions::default()).await {
+            Some(bucket) => bucket.configuration().await.is_ok_and(|it| it.locks_objects()),
+            None => false,
+        }
     }
 
     /// Removes the old versions and delete markers that the deletion of `keys` has left.

@@ -4,11 +4,9 @@ use strandline_log::Checkpoint;
 use strandline_protocol::TopicPartition;
 
 use super::Tier;
-use crate::checksum::crc32c;
 use crate::error::TierError;
 use crate::format::{self, ProducerSnapshot};
 use crate::sealed_segment::producer_state;
-use crate::store::get_exact;
 
 impl Tier {
     /// Leader epochs and producers at the end of the tiered range, from the last object.
@@ -23,14 +21,7 @@ impl Tier {
             return Ok(Checkpoint { offset, ..Checkpoint::default() });
         }
         let object = self.reader.object_at(tp, offset - 1).await?;
-        let (range, checksum) = object.footer.producer_snapshot();
-        let store = self.trash.store.as_ref();
-        let stored = get_exact(store, &object.key, range, usize::MAX).await?;
-        let stored = stored.into_iter().next().unwrap_or_default();
-        if crc32c(&stored) != checksum {
-            let detail = "it does not match its checksum";
-            return Err(TierError::corrupt("producer snapshot", &object.key, detail));
-        }
+        let stored = object.read_producers(self.trash.store.as_ref()).await?.snapshot;
         let snapshot: ProducerSnapshot = format::decode_versioned(&stored)?;
         let epochs = object.footer.leader_epochs().into_iter();
         Ok(Checkpoint {

@@ -1,5 +1,7 @@
-//! Replaces objects in the history of a partition: lost ones, damaged ones, and by compaction.
+//! Replaces objects in the history of a partition: lost ones, damaged ones, and by compaction or
+//! merging.
 
+use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,17 +9,82 @@ use std::time::Duration;
 use strandline_log::Dirtiness;
 use strandline_log::compaction::Compacted;
 use strandline_protocol::TopicPartition;
+use tokio::sync::watch;
 
 use super::Tier;
+use crate::compaction::Swapper;
 use crate::compaction::{CompactionHost, Pass, TierCompactionOptions, Unreadable};
-use crate::error::TierError;
+use crate::error::{ErrorKind, TierError};
+use crate::format::SegmentEntry;
+use crate::merge::{Outcome, rewrite};
+use crate::read::ManifestReader;
 use crate::repair::Repair;
 use crate::segment_source::SegmentSource;
 
 /// Attempts to commit a repair while uploads change the manifest as well.
 const REPAIRS_MAX: usize = 9;
 
+/// The partitions that are being compacted or merged. A compaction relies on the ends of objects:
+/// it knows the outcome of transactions only up to one of them.
+#[derive(Debug, Default)]
+pub(super) struct Rewriting(watch::Sender<HashSet<TopicPartition>>);
+
+/// The turn of a compaction or a merge, which ends when this is dropped.
+struct Turn<'a>(&'a Rewriting, TopicPartition);
+
+impl Rewriting {
+    fn try_begin(&self, tp: TopicPartition) -> Option<Turn<'_>> {
+        self.0.send_if_modified(|busy| busy.insert(tp)).then(|| Turn(self, tp))
+    }
+
+    async fn begin(&self, tp: TopicPartition) -> Turn<'_> {
+        let mut busy = self.0.subscribe();
+        loop {
+            if let Some(turn) = self.try_begin(tp) {
+                return turn;
+            }
+            // It fails only without a sender, and `self` has one.
+            let _ = busy.changed().await;
+        }
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.0.0.send_if_modified(|busy| busy.remove(&self.1));
+    }
+}
+
 impl Tier {
+    /// Replaces adjacent objects with one that has their batches from the log start on. Only the
+    /// leader calls it.
+    ///
+    /// # Errors
+    /// As [`Self::upload`]; `Conflict` also during a compaction.
+    pub(crate) async fn merge(
+        &self,
+        tp: TopicPartition,
+        leader_epoch: i32,
+        sources: &[SegmentEntry],
+    ) -> Result<Outcome, TierError> {
+        let _writing = self.writes.begin(tp.topic_id);
+        self.claim().await?;
+        let Some(_rewriting) = self.rewriting.try_begin(tp) else {
+            return Err(TierError::Conflict { tp, expected_version: -1 });
+        };
+        let swapper = Swapper { reader: &self.reader, uploader: &self.uploader, tp, leader_epoch };
+        rewrite(&swapper, sources).await
+    }
+
+    /// Whether every reader knows merged objects.
+    pub(crate) fn allows_merging(&self) -> bool {
+        self.writer.log.allows_packed_objects()
+    }
+
+    pub(crate) fn manifests(&self) -> &ManifestReader {
+        self.reader.manifests()
+    }
+
     /// Uploads those of the local `segments` again whose objects the store has lost. False if there
     /// were none.
     ///
@@ -32,11 +99,44 @@ impl Tier {
         let _writing = self.writes.begin(tp.topic_id);
         self.claim().await?;
         let _restoring = self.restoring.lock().await;
-        self.uploader.reupload_lost(tp, leader_epoch, segments).await
+        let is_healed = self.heal_at_local_start(tp, leader_epoch, segments).await?;
+        Ok(self.uploader.reupload_lost(tp, leader_epoch, segments).await? || is_healed)
+    }
+
+    /// Replaces a damaged merged object that reaches into the local log, if it can be read up to
+    /// there. Otherwise it is left to [`Self::repair`].
+    async fn heal_at_local_start(
+        &self,
+        tp: TopicPartition,
+        leader_epoch: i32,
+        local: &[Arc<dyn SegmentSource>],
+    ) -> Result<bool, TierError> {
+        let (reader, uploader) = (&self.reader, &self.uploader);
+        let Some(local_start) = local.first().map(|first| first.base_offset()) else {
+            return Ok(false);
+        };
+        let manifest = reader.manifests().manifest(tp)?;
+        let entry = reader.manifests().entry_at(&manifest, local_start).await.ok().flatten();
+        let spans = |entry: &SegmentEntry| {
+            entry.merge_state().is_some()
+                && entry.base_offset.max(manifest.log_start_offset) < local_start
+        };
+        if !entry
+            .filter(spans)
+            .is_some_and(|it| reader.manifests().damaged().contains(&it.object_id))
+        {
+            return Ok(false);
+        }
+        let repair = Repair { reader, uploader, tp, leader_epoch, local, local_start };
+        match repair.run(&(local_start..local_start)).await {
+            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(false),
+            repaired => repaired,
+        }
     }
 
     /// Replaces what cannot be read within `lost` by batches without records. False if everything
-    /// there can be read. Only the leader calls it.
+    /// there can be read. `local` are the sealed segments of the log that begins at `local_start`.
+    /// Only the leader calls it.
     ///
     /// # Errors
     /// As [`Self::upload`]; `Corrupt` if more is lost than that.
@@ -45,12 +145,14 @@ impl Tier {
         tp: TopicPartition,
         leader_epoch: i32,
         lost: &Range<i64>,
+        local: &[Arc<dyn SegmentSource>],
+        local_start: i64,
     ) -> Result<bool, TierError> {
         let _writing = self.writes.begin(tp.topic_id);
         self.claim().await?;
         let _restoring = self.restoring.lock().await;
         let (reader, uploader) = (&self.reader, &self.uploader);
-        let repair = Repair { reader, uploader, tp, leader_epoch };
+        let repair = Repair { reader, uploader, tp, leader_epoch, local, local_start };
         for _ in 0..REPAIRS_MAX {
             match repair.run(lost).await {
                 Err(TierError::Conflict { .. }) => {}
@@ -92,6 +194,7 @@ impl Tier {
     ) -> Result<Option<Compacted>, TierError> {
         let _writing = self.writes.begin(tp.topic_id);
         self.claim().await?;
+        let _rewriting = self.rewriting.begin(tp).await;
         let (reader, uploader) = (&self.reader, &self.uploader);
         let unreadable = Unreadable::default();
         let pass = Pass { reader, uploader, host, tp, leader_epoch, options, unreadable };

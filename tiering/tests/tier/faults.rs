@@ -17,7 +17,7 @@ use crate::support::{
     CLUSTER, CommitFault, Fixture, MemoryLog, Shape, TestLog, options, read_from, rng, tp,
 };
 
-const FAULTS: [Fault; 11] = [
+pub(crate) const FAULTS: [Fault; 11] = [
     Fault::Error,
     Fault::Forbidden,
     Fault::ErrorAfterSuccess,
@@ -31,7 +31,7 @@ const FAULTS: [Fault; 11] = [
     Fault::Hang,
 ];
 
-fn small() -> TierOptions {
+pub(crate) fn small() -> TierOptions {
     TierOptions {
         tail_entries_max: 2,
         page_entries_max: 3,
@@ -93,7 +93,7 @@ async fn run(fixture: &Fixture, log: &TestLog) -> Result<(), TierError> {
 
 /// After a sweep under a higher epoch nothing is in the store that the manifest does not refer to,
 /// and everything it refers to is there.
-async fn check_references(store: Arc<dyn ObjectStore>, log: Arc<MemoryLog>) {
+pub(crate) async fn check_references(store: Arc<dyn ObjectStore>, log: Arc<MemoryLog>) {
     let fixture = Fixture::over(store, log, small());
     fixture.log.set_leader_epoch(tp(0), 9);
     fixture.clock.advance(Duration::from_secs(30 * 24 * 3600));

@@ -18,6 +18,7 @@ mod fault;
 mod faults;
 mod gate;
 mod leaders;
+mod merge;
 mod minio;
 mod model;
 mod mount;

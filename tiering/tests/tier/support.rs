@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -45,6 +46,8 @@ type CommitPlan = dyn Fn(u64) -> Option<CommitFault> + Send + Sync;
 pub(crate) struct MemoryLog {
     inner: Mutex<LogInner>,
     plan: Box<CommitPlan>,
+    /// Some readers may know neither compressed nor merged objects.
+    pub(crate) is_level_4: AtomicBool,
 }
 
 #[derive(Default)]
@@ -66,7 +69,7 @@ impl MemoryLog {
     pub(crate) fn with_plan(
         plan: impl Fn(u64) -> Option<CommitFault> + Send + Sync + 'static,
     ) -> Arc<Self> {
-        Arc::new(Self { inner: Mutex::default(), plan: Box::new(plan) })
+        Arc::new(Self { inner: Mutex::default(), plan: Box::new(plan), is_level_4: false.into() })
     }
 
     /// A broker of the cluster starts on a data directory.
@@ -262,6 +265,10 @@ impl ManifestLog for MemoryLog {
         let inner = self.inner.lock();
         let mut states = inner.partitions.values().map(|(_, state)| state);
         states.any(|state| state.root.is_some() || !state.tail.is_empty())
+    }
+
+    fn allows_packed_objects(&self) -> bool {
+        !self.is_level_4.load(Ordering::Relaxed)
     }
 
     async fn members(&self) -> Vec<Member> {

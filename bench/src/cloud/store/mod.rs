@@ -33,6 +33,7 @@ pub(crate) struct Store {
 #[derive(Debug, Default)]
 struct State {
     bucket: Bucket,
+    answers_at_once: bool,
     /// From the start of the first request for a segment to the end of the last one.
     segment_requests: Option<(Instant, Instant)>,
 }
@@ -55,7 +56,16 @@ impl Store {
 
     /// The value for `tier.url`.
     pub(crate) fn url(&self) -> String {
-        format!("s3://bench/tier?endpoint=http://{}&region=us-east-1", self.server.address)
+        format!("s3://bench/tier?endpoint={}&region=us-east-1", self.endpoint())
+    }
+
+    pub(crate) fn endpoint(&self) -> String {
+        format!("http://{}", self.server.address)
+    }
+
+    /// Without latency, years of history are written in minutes.
+    pub(crate) fn set_latency(&self, has_latency: bool) {
+        lock(&self.state).answers_at_once = !has_latency;
     }
 
     pub(crate) fn uploaded(&self) -> Uploaded {
@@ -74,7 +84,9 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
     let mut reader = BufReader::new(stream);
     while let Some(request) = Request::read(&mut reader)? {
-        std::thread::sleep(FIRST_BYTE);
+        if !lock(state).answers_at_once {
+            std::thread::sleep(FIRST_BYTE);
+        }
         let response = lock(state).bucket.handle(&request);
         response.write(stream, request.method == "HEAD")?;
         if request.key.ends_with(SEGMENT) {
@@ -97,7 +109,7 @@ mod tests {
 
     fn client(store: &Store) -> AmazonS3 {
         AmazonS3Builder::new()
-            .with_endpoint(format!("http://{}", store.server.address))
+            .with_endpoint(store.endpoint())
             .with_allow_http(true)
             .with_region("us-east-1")
             .with_bucket_name("bench")

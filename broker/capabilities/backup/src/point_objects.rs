@@ -47,8 +47,13 @@ impl Namer<'_> {
         for tp in partitions(self.snapshot.topology()) {
             let state = tables.partition_state(&tp);
             let known = state.log_start_offset.max(state.tiered_end_offset);
+            let unclean_epoch = self.unclean_epoch(tp);
             let Some(end) = latest.remove(&tp) else {
-                self.name_tails(tp, known..i64::MAX, &mut objects);
+                // Until a leader that was just elected has uploaded its log, the tails of its
+                // predecessor are all that the store has.
+                let epochs = self.tails.of(&tp).iter().map(|(_, range)| range.leader_epoch);
+                let epoch = epochs.max().unwrap_or(-1).min(unclean_epoch);
+                self.name_tails(tp, epoch, known..i64::MAX, &mut objects);
                 objects.incomplete.insert(tp, "it has no leader".to_owned());
                 continue;
             };
@@ -56,7 +61,7 @@ impl Namer<'_> {
             let mut end =
                 RestoreEnd { topic_id, partition, end_offset, is_tiered, ..RestoreEnd::default() };
             if is_tiered {
-                let ranges = self.name_tails(tp, known..end_offset, &mut objects);
+                let ranges = self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);
                 if let Some(gap) = self.close_gaps(tp, known, &ranges, &mut end).await? {
                     objects.gaps.push(tp);
                     let reason = format!("its records from offset {gap} could not be uploaded");
@@ -75,10 +80,16 @@ impl Namer<'_> {
             if let Some(note) = deleted.get(&tp.topic_id).filter(|note| self.may_return(note)) {
                 let state = note.partitions.iter().find(|(number, _)| *number == tp.partition);
                 let known = state.map_or(0, |(_, s)| s.log_start_offset.max(s.tiered_end_offset));
-                self.name_tails(*tp, known..i64::MAX, &mut objects);
+                self.name_tails(*tp, self.unclean_epoch(*tp), known..i64::MAX, &mut objects);
             }
         }
         Ok(objects)
+    }
+
+    fn unclean_epoch(&self, tp: TopicPartition) -> i32 {
+        let topology = self.metadata.topology();
+        let partition = topology.partition(&tp.topic_id, tp.partition);
+        partition.map_or(-1, |partition| partition.unclean_epoch)
     }
 
     fn may_return(&self, note: &strandline_metadata::DeletedTopic) -> bool {
@@ -87,16 +98,15 @@ impl Namer<'_> {
         now.is_none_or(|now| now < crate::roots::expiry_ms(note.deleted_timestamp, retention))
     }
 
-    /// Names the tails that have any of `offsets`, and returns their ranges by start offset.
+    /// Names the tails since `unclean_epoch` that have any of `offsets`, and returns their ranges by
+    /// start offset.
     fn name_tails(
         &self,
         tp: TopicPartition,
+        unclean_epoch: i32,
         offsets: std::ops::Range<i64>,
         objects: &mut PointObjects,
     ) -> Vec<&TailRange> {
-        let topology = self.metadata.topology();
-        let partition = topology.partition(&tp.topic_id, tp.partition);
-        let unclean_epoch = partition.map_or(-1, |partition| partition.unclean_epoch);
         let mut ranges = Vec::new();
         for (key, range) in self.tails.since_election(&tp, unclean_epoch) {
             if range.start_offset.max(offsets.start) < range.end_offset.min(offsets.end) {

@@ -536,7 +536,7 @@ impl StoredTopics {
             segments.map(|segment| Arc::new(segment) as Arc<dyn SegmentSource>).collect();
         let start = restored.offsets.start;
         let mut entries = logs.tier.segments(from, start, usize::MAX).await?;
-        let stored = entries.iter().map(|entry| entry.data_bytes.unsigned_abs());
+        let stored = entries.iter().map(|entry| entry.live_bytes().unsigned_abs());
         let bytes = stored.chain(segments.iter().map(|segment| segment.size_bytes())).sum();
         if from != to {
             for entry in entries.iter_mut().filter(|entry| entry.topic_id == Uuid::ZERO) {

@@ -388,6 +388,12 @@ settings! {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
+    TIER_COMPRESSION: String = BrokerStatic "tier.compression",
+        "How new segments are compressed in the object store, from level 5 on. Clients get the \
+         original bytes, and retention, limits and bills count those." {
+            default: Fallback::Text("zstd"),
+            validator: Validator::OneOf(&["zstd", "none"]),
+        };
     TIER_CREATE_BUCKET: bool = BrokerStatic "tier.create.bucket",
         "Whether the buckets of tier.url and cluster.join are created if they do not exist. \
          Those of Google are not." {
@@ -406,6 +412,19 @@ settings! {
          complete and matches the cluster. 0 means never." {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
+    TIER_MERGE_MIN_AGE: Duration = BrokerStatic "tier.merge.min.age",
+        "How long a small segment is in the object store before it may be merged with others." {
+            default: Fallback::Text("3600000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
+    TIER_MERGE_RATE: u64 = BrokerStatic "tier.merge.rate",
+        "The bytes per second that a broker reads to merge small segments in the object store, \
+         from level 5 on. A segment counts at least 64 KiB. 0 turns merging off." {
+            default: Fallback::Text("8388608"),
+            unit: Unit::Bytes,
             validator: Validator::AtLeast(0),
         };
     TIER_ORPHAN_RETENTION: Duration = BrokerStatic "tier.orphan.retention",

@@ -15,7 +15,9 @@ use strandline_settings::own_settings::{
     JOURNAL_DIRECT_IO, TIER_DRILL_INTERVAL, TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL,
     TIER_TRASH_RETENTION, TIER_URL,
 };
+use strandline_settings::own_settings::{TIER_MERGE_MIN_AGE, TIER_MERGE_RATE};
 use strandline_tiering::store::CurrentBucket;
+use strandline_tiering::{MergeOptions, Merger};
 use strandline_tiering::{ScrubOptions, Scrubber, Tier, TierDriver, TierHost};
 
 use super::{Joined, Process, Replicas};
@@ -92,7 +94,7 @@ impl StoreServices {
     }
 }
 
-/// Uploads sealed segments, applies the retention to them, and checks them.
+/// Uploads sealed segments, applies the retention to them, merges them and checks them.
 fn keep_segments(
     process: &Process,
     replicas: &Replicas,
@@ -103,6 +105,13 @@ fn keep_segments(
     let host: Arc<dyn TierHost> = Arc::new(replicas.host.clone());
     let cold_days = settings.storage_classes().into_keys().next();
     let cold_age = cold_days.map(|days| Duration::from_hours(24) * days.unsigned_abs());
+    let options = MergeOptions {
+        bytes_per_second: settings.get(&TIER_MERGE_RATE),
+        min_age: settings.get(&TIER_MERGE_MIN_AGE),
+        cold_age,
+        bucket: Some(Arc::clone(&bucket)),
+    };
+    Merger::new(Arc::clone(tier), Arc::clone(&host), Arc::clone(clock), options).start(supervisor);
     let options = ScrubOptions { interval: settings.get(&TIER_SCRUB_INTERVAL), cold_age, bucket };
     Scrubber::new(Arc::clone(tier), Arc::clone(&host), Arc::clone(clock), options)
         .start(supervisor);

@@ -40,7 +40,7 @@ pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
 pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
-pub(super) use self::replay::{Position, Replay};
+pub(super) use self::replay::{Bound, Position, Replay};
 pub(super) use self::restore::Restore;
 pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
 pub(super) use self::table::{Engine, Table, TableCommand};

@@ -3,6 +3,7 @@
 mod printer;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow};
 use strandline_admin::json_record::Uncommitted;
 use strandline_admin::reading::Reading;
+use strandline_client::OffsetQuery;
 use strandline_client::{Client, ClientError, EARLIEST, Fetched, GroupConsumer, Isolation, LATEST};
 
 use self::printer::Printed;
@@ -169,8 +171,16 @@ async fn by_offset(
         _ => all,
     };
     let mut positions = BTreeMap::new();
+    if let (None, Some(time)) = (arguments.from_offset, arguments.from_timestamp)
+        && !arguments.offset.contains(&Short::End)
+    {
+        // All at once, because each may have to wait for the object store.
+        positions = client.offsets(topic, &partitions, OffsetQuery::at(time)).await?;
+    }
     for partition in partitions {
-        positions.insert(partition, start(client, arguments, partition).await?);
+        if let Entry::Vacant(position) = positions.entry(partition) {
+            position.insert(start(client, arguments, partition).await?);
+        }
     }
     print_partitions(client, arguments, positions, printer).await
 }

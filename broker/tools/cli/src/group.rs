@@ -165,7 +165,7 @@ pub(super) async fn within(
 }
 
 /// Prints a note if an offset is out of range.
-fn note_nearest(topic: &str, partition: i32, range: &Range<i64>, offset: i64) {
+pub(super) fn note_nearest(topic: &str, partition: i32, range: &Range<i64>, offset: i64) {
     let Range { start, end } = *range;
     let nearest = offset.clamp(start, end);
     if nearest != offset {

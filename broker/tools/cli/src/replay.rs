@@ -5,20 +5,25 @@ mod history;
 mod into_file;
 mod into_topic;
 mod pace;
+mod part;
+mod request;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
-use strandline_client::{Client, LATEST, Offsets};
+use strandline_client::{Client, Offsets};
 
-use self::history::{History, Part};
+use self::history::History;
 use self::into_file::IntoFile;
 use self::into_topic::IntoTopic;
 use self::pace::Pace;
-use super::arguments::{Position, Replay};
-use super::group::within;
+use self::part::Part;
+use self::request::{Request, wait_for_transactions};
+use super::arguments::Replay;
 use super::output::{note, result};
 use super::progress::Progress;
 use super::schema::check_same_context;
@@ -33,20 +38,17 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
         let options = arguments.bootstrap.suggested();
         format!("cannot read `{topic}`; list the topics with: strandline topic{options} list")
     })?;
-    let mut to = Destination::open(&client, &arguments, &partitions).await?;
-    let done = to.done();
-    if !done.is_empty() {
+    let mut request = Request::new(&client, &arguments).await?;
+    let mut to = Destination::open(&client, &arguments, &mut request, &partitions).await?;
+    let mut offsets = request.offsets(&client, &partitions).await?;
+    if !to.done().is_empty() {
         note("resuming the interrupted replay; use --restart to start over");
     }
-    let mut history = History::new(Arc::clone(&client), topic.to_owned());
-    for partition in partitions {
-        let start = match done.get(&(topic.to_owned(), partition)) {
-            Some(offset) => *offset,
-            None => offset_of(&client, topic, partition, arguments.from.as_ref(), 0).await?,
-        };
-        let end = offset_of(&client, topic, partition, arguments.to.as_ref(), i64::MAX).await?;
-        history.add(partition, start..end);
+    for ((_, partition), &offset) in to.done() {
+        offsets.entry(*partition).and_modify(|offsets| offsets.start = offset);
     }
+    wait_for_transactions(&client, topic, &offsets).await?;
+    let mut history = History::new(&client, topic, offsets, request.times());
     let mut progress = Progress::new(false);
     let mut pace = Pace::new(arguments.speed);
     let replaying = replay(&mut history, &mut to, &mut pace, &mut progress);
@@ -70,48 +72,39 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
 
 /// Writes everything; returns the number of records.
 async fn replay(
-    history: &mut History,
+    history: &mut History<'_>,
     to: &mut Destination,
     pace: &mut Pace,
     progress: &mut Progress,
 ) -> Result<u64> {
     let mut records = 0;
-    while let Some(part) = history.next().await? {
+    let mut committed = Instant::now();
+    loop {
+        // A search for the next record can take longer than a transaction may stay open.
+        let mut next = pin!(history.next(pace.span_ms()));
+        let next = match tokio::time::timeout(COMMIT_INTERVAL, &mut next).await {
+            Ok(next) => next?,
+            Err(_) => {
+                to.commit().await?;
+                next.await?
+            }
+        };
+        let Some(part) = next else {
+            return Ok(records);
+        };
         let wait = pace.wait(part.timestamp);
-        if wait >= COMMIT_INTERVAL {
+        if wait.saturating_add(committed.elapsed()) >= COMMIT_INTERVAL {
             to.commit().await?;
+            committed = Instant::now();
         }
-        tokio::time::sleep(wait).await;
-        records += part.records;
-        progress.add(part.records);
+        // A timer takes a millisecond even if it is due.
+        if !wait.is_zero() {
+            tokio::time::sleep(pace.wait(part.timestamp)).await;
+        }
+        records += part.records();
+        progress.add(part.records());
         to.write(part).await?;
     }
-    Ok(records)
-}
-
-/// The nearest offset of a partition for a position; without one the nearest to `default`.
-async fn offset_of(
-    client: &Client,
-    topic: &str,
-    partition: i32,
-    position: Option<&Position>,
-    default: i64,
-) -> Result<i64> {
-    match position {
-        None if default == 0 => within(client, topic, partition, 0).await,
-        None => end(client, topic, partition).await,
-        Some(Position::Offset(offset)) => within(client, topic, partition, *offset).await,
-        Some(Position::Time(time)) => match client.offset_at(topic, partition, *time).await? {
-            Some(offset) => Ok(offset),
-            // Nothing was written since.
-            None => end(client, topic, partition).await,
-        },
-    }
-}
-
-async fn end(client: &Client, topic: &str, partition: i32) -> Result<i64> {
-    let end = client.offset_at(topic, partition, LATEST).await?;
-    end.with_context(|| format!("the broker returned no end offset for {topic}-{partition}"))
 }
 
 /// The destination of a replay.
@@ -121,28 +114,39 @@ enum Destination {
 }
 
 impl Destination {
-    async fn open(client: &Arc<Client>, arguments: &Replay, partitions: &[i32]) -> Result<Self> {
+    async fn open(
+        client: &Arc<Client>,
+        arguments: &Replay,
+        request: &mut Request,
+        partitions: &[i32],
+    ) -> Result<Self> {
         let restart = arguments.restart;
         match (&arguments.into, &arguments.out) {
             (Some(into), _) => {
                 ensure!(*into != arguments.topic, "a topic cannot be replayed into itself");
                 let from = arguments.topic.as_str();
-                let opened =
-                    IntoTopic::open(client, from, partitions, into, restart, &arguments.bootstrap);
+                let opened = IntoTopic::open(
+                    client,
+                    request,
+                    partitions,
+                    into,
+                    restart,
+                    &arguments.bootstrap,
+                );
                 let opened = opened.await?;
                 check_same_context(client, from, into).await?;
                 Ok(Self::Topic(Box::new(opened)))
             }
-            (None, Some(file)) => Ok(Self::File(IntoFile::open(&arguments.topic, file, restart)?)),
+            (None, Some(file)) => Ok(Self::File(IntoFile::open(request, file, restart)?)),
             (None, None) => bail!("no destination given; use --into TOPIC or --out FILE"),
         }
     }
 
     /// The progress of an interrupted replay.
-    fn done(&self) -> Offsets {
+    fn done(&self) -> &Offsets {
         match self {
-            Self::Topic(topic) => topic.done().clone(),
-            Self::File(file) => file.done().clone(),
+            Self::Topic(topic) => topic.done(),
+            Self::File(file) => file.done(),
         }
     }
 

@@ -66,6 +66,15 @@ pub(super) async fn run(
         note(format!(
             "in total: {total:.2} a month, {storage:.2} for storage and {requests:.2} for requests{other}"
         ));
+        let saved = costs.iter().filter_map(|topic| topic.saved_bytes).sum::<u64>();
+        if saved > 0 {
+            let gigabytes = saved as f64 / GIGABYTE;
+            note(format!(
+                "compression saves {} GB, or {:.2} a month",
+                rounded(gigabytes),
+                gigabytes * price
+            ));
+        }
     }
     footprint.uncounted.iter().for_each(|reason| note(format!("The bill is higher: {reason}")));
     Ok(())

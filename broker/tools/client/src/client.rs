@@ -8,12 +8,10 @@ use bytes::Bytes;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::{Records, Request};
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
 use strandline_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use strandline_protocol::messages::{
-    FetchRequest, FindCoordinatorRequest, ListOffsetsRequest, MetadataRequest, MetadataResponse,
-    ProduceRequest,
+    FetchRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse, ProduceRequest,
 };
 use tokio::sync::Mutex;
 
@@ -478,43 +476,8 @@ impl Client {
         .await
     }
 
-    /// The first offset with at least this timestamp (ms since 1970), or for one of Kafka's special
-    /// values such as [`EARLIEST`] and [`LATEST`]. `None` if there is no such record.
-    ///
-    /// # Errors
-    /// If all attempts fail.
-    pub async fn offset_at(
-        &self,
-        topic: &str,
-        partition: i32,
-        timestamp: i64,
-    ) -> Result<Option<i64>, ClientError> {
-        let request = ListOffsetsRequest {
-            replica_id: -1,
-            topics: vec![ListOffsetsTopic {
-                name: topic.into(),
-                partitions: vec![ListOffsetsPartition {
-                    partition_index: partition,
-                    timestamp,
-                    ..Default::default()
-                }],
-            }],
-            ..Default::default()
-        };
-        self.led(topic, || self.ask_offset(topic, partition, &request)).await
-    }
-
-    async fn ask_offset(
-        &self,
-        topic: &str,
-        partition: i32,
-        request: &ListOffsetsRequest,
-    ) -> Result<Option<i64>, ClientError> {
-        let answer = self.leader(topic, partition).await?.request(request).await?;
-        let found = answer.topics.first().and_then(|of| of.partitions.first());
-        let found = found.ok_or_else(|| ClientError::Missing(format!("{topic}-{partition}")))?;
-        check(found.error_code, || format!("offsets of {topic}-{partition}"))?;
-        Ok((found.offset >= 0).then_some(found.offset))
+    pub(crate) fn timeout(&self) -> Duration {
+        self.options.timeout
     }
 
     /// Retries a request to the leader, and drops the topic from the cache in between.

@@ -64,6 +64,12 @@ pub enum ClientError {
         /// The limit.
         seconds: u64,
     },
+    /// A search by time in this topic has not ended.
+    #[error(
+        "cannot search {0} by time: the object store or a disk is unavailable or slow; see: \
+         strandline status"
+    )]
+    StoreUnavailable(String),
     /// The response is larger than this client reads, because a batch in it is.
     #[error("the response has {0} bytes, but the limit is 256 MiB, or 16 MiB for a tenant")]
     TooLarge(usize),

@@ -124,17 +124,22 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    /// Commits the transaction together with how far `group` has read. Offsets alone are a
-    /// transaction as well.
+    /// Commits the transaction together with how far `group` has read, each offset with
+    /// `metadata`. Offsets alone are a transaction as well.
     ///
     /// # Errors
     /// If the cluster refuses it, or does not answer: then it may have been committed all the same.
-    pub async fn commit(&mut self, group: &str, offsets: &Offsets) -> Result<(), ClientError> {
+    pub async fn commit(
+        &mut self,
+        group: &str,
+        offsets: &Offsets,
+        metadata: &str,
+    ) -> Result<(), ClientError> {
         if self.open.is_empty() && offsets.is_empty() {
             return Ok(());
         }
         if !offsets.is_empty() {
-            self.add_offsets(group, offsets).await?;
+            self.add_offsets(group, offsets, metadata).await?;
         }
         let request = EndTxnRequest {
             transactional_id: self.id.clone(),
@@ -173,7 +178,12 @@ impl TransactionalProducer {
         .await
     }
 
-    async fn add_offsets(&self, group: &str, offsets: &Offsets) -> Result<(), ClientError> {
+    async fn add_offsets(
+        &self,
+        group: &str,
+        offsets: &Offsets,
+        metadata: &str,
+    ) -> Result<(), ClientError> {
         let request = AddOffsetsToTxnRequest {
             transactional_id: self.id.clone(),
             producer_id: self.producer_id,
@@ -191,6 +201,7 @@ impl TransactionalProducer {
             topics.entry(topic).or_default().push(TxnOffsetCommitRequestPartition {
                 partition_index: *partition,
                 committed_offset: *offset,
+                committed_metadata: Some(metadata.into()),
                 ..Default::default()
             });
         }

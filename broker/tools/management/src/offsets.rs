@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use strandline_admin_api::Code;
+use strandline_client::OffsetQuery;
 use strandline_client::{Client, EARLIEST, LATEST};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::alter_share_group_offsets_request::{
@@ -60,6 +61,15 @@ pub(crate) async fn share_offsets(
 
 /// Committed offsets of a group by topic and partition.
 pub async fn committed(client: &Client, group: &str) -> Result<Offsets> {
+    let committed = committed_with_metadata(client, group).await?;
+    Ok(committed.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect())
+}
+
+/// The same, each with its metadata.
+pub async fn committed_with_metadata(
+    client: &Client,
+    group: &str,
+) -> Result<BTreeMap<(String, i32), (i64, String)>> {
     let request = OffsetFetchRequest {
         groups: vec![OffsetFetchRequestGroup {
             group_id: group.into(),
@@ -78,7 +88,10 @@ pub async fn committed(client: &Client, group: &str) -> Result<Offsets> {
         for partition in &topic.partitions {
             offsets.insert(
                 (topic.name.to_string(), partition.partition_index),
-                partition.committed_offset,
+                (
+                    partition.committed_offset,
+                    partition.metadata.as_deref().unwrap_or_default().to_owned(),
+                ),
             );
         }
     }
@@ -167,10 +180,20 @@ pub async fn plan_reset(
         }
         false => committed(client, group).await?,
     };
-    let mut plan = Vec::new();
-    for partition in client.partitions(topic).await? {
+    let (mut plan, partitions) = (Vec::new(), client.partitions(topic).await?);
+    let by_time = match to {
+        Target::Time(time) => {
+            Some(client.offsets(topic, &partitions, OffsetQuery::at(time)).await?)
+        }
+        _ => None,
+    };
+    for partition in partitions {
         let range = range(client, topic, partition).await?;
-        let after = to.offset(client, topic, partition, range.clone()).await?;
+        let after = match by_time.as_ref().and_then(|found| found.get(&partition)) {
+            Some(offset) => *offset,
+            // A record may have arrived since.
+            None => to.offset(client, topic, partition, range.clone()).await?,
+        };
         let before = before.get(&(topic.to_owned(), partition)).copied();
         plan.push(Change { partition, before, after, range });
     }

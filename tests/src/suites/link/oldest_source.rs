@@ -59,11 +59,11 @@ pub(super) fn check(run: &Run) -> Result<()> {
         broker.stop()?;
         broker.start_again()?;
     }
-    source.runtime.block_on(kept.commit("", &Offsets::new()))?;
+    source.runtime.block_on(kept.commit("", &Offsets::new(), ""))?;
     // A new producer with the same id aborts the transaction.
     let mut next = source.begin("dropped")?;
     source.write(&mut next)?;
-    source.runtime.block_on(next.commit("", &Offsets::new()))?;
+    source.runtime.block_on(next.commit("", &Offsets::new(), ""))?;
     source.commit_offset(START + 2)?;
     wait_until("the group's offset is copied", TIMEOUT, || {
         let offsets = Wire::connect(broker.bootstrap())?.committed_offsets(GROUP, TOPIC);

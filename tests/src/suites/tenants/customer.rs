@@ -104,7 +104,7 @@ impl Customer {
             self.values.extend(values);
         }
         let offsets = Offsets::from([((TOPIC.to_owned(), 0), offset)]);
-        Ok(session.block_on(producer.commit(GROUP, &offsets))?)
+        Ok(session.block_on(producer.commit(GROUP, &offsets, ""))?)
     }
 
     /// Fails unless `user` reads exactly its records from a topic. A retry may have repeated some.

@@ -224,7 +224,7 @@ fn restore(site: &mut Site) -> Result<()> {
     let good = state(site, ADMIN)?;
     let mut straddling = begin(&kafka, "straddling", "committed after the point")?;
     let at_ms = snapshot(site)?;
-    kafka.block_on(straddling.commit("readers", &Offsets::new()))?;
+    kafka.block_on(straddling.commit("readers", &Offsets::new(), ""))?;
     make_mistakes(site)?;
     let (bad, of_neighbour) = (eventually(|| state(site, ADMIN))?, state(site, NEIGHBOUR)?);
     let _open = begin(&kafka, "open", "never committed")?;

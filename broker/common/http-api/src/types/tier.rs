@@ -115,6 +115,8 @@ objects! {
         objects: u64,
         /// Their size.
         bytes: u64,
+        /// How much larger they would be without compression.
+        saved_bytes: Option<u64>,
         /// The number of segments that it writes in a month at the present rate.
         objects_per_month: u64,
         /// Their size.

@@ -96,6 +96,8 @@ pub struct ListOffsetsPartition {
     pub partition_index: i32,
     pub current_leader_epoch: i32,
     pub timestamp: i64,
+    pub from_offset: i64,
+    pub before_timestamp: i64,
 }
 
 impl Default for ListOffsetsPartition {
@@ -104,6 +106,8 @@ impl Default for ListOffsetsPartition {
             partition_index: Default::default(),
             current_leader_epoch: -1,
             timestamp: Default::default(),
+            from_offset: -1,
+            before_timestamp: -1,
         }
     }
 }
@@ -115,7 +119,16 @@ impl ListOffsetsPartition {
         s.partition_index = r.i32()?;
         if v >= 4 { s.current_leader_epoch = r.i32()?; }
         s.timestamp = r.i64()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 if v >= 6 => s.from_offset = r.i64()?,
+                    10002 if v >= 6 => s.before_timestamp = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -125,7 +138,11 @@ impl ListOffsetsPartition {
         w.i32(s.partition_index);
         if v >= 4 { w.i32(s.current_leader_epoch); }
         w.i64(s.timestamp);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(v >= 6 && s.from_offset != -1) + u32::from(v >= 6 && s.before_timestamp != -1));
+            if v >= 6 && s.from_offset != -1 { w.tagged_field(10001, |w| { w.i64(s.from_offset); Ok(()) })?; }
+            if v >= 6 && s.before_timestamp != -1 { w.tagged_field(10002, |w| { w.i64(s.before_timestamp); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -137,6 +154,8 @@ impl ListOffsetsPartition {
         s.partition_index = g.i32();
         if v >= 4 { s.current_leader_epoch = g.i32(); }
         s.timestamp = g.i64();
+        if v >= 6 { s.from_offset = g.i64(); }
+        if v >= 6 { s.before_timestamp = g.i64(); }
         let _ = (g, v);
         s
     }

@@ -24,6 +24,19 @@ impl RecordBatch {
         }
     }
 
+    /// The smallest timestamp of its records; `i64::MAX` if it has none.
+    ///
+    /// # Errors
+    /// If the records are malformed, or do not decompress into `max_bytes`.
+    pub fn min_timestamp(&self, max_bytes: usize) -> Result<i64, BatchError> {
+        let (mut reader, mut min) = (self.reader(max_bytes)?, i64::MAX);
+        while let Some(record) = reader.next_record()? {
+            reader.fields(|_| ())?;
+            min = min.min(record.timestamp);
+        }
+        Ok(min)
+    }
+
     fn find_since(
         &self,
         timestamp: i64,

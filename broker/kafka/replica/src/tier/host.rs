@@ -296,6 +296,16 @@ impl TierHost for BrokerTier {
         self.partitions.get(&tp).map_or(0, |of| table_hold::retention_limit(&self.metadata, &of))
     }
 
+    fn is_compacted(&self, tp: TopicPartition) -> bool {
+        self.partitions.get(&tp).is_some_and(|it| it.topic().config().cleanup_compact)
+    }
+
+    fn clones(&self, tp: TopicPartition) -> Vec<TopicPartition> {
+        let topology = self.metadata.topology();
+        let clones = topology.clones_of(&tp.topic_id);
+        clones.map(|clone| TopicPartition { topic_id: clone.id, ..tp }).collect()
+    }
+
     async fn advance_log_start(
         &self,
         tp: TopicPartition,

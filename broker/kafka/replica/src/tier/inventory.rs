@@ -33,6 +33,8 @@ pub struct StoredTopic {
     pub objects: u64,
     /// Their bytes.
     pub bytes: u64,
+    /// The bytes that compression saves them.
+    pub saved_bytes: u64,
     /// Segments that are written in a month at the present rate.
     pub objects_per_month: u64,
     /// Their bytes.
@@ -149,10 +151,21 @@ impl TierInventory {
                     let bytes = u64::try_from(entry.object_bytes).unwrap_or(0);
                     topic.objects += 1;
                     topic.bytes += bytes;
-                    if entry.created_at_ms > now_ms - MONTH_MS {
-                        topic.objects_per_month += 1;
-                        topic.bytes_per_month += bytes;
-                        *oldest = entry.created_at_ms.min(*oldest);
+                    topic.saved_bytes +=
+                        u64::try_from(entry.data_bytes - entry.footer_position).unwrap_or(0);
+                    // The parts of a merged object count as evenly spread over its time.
+                    let (last, state) = (entry.created_at_ms, entry.merge_state());
+                    let (first, parts) =
+                        state.map_or((last, 1), |it| (it.first_created_at_ms.min(last), it.parts));
+                    let from = first.max(now_ms - MONTH_MS);
+                    if from <= last {
+                        let recent = |all: u64| {
+                            all * (last - from + 1).unsigned_abs()
+                                / (last - first + 1).unsigned_abs()
+                        };
+                        topic.objects_per_month += recent(parts.unsigned_abs().into());
+                        topic.bytes_per_month += recent(bytes);
+                        *oldest = from.min(*oldest);
                     }
                 }
             }

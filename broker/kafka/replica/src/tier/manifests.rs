@@ -71,6 +71,10 @@ impl ManifestLog for MetadataManifests {
         may_need_tails || self.metadata.tables().has_tiered_partitions()
     }
 
+    fn allows_packed_objects(&self) -> bool {
+        self.metadata.topology().supports_packed_objects()
+    }
+
     async fn members(&self) -> Vec<Member> {
         let Some(known) = self.siblings_known else {
             return Vec::new();

@@ -10,6 +10,7 @@ use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 use strandline_resources::upload_memory;
 use strandline_settings::Settings;
+use strandline_settings::own_settings::TIER_COMPRESSION;
 use strandline_settings::own_settings::{
     TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION,
     TIER_UPLOAD_MEMORY, TIER_URL,
@@ -24,6 +25,9 @@ use thiserror::Error;
 use super::locator::StoreLocator;
 use super::manifests::MetadataManifests;
 use super::untiered_retention::retention_interval;
+
+/// As many as a replay of small objects uses at once.
+const IDLE_CONNECTIONS_MIN: usize = 192;
 
 /// How long startup waits to learn which cluster owns the prefix. An unavailable or slow store does
 /// not keep a broker from starting: the prefix is then claimed before the first upload.
@@ -90,9 +94,9 @@ pub async fn open(
     let defaults = TierOptions::new(cluster_id).with_upload_bytes(upload_bytes(settings));
     let mut options =
         StoreOptions { create_missing: followed.is_none(), ..StoreOptions::default() };
-    // A part that has to open a connection pays for two handshakes and a slow start.
+    // A request that has to open a connection pays for two handshakes and a slow start.
     options.idle_connections =
-        options.idle_connections.max(defaults.upload_bytes / defaults.part_bytes);
+        IDLE_CONNECTIONS_MIN.max(defaults.upload_bytes / defaults.part_bytes);
     let store = open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?;
     let create = settings.get(&TIER_CREATE_BUCKET);
     let bucket = matches!(location, StoreLocation::Bucket(_))
@@ -108,6 +112,7 @@ pub async fn open(
         writer: directory_id(&settings.data_dir()),
         start: metadata.incarnation(),
         machine: machine_id(&settings.data_dir()),
+        compresses: settings.get(&TIER_COMPRESSION) == "zstd",
         read_ahead_bytes: read_ahead,
         trash_retention: settings.get(&TIER_TRASH_RETENTION),
         retention_interval: retention_interval(settings),

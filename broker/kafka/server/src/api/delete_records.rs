@@ -21,6 +21,7 @@ use strandline_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse}
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::Partition;
 use strandline_security::{Operation, Resource};
+use strandline_tiering::SegmentSource;
 
 use super::api_error::timeout;
 use super::topic_ref::TopicRef;
@@ -107,7 +108,15 @@ async fn discard(
     if lost.start < local
         && let Some(tier) = &broker.tier
     {
-        let discarded = tier.repair(tp, leader_epoch, &(lost.start..lost.end.min(local))).await;
+        // The rest of the last damaged object is taken from sealed segments.
+        let active = log.segments().into_iter().rfind(|segment| segment.active);
+        if active.is_some_and(|active| active.base_offset < tier.tiered_end_offset(tp)) {
+            log.roll();
+        }
+        let sealed = log.sealed_segments().into_iter();
+        let sealed: Vec<_> = sealed.map(|it| Arc::new(it) as Arc<dyn SegmentSource>).collect();
+        let there = lost.start..lost.end.min(local);
+        let discarded = tier.repair(tp, leader_epoch, &there, &sealed, local).await;
         discarded.map_err(|error| {
             tier.report(Some(tp), &error);
             ErrorCode::KafkaStorageError

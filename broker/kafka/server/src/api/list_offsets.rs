@@ -11,11 +11,17 @@
 //! | -1001 | earliest that all replicas have on their disks, for `strandline tier home` | nothing while a replica is unavailable |
 //! | -2⁶² minus an offset | first record at that offset or later, for the lag in time | its offset and timestamp |
 //! | 0 and up | first record at that time or later | its offset and timestamp |
+//!
+//! A search by time begins at our own tagged field `FromOffset`, and may skip objects whose records
+//! are all at `BeforeTimestamp` or later.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt as _, stream};
 use strandline_admin::ends::AT_OFFSET;
+use strandline_protocol::Uuid;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::list_offsets_response::{
@@ -28,6 +34,7 @@ use strandline_replica::{Isolation, Partition};
 use strandline_security::Operation;
 use strandline_settings::broker_settings::REQUEST_TIMEOUT_MS;
 use strandline_tiering::Tier;
+use strandline_tiering::TierError;
 use tokio::time::Instant;
 
 use super::duplicates::count_occurrences;
@@ -40,8 +47,8 @@ const NONE: i64 = -1;
 /// Our own special timestamp, which Kafka does not have.
 pub const EARLIEST_ON_ALL_DISKS: i64 = -1_001;
 
-/// Of the object store.
-const SEGMENTS_PER_LOOKUP: usize = 1_000;
+/// Partitions of a request that are searched at once. Each may wait for the object store.
+const CONCURRENT_PARTITIONS: usize = 64;
 
 /// Batches that a lookup by time reads.
 const BATCHES_READ_MAX: usize = 8;
@@ -112,9 +119,24 @@ pub async fn handle(
         },
         deadline: Instant::now() + timeout,
     };
-    let mut topics = Vec::with_capacity(request.topics.len());
+    let (mut topics, mut lookups) = (Vec::with_capacity(request.topics.len()), Vec::new());
     for topic in request.topics {
-        topics.push(asked.topic(topic).await);
+        let name = topic.name.clone();
+        let partitions = asked.partitions_of(topic).await.into_iter();
+        lookups.extend(partitions.map(|(partition, topic_id)| (topics.len(), partition, topic_id)));
+        topics.push(ListOffsetsTopicResponse { name, partitions: Vec::new() });
+    }
+    let asked = &asked;
+    let answers = stream::iter(lookups).map(|(topic, partition, topic_id)| async move {
+        let found = match topic_id {
+            Ok(topic_id) => asked.partition(topic_id, &partition).await,
+            Err(error) => Err(error),
+        };
+        (topic, asked.answer(partition.partition_index, found))
+    });
+    let mut answers = answers.buffered(CONCURRENT_PARTITIONS).boxed();
+    while let Some((topic, answer)) = answers.next().await {
+        topics[topic].partitions.push(answer);
     }
     ListOffsetsResponse { topics, ..ListOffsetsResponse::default() }
 }
@@ -130,7 +152,7 @@ pub(super) async fn offset_since(
     let timeout = u64::try_from(broker.settings.get(&REQUEST_TIMEOUT_MS)).unwrap_or(0);
     let deadline = Instant::now() + Duration::from_millis(timeout);
     let asked = Asked { broker, context, isolation, deadline };
-    let found = asked.at_time(Arc::clone(partition), timestamp).await?;
+    let found = asked.at_time(partition, timestamp, 0).await?;
     let none = found == Found::NOTHING;
     Ok(if none { partition.visible_end(isolation) } else { found.offset })
 }
@@ -153,32 +175,28 @@ struct Asked<'a> {
 }
 
 impl Asked<'_> {
-    async fn topic(&self, topic: ListOffsetsTopic) -> ListOffsetsTopicResponse {
-        let named = TopicRef::Name(topic.name.clone());
-        let found = named.resolve(self.broker, self.context, Operation::Describe);
+    /// Each partition once, with the id of its topic or the error that it gets.
+    async fn partitions_of(
+        &self,
+        topic: ListOffsetsTopic,
+    ) -> Vec<(ListOffsetsPartition, Result<Uuid, ErrorCode>)> {
+        let found =
+            TopicRef::Name(topic.name).resolve(self.broker, self.context, Operation::Describe);
         let topic_id = found.map(|topic| topic.id);
         let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
         let mut times = count_occurrences(indexes.collect()).await;
-        let mut partitions = Vec::with_capacity(times.len());
-        for asked in &topic.partitions {
-            let Some(times) = times.remove(&asked.partition_index) else {
-                continue;
-            };
-            let found = match topic_id {
-                _ if times > 1 => Err(ErrorCode::InvalidRequest),
+        let resolved = |asked: ListOffsetsPartition| {
+            let topic_id = match topic_id {
+                _ if times.remove(&asked.partition_index)? > 1 => Err(ErrorCode::InvalidRequest),
                 // The version is checked before the topic is looked up, as in Kafka.
                 Err(error @ ErrorCode::UnknownTopicOrPartition) => {
                     Wanted::new(asked.timestamp, self.context.api_version).and(Err(error))
                 }
-                Err(error) => Err(error),
-                Ok(topic_id) => {
-                    let tp = TopicPartition { topic_id, partition: asked.partition_index };
-                    self.partition(tp, asked).await
-                }
+                other => other,
             };
-            partitions.push(self.answer(asked.partition_index, found));
-        }
-        ListOffsetsTopicResponse { name: topic.name, partitions }
+            Some((asked, topic_id))
+        };
+        topic.partitions.into_iter().filter_map(resolved).collect()
     }
 
     fn answer(
@@ -201,9 +219,10 @@ impl Asked<'_> {
 
     async fn partition(
         &self,
-        tp: TopicPartition,
+        topic_id: Uuid,
         asked: &ListOffsetsPartition,
     ) -> Result<Found, ErrorCode> {
+        let tp = TopicPartition { topic_id, partition: asked.partition_index };
         let wanted = Wanted::new(asked.timestamp, self.context.api_version)?;
         let partition = self.broker.leading(&tp)?;
         let epoch = partition.check_leader_epoch(asked.current_leader_epoch)?;
@@ -244,8 +263,17 @@ impl Asked<'_> {
             Wanted::EarliestPendingUpload => {
                 at(self.tiered_end(&partition).max(log.log_start_offset()))
             }
-            Wanted::MaxTimestamp => self.max_timestamp(partition).await?,
-            Wanted::At(timestamp) => self.at_time(partition, timestamp).await?,
+            Wanted::MaxTimestamp => self.max_timestamp(&partition).await?,
+            Wanted::At(timestamp) => {
+                let mut from = asked.from_offset.max(log.log_start_offset());
+                if let Some(tier) =
+                    self.broker.tier.as_ref().filter(|_| asked.before_timestamp >= 0)
+                {
+                    let times = timestamp..asked.before_timestamp;
+                    from = self.stored(tier, tp, tier.skip_outside(tp, &times, from)).await?;
+                }
+                self.at_time(&partition, timestamp, from).await?
+            }
             Wanted::FromOffset(offset) => self.at_offset(&partition, offset).await?,
         })
     }
@@ -268,14 +296,38 @@ impl Asked<'_> {
         }
     }
 
-    /// The record with the largest timestamp. The object store is searched only if nothing is here: newer data
-    /// is nearly always local.
-    async fn max_timestamp(&self, partition: Arc<Partition>) -> Result<Found, ErrorCode> {
+    /// The first record with the largest timestamp.
+    async fn max_timestamp(&self, partition: &Arc<Partition>) -> Result<Found, ErrorCode> {
+        let mut best = self.largest_in_log(partition).await?;
+        let Some(tier) = &self.broker.tier else {
+            return Ok(best);
+        };
+        let bound = tier.max_timestamp(partition.topic_partition());
+        // The record with that timestamp may be deleted. The largest one is then found by halving.
+        let mut high = bound.map_err(|_| ErrorCode::KafkaStorageError)?;
+        let (mut low, mut tried) = (best.timestamp.max(0), high);
+        while low <= high {
+            match self.in_store(partition, tried, 0).await? {
+                Some(found) => {
+                    best = found;
+                    match found.timestamp.max(tried).checked_add(1) {
+                        Some(above) => low = above,
+                        None => break,
+                    }
+                }
+                None => high = tried - 1,
+            }
+            tried = low.midpoint(high);
+        }
+        Ok(best)
+    }
+
+    async fn largest_in_log(&self, partition: &Arc<Partition>) -> Result<Found, ErrorCode> {
         let limit = partition.high_watermark();
         let mut up_to = Some(i64::MAX);
         // The largest timestamp of a file may have been cut off: try the next smaller one.
         while let Some(largest) = up_to.and_then(|at| partition.log().largest_timestamp_up_to(at)) {
-            if let Some(found) = self.in_log(&partition, largest, limit).await? {
+            if let Some(found) = self.in_log(partition, largest, 0..limit).await? {
                 return Ok(found);
             }
             if Instant::now() >= self.deadline {
@@ -283,49 +335,27 @@ impl Asked<'_> {
             }
             up_to = largest.checked_sub(1);
         }
-        let found = match self.largest_in_store(&partition).await? {
-            Some(largest) => self.in_store(&partition, largest).await?,
-            None => None,
-        };
-        Ok(found.unwrap_or(Found::NOTHING))
+        Ok(Found::NOTHING)
     }
 
-    /// The largest timestamp of the segments in the object store.
-    async fn largest_in_store(&self, partition: &Partition) -> Result<Option<i64>, ErrorCode> {
-        let Some(tier) = &self.broker.tier else {
-            return Ok(None);
-        };
-        let tp = partition.topic_partition();
-        let (mut largest, mut next) = (None, partition.log().log_start_offset());
-        loop {
-            let search = tier.segments(tp, next, SEGMENTS_PER_LOOKUP);
-            let found = tokio::time::timeout_at(self.deadline, search).await;
-            let found = found.map_err(|_| ErrorCode::RequestTimedOut)?;
-            let segments = found.map_err(|error| {
-                tier.report(Some(tp), &error);
-                ErrorCode::KafkaStorageError
-            })?;
-            let Some(last) = segments.last() else {
-                return Ok(largest);
-            };
-            next = last.end_offset;
-            largest = largest.max(segments.iter().map(|s| s.max_timestamp).max());
-        }
-    }
-
-    /// The first record at `timestamp` or later: in the object store first, which has the older data, then
-    /// here.
-    async fn at_time(&self, partition: Arc<Partition>, timestamp: i64) -> Result<Found, ErrorCode> {
+    /// The first record at `timestamp` or later and at or above `from`: in the object store first,
+    /// which has the older data, then here.
+    async fn at_time(
+        &self,
+        partition: &Arc<Partition>,
+        timestamp: i64,
+        from: i64,
+    ) -> Result<Found, ErrorCode> {
         let limit = partition.visible_end(self.isolation);
         let local_start = || partition.log().local_log_start_offset();
         loop {
             let began_at = local_start();
-            if let Some(found) = self.in_store(&partition, timestamp).await?
+            if let Some(found) = self.in_store(partition, timestamp, from).await?
                 && found.offset < limit
             {
                 return Ok(found);
             }
-            let found = self.in_log(&partition, timestamp, limit).await?;
+            let found = self.in_log(partition, timestamp, from..limit).await?;
             if local_start() == began_at {
                 return Ok(found.unwrap_or(Found::NOTHING));
             }
@@ -340,26 +370,39 @@ impl Asked<'_> {
         &self,
         partition: &Arc<Partition>,
         timestamp: i64,
-        limit: i64,
+        offsets: Range<i64>,
     ) -> Result<Option<Found>, ErrorCode> {
-        let start = partition.log().local_log_start_offset();
-        let place = Place::Log { limit };
-        self.first_since(place, partition, timestamp, start).await
+        let start = partition.log().local_log_start_offset().max(offsets.start);
+        self.first_since(Place::Log { limit: offsets.end }, partition, timestamp, start).await
     }
 
     async fn in_store(
         &self,
         partition: &Arc<Partition>,
         timestamp: i64,
+        from: i64,
     ) -> Result<Option<Found>, ErrorCode> {
         let log = partition.log();
-        let start = log.log_start_offset();
+        let start = log.log_start_offset().max(from);
         let only_there = start < log.local_log_start_offset();
         let Some(tier) = self.broker.tier.as_ref().filter(|_| only_there) else {
             return Ok(None);
         };
-        let place = Place::Store(tier);
-        self.first_since(place, partition, timestamp, start).await
+        self.first_since(Place::Store(tier), partition, timestamp, start).await
+    }
+
+    /// Waits for a search in the object store until the deadline.
+    async fn stored<T>(
+        &self,
+        tier: &Tier,
+        tp: TopicPartition,
+        search: impl Future<Output = Result<T, TierError>>,
+    ) -> Result<T, ErrorCode> {
+        let found = tokio::time::timeout_at(self.deadline, Box::pin(search)).await;
+        found.map_err(|_| ErrorCode::RequestTimedOut)?.map_err(|error| {
+            tier.report(Some(tp), &error);
+            ErrorCode::KafkaStorageError
+        })
     }
 
     /// The first batch at or above `from` whose header claims a late enough timestamp.
@@ -381,13 +424,7 @@ impl Asked<'_> {
             }
             Place::Store(tier) => {
                 let tp = partition.topic_partition();
-                let search = tier.batch_for_timestamp(tp, timestamp, from);
-                let found = tokio::time::timeout_at(self.deadline, search).await;
-                let found = found.map_err(|_| ErrorCode::RequestTimedOut)?;
-                found.map_err(|error| {
-                    tier.report(Some(tp), &error);
-                    ErrorCode::KafkaStorageError
-                })
+                self.stored(tier, tp, tier.batch_for_timestamp(tp, timestamp, from)).await
             }
         }
     }

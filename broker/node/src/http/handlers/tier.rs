@@ -69,7 +69,15 @@ pub(super) async fn costs(cx: &Session, request: ListCosts) -> Result<Page<Topic
         inventory.stored_topics(cx.process.clock.unix_millis()).await.map_err(unavailable)?;
     let topology = cx.metadata()?.topology();
     let costs = topics.into_iter().map(|of| {
-        let StoredTopic { tenant, name, objects, bytes, objects_per_month, bytes_per_month } = of;
+        let StoredTopic {
+            tenant,
+            name,
+            objects,
+            bytes,
+            saved_bytes,
+            objects_per_month,
+            bytes_per_month,
+        } = of;
         let bound = topology.topic_by_name(&tenant, &name).and_then(|topic| {
             let config = cx.process.settings.topic(&topic.configs);
             let all =
@@ -85,6 +93,7 @@ pub(super) async fn costs(cx: &Session, request: ListCosts) -> Result<Page<Topic
             topic,
             objects,
             bytes,
+            saved_bytes: Some(saved_bytes),
             objects_per_month,
             bytes_per_month,
             ..Default::default()

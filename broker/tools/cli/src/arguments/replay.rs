@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use serde::{Deserialize, Serialize};
 
 use super::{Bootstrap, Output};
 use crate::timestamp::timestamp;
@@ -15,12 +16,13 @@ pub(crate) struct Replay {
     pub(crate) output: Output,
     /// Topic to replay; it is not modified
     pub(crate) topic: String,
-    /// Start here: an offset in each partition, an age (1h), or a date [default: the beginning]
-    #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Position::parse)]
-    pub(crate) from: Option<Position>,
-    /// Stop before this offset or time [default: the current end]
-    #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Position::parse)]
-    pub(crate) to: Option<Position>,
+    /// Start at this offset in each partition, or take the records from this age (1h) or date on
+    /// [default: the beginning]
+    #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Bound::parse)]
+    pub(crate) from: Option<Bound>,
+    /// Stop before this offset, or take the records before this time [default: the current end]
+    #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Bound::parse)]
+    pub(crate) to: Option<Bound>,
     /// Speed relative to the rate at which the records were written, such as 1x or 10x; max replays
     /// without pauses
     #[arg(long, value_name = "SPEED", default_value = "max", value_parser = speed)]
@@ -49,8 +51,17 @@ fn speed(text: &str) -> Result<Speed, String> {
     number.map(Some).ok_or_else(|| "expected 1x, 10x, 0.5x or max".to_owned())
 }
 
+/// One end of a range.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Bound {
+    /// As it was typed. An age means another time at every run.
+    pub(crate) text: String,
+    pub(crate) position: Position,
+}
+
 /// A position in a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(crate) enum Position {
     /// An offset of each partition.
     Offset(i64),
@@ -58,11 +69,12 @@ pub(crate) enum Position {
     Time(i64),
 }
 
-impl Position {
+impl Bound {
     fn parse(text: &str) -> Result<Self, String> {
-        match text.parse() {
-            Ok(offset) => Ok(Self::Offset(offset)),
-            Err(_) => timestamp(text.trim_start_matches('@')).map(Self::Time),
-        }
+        let position = match text.parse() {
+            Ok(offset) => Position::Offset(offset),
+            Err(_) => Position::Time(timestamp(text.trim_start_matches('@'))?),
+        };
+        Ok(Self { text: text.to_owned(), position })
     }
 }

@@ -2,13 +2,14 @@
 //! replay resumes without losing or repeating a record.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use strandline_admin::offsets::committed_with_metadata;
 use strandline_client::{Client, Offsets, TransactionalProducer};
 
-use super::COMMIT_INTERVAL;
-use super::history::Part;
+use super::part::Part;
+use super::request::Request;
 use crate::arguments::Bootstrap;
 use crate::group::{committed, delete};
 
@@ -19,26 +20,28 @@ const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct IntoTopic {
     client: Arc<Client>,
     producer: TransactionalProducer,
+    from: String,
     topic: String,
+    /// The metadata of every committed offset.
+    request: String,
     /// A group whose committed offsets record the progress. It exists only while a replay is
     /// incomplete.
     group: String,
     done: Offsets,
     /// What is written and not committed.
     written: Offsets,
-    committed: Instant,
 }
 
 impl IntoTopic {
     pub(super) async fn open(
         client: &Arc<Client>,
-        from: &str,
+        request: &mut Request,
         partitions: &[i32],
         into: &str,
         restart: bool,
         bootstrap: &Bootstrap,
     ) -> Result<Self> {
-        let count = partitions.len();
+        let (from, count) = (request.topic.clone(), partitions.len());
         let existing = client.partitions(into).await.with_context(|| {
             let options = bootstrap.suggested();
             format!(
@@ -56,19 +59,23 @@ impl IntoTopic {
         // transaction open.
         let producer =
             TransactionalProducer::start(Arc::clone(client), &group, TRANSACTION_TIMEOUT).await?;
-        let mut done = committed(client, &group).await?;
+        let mut done = committed_with_metadata(client, &group).await?;
         if restart && !done.is_empty() {
             delete(client, &group).await?;
             done.clear();
         }
+        for (_, stored) in done.values() {
+            request.resume(stored, &format!("the group {group}"))?;
+        }
         Ok(Self {
+            from,
+            request: request.to_json()?,
             client: Arc::clone(client),
             producer,
             topic: into.to_owned(),
             group,
-            done,
+            done: done.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect(),
             written: Offsets::new(),
-            committed: Instant::now(),
         })
     }
 
@@ -77,20 +84,14 @@ impl IntoTopic {
     }
 
     pub(super) async fn write(&mut self, part: Part) -> Result<()> {
-        if let Some(batch) = part.to_produce()? {
-            self.producer.send(&self.topic, part.partition, batch).await?;
-        }
-        self.written.insert((part.topic, part.partition), part.offsets.end);
-        if self.committed.elapsed() >= COMMIT_INTERVAL {
-            self.commit().await?;
-        }
+        self.producer.send(&self.topic, part.partition, part.to_produce()?).await?;
+        self.written.insert((self.from.clone(), part.partition), part.end_offset());
         Ok(())
     }
 
     pub(super) async fn commit(&mut self) -> Result<()> {
-        self.producer.commit(&self.group, &self.written).await?;
+        self.producer.commit(&self.group, &self.written, &self.request).await?;
         self.written.clear();
-        self.committed = Instant::now();
         Ok(())
     }
 

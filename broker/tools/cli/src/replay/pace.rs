@@ -2,6 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+/// How much too early a record may be written.
+const RESOLUTION: Duration = Duration::from_millis(10);
+
 /// `1x`, `10x`, `0.5x` or `max`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Pace {
@@ -14,6 +17,13 @@ pub(super) struct Pace {
 impl Pace {
     pub(super) fn new(speed: Option<f64>) -> Self {
         Self { speed, began: None }
+    }
+
+    /// Records whose timestamps are at most this far apart are written together.
+    pub(super) fn span_ms(&self) -> i64 {
+        let span = |speed| Duration::try_from_secs_f64(RESOLUTION.as_secs_f64() * speed).ok();
+        let span = self.speed.and_then(span).and_then(|span| i64::try_from(span.as_millis()).ok());
+        span.unwrap_or(i64::MAX)
     }
 
     /// How long to wait before a record.

@@ -35,6 +35,7 @@ mod link;
 mod lose_disk;
 mod lose_last;
 mod lose_majority;
+mod merge;
 mod move_tier;
 mod older_disks;
 mod pause;
@@ -90,6 +91,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     cutover::OPERATION,
     move_tier::OPERATION,
     evict::OPERATION,
+    merge::OPERATION,
     restore_copy::OPERATION,
     drill::OPERATION,
     api::OPERATION,

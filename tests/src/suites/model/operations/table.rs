@@ -106,6 +106,12 @@ fn caught_up(world: &World, name: &str) -> Result<String> {
     let details = world.operator()?.get(&format!("/v1/tables/{name}"))?;
     let has_all = |of: &Value| of["topic_end"].as_i64().is_some_and(|end| of["table_end"] == end);
     let partitions = details["partitions"].as_array().context("no partitions")?;
+    // A restore keeps a table that was created after its point, perhaps with other settings.
+    let problem = details["table"]["problem"].as_str().unwrap_or_default();
+    if problem.starts_with("the table was created with") {
+        world.note(format!("{name}: {problem}"));
+        world.cluster.admin(&format!("table drop {name} --yes"))?.output()?;
+    }
     ensure!(
         partitions.iter().all(has_all) && details["table"]["state"] == "following",
         "{details}"

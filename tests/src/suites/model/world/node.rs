@@ -18,6 +18,7 @@ tier.tail.interval = 500
 tier.restore.interval = 4000
 tier.seal.max.age = 1000
 tier.orphan.retention = 3000
+tier.merge.min.age = 500
 tier.cache.size = 0
 log.retention.ms = -1
 log.retention.check.interval.ms = 500

@@ -1,0 +1,234 @@
+//! Replays of long history, from the store of the cloud profile and with empty caches.
+//!
+//! A broker writes the history itself, while the store has no latency. The timestamps of its batches
+//! are an hour apart, and each batch becomes an object.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use bytes::Bytes;
+use rand::rngs::SmallRng;
+use rand::{Rng as _, SeedableRng as _};
+use strandline_harness::wait::wait_until;
+use strandline_harness::wire::Wire;
+use strandline_protocol::clock::{Clock as _, SystemClock};
+use strandline_protocol::compression::Codec;
+use strandline_protocol::record_batch::RecordBatchBuilder;
+use tempfile::TempDir;
+
+use super::history::{CONFIGS, GETS, Tiered, beside_replays, raw_gets};
+use super::produce::{PARTITIONS, load};
+use super::{TOPIC, grouped, share_of};
+use crate::cloud::Store;
+use crate::compare::Run;
+use crate::load::{ProduceLoad, consume, create_topic, offsets_at, produce, wait_until_served};
+use crate::row::{Row, Target, median};
+
+const HOUR_MS: i64 = 3_600_000;
+
+const THREE_YEARS: i64 = 3 * 365 * 24;
+
+const HISTORY: &str = "history";
+
+/// Each batch becomes an object, and is then read from the store.
+const HOURLY: [(&str, &str); 4] = [CONFIGS[0], CONFIGS[1], CONFIGS[3], ("segment.ms", "1")];
+
+/// An hour passes with each upload, so nothing has to wait for its age or for the rate.
+const MERGE_AT_ONCE: [&str; 3] =
+    ["tier.merge.min.age=0", "tier.merge.rate=10GiB", "log.retention.check.interval.ms=20"];
+
+const MERGE_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// A broker with a store of its own.
+struct Aged<'a> {
+    run: &'a Run,
+    tiered: Tiered,
+    store: Store,
+    data: PathBuf,
+    _dir: TempDir,
+}
+
+impl<'a> Aged<'a> {
+    fn start(run: &'a Run, settings: &[&str]) -> Result<Self> {
+        let dir = tempfile::Builder::new().prefix("bench-").tempdir_in(&run.dir)?;
+        let (store, data) = (Store::start()?, dir.path().join("data"));
+        store.set_latency(false);
+        let tiered = Tiered::start(run, &data, &store.url(), settings)?;
+        Ok(Self { run, tiered, store, data, _dir: dir })
+    }
+
+    fn bootstrap(&self) -> &str {
+        &self.tiered.broker.bootstrap
+    }
+
+    /// Writes `events` for each of the last `hours` to each partition.
+    fn write_hours(&self, partitions: i32, hours: i64, events: i64) -> Result<Vec<Bytes>> {
+        let (mut wire, mut random) = (Wire::connect(self.bootstrap())?, SmallRng::seed_from_u64(0));
+        wire.create_topic(HISTORY, partitions, &HOURLY)?;
+        wait_until_served(self.bootstrap(), HISTORY, (0..partitions).collect())?;
+        let mut batches = Vec::new();
+        for hour in 0..hours {
+            let batch = json_events(&mut random, hours_ago(hours - hour + 1), events)?;
+            for partition in 0..partitions {
+                wire.produce_anywhere(HISTORY, partition, &batch)?;
+            }
+            batches.push(batch);
+            // The next hour must not begin in the same millisecond.
+            std::thread::sleep(Duration::from_millis(2));
+        }
+        self.tiered.wait_until_evicted(HISTORY, partitions)?;
+        Ok(batches)
+    }
+
+    /// Empties the caches, and gives the store its latency.
+    fn restart(&mut self, partitions: i32, settings: &[&str]) -> Result<()> {
+        self.tiered.broker.kill()?;
+        self.store.set_latency(true);
+        self.tiered = Tiered::start(self.run, &self.data, &self.store.url(), settings)?;
+        wait_until_served(self.bootstrap(), HISTORY, (0..partitions).collect())
+    }
+
+    /// The seconds that a consumer takes for the one partition, in each round.
+    fn replays(&mut self, records: i64) -> Result<Vec<f64>> {
+        let rounds = self.run.rounds();
+        let once = |_| {
+            self.restart(1, &[])?;
+            let consumed = consume(self.bootstrap(), HISTORY, 1)?;
+            ensure!(consumed.records == records.unsigned_abs(), "{consumed:?}");
+            Ok(consumed.elapsed.as_secs_f64())
+        };
+        (0..rounds).map(once).collect()
+    }
+
+    fn objects(&self) -> Result<usize> {
+        Ok(self.tiered.segments(HISTORY)?.len())
+    }
+
+    fn produce_p99(&self) -> Result<f64> {
+        let bytes = if self.run.quick { 128 << 20 } else { 1 << 30 };
+        Ok(share_of(&produce(self.bootstrap(), &load(bytes))?.latencies, 0.99))
+    }
+}
+
+fn hours_ago(hours: i64) -> i64 {
+    SystemClock::default().unix_millis() - hours * HOUR_MS
+}
+
+/// A batch of events like those of a web shop, spread over the hour from `start_ms`.
+fn json_events(random: &mut SmallRng, start_ms: i64, count: i64) -> Result<Bytes> {
+    let mut builder = RecordBatchBuilder::new(Codec::None);
+    for time in (0..count).map(|number| start_ms + number * HOUR_MS / count) {
+        let event = serde_json::json!({
+            "time": time,
+            "type": (["view", "search", "add_to_cart", "purchase"][random.random_range(0..4)]),
+            "user": random.random_range(0..100_000),
+            "session": format!("{:016x}", random.random::<u64>()),
+            "path": format!("/products/{}", random.random_range(0..5_000)),
+            "cents": random.random_range(100..20_000),
+        });
+        builder.append(time, None, Some(event.to_string().as_bytes()), &[])?;
+    }
+    Ok(builder.build()?)
+}
+
+pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
+    let mut rows = merged(run)?;
+    rows.extend([unmerged(run)?, seek(run)?]);
+    rows.extend(bulk(run)?);
+    rows.extend(json(run)?);
+    Ok(rows)
+}
+
+fn quiet_hours(run: &Run) -> i64 {
+    if run.quick { 60 * 24 } else { THREE_YEARS }
+}
+
+fn merged(run: &Run) -> Result<Vec<Row>> {
+    let (mut aged, hours) = (Aged::start(run, &MERGE_AT_ONCE)?, quiet_hours(run));
+    aged.write_hours(1, hours, 10)?;
+    let (objects, days) = (aged.objects()? as f64, hours / 24);
+    let count = format!("objects of a partition with ten records an hour, after {days} days");
+    Ok(vec![
+        Row::new(count, "objects", &[objects], &[], Target::AtMost(99.0)),
+        Row::new("its replay", "s", &aged.replays(hours * 10)?, &[], Target::AtMost(3.0)),
+    ])
+}
+
+fn unmerged(run: &Run) -> Result<Row> {
+    let (mut aged, hours) = (Aged::start(run, &[])?, quiet_hours(run));
+    aged.write_hours(1, hours, 10)?;
+    let objects = aged.objects()?;
+    // A twentieth of one request after another.
+    let target = Target::AtMost(objects as f64 * 0.03 / 20.0);
+    let metric = format!("its replay from {} objects that are not merged", grouped(objects));
+    Ok(Row::new(metric, "s", &aged.replays(hours * 10)?, &[], target))
+}
+
+fn seek(run: &Run) -> Result<Row> {
+    let (mut aged, partitions) = (Aged::start(run, &[])?, if run.quick { 100 } else { 1_000 });
+    aged.write_hours(partitions, 20, 10)?;
+    let once = |_| {
+        aged.restart(partitions, &[])?;
+        let (all, started) = (Vec::from_iter(0..partitions), Instant::now());
+        let found = offsets_at(aged.bootstrap(), HISTORY, &all, hours_ago(15))?;
+        let took = started.elapsed().as_secs_f64();
+        ensure!(found.iter().all(|(_, offset)| (60..70).contains(offset)), "{found:?}");
+        Ok(took)
+    };
+    let times = (0..run.rounds()).map(once).collect::<Result<Vec<_>>>()?;
+    let metric = format!("seek by time in {} partitions", grouped(usize::try_from(partitions)?));
+    Ok(Row::new(metric, "s", &times, &[], Target::AtMost(3.0)))
+}
+
+fn bulk(run: &Run) -> Result<Vec<Row>> {
+    let (mut aged, bytes) = (Aged::start(run, &[])?, if run.quick { 250 } else { 2_000 } << 20);
+    let all = ProduceLoad::of_64_kib_batches(HISTORY, 0..1, bytes);
+    aged.tiered.fill(&ProduceLoad { connections: 1, ..all }, 1, &CONFIGS)?;
+    let (mut ours, mut raw) = (Vec::new(), Vec::new());
+    for _ in 0..run.rounds() {
+        aged.restart(1, &[])?;
+        raw.push(raw_gets(&aged.store.endpoint(), &aged.tiered.segments(HISTORY)?, GETS)?);
+        ours.push(consume(aged.bootstrap(), HISTORY, 1)?.megabytes_per_second());
+    }
+    let metric = "bulk replay of one partition against raw range GETs";
+    let rate = Row::new(metric, "MB/s", &ours, &[], Target::AtLeast(0.85 * median(&raw)));
+    prepare_producer(&aged)?;
+    let p99 = || aged.produce_p99();
+    let ratio = |_| Ok(beside_replays(aged.bootstrap(), &[(HISTORY, 1)], p99)? / p99()?);
+    let ratios = (0..run.rounds()).map(ratio).collect::<Result<Vec<_>>>()?;
+    let metric = "produce p99 during that replay, against none";
+    let latency = Row::new(metric, "ratio", &ratios, &[], Target::AtMost(1.3));
+    Ok(vec![rate.with_raw_limit(median(&raw)), latency])
+}
+
+/// The first gigabyte of a broker is slower.
+fn prepare_producer(aged: &Aged<'_>) -> Result<()> {
+    create_topic(aged.bootstrap(), TOPIC, PARTITIONS)?;
+    aged.produce_p99().map(drop)
+}
+
+fn json(run: &Run) -> Result<Vec<Row>> {
+    let (mut aged, hours) = (Aged::start(run, &[])?, if run.quick { 300 } else { 1_200 });
+    let batches = aged.write_hours(1, hours, 6_000)?.concat();
+    let ratio =
+        aged.store.uploaded().bytes as f64 / zstd::bulk::compress(&batches, 3)?.len() as f64;
+    let metric = "bucket size of JSON events, against zstd -3";
+    let size = Row::new(metric, "ratio", &[ratio], &[], Target::AtMost(1.15));
+    prepare_producer(&aged)?;
+    let mut ratios = Vec::new();
+    for _ in 0..run.rounds() {
+        let mut p99 = Vec::new();
+        for settings in [&[MERGE_AT_ONCE[0], MERGE_AT_ONCE[2]][..], &[]] {
+            aged.restart(1, settings)?;
+            let before = aged.objects()?;
+            let has_begun = || Ok(settings.is_empty() || aged.objects()? < before);
+            wait_until("a merge is made", MERGE_TIMEOUT, has_begun)?;
+            p99.push(median(&[aged.produce_p99()?, aged.produce_p99()?, aged.produce_p99()?]));
+        }
+        ensure!(aged.objects()? > 48, "the merges have ended before the measurement");
+        ratios.push(p99[0] / p99[1]);
+    }
+    let metric = "produce p99 while they are merged, against none";
+    Ok(vec![size, Row::new(metric, "ratio", &ratios, &[], Target::AtMost(1.3))])
+}

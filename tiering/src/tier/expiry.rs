@@ -1,0 +1,100 @@
+//! Finds what has expired in the history of a partition. A merged object expires part by part, as
+//! its sources would have.
+
+use strandline_protocol::TopicPartition;
+
+use super::Tier;
+use crate::error::TierError;
+use crate::format::{MergedPart, SegmentEntry};
+use crate::retention::{RetainedSegment, RetentionScan, RetentionSettings};
+
+impl Tier {
+    /// The offset that the log start should advance to by `retention.*`; `None` if nothing expires.
+    /// Scans the tiered segments, oldest first, and then the `local` ones, the active one last.
+    /// Only data between log start and log end counts, not objects that await deletion in the
+    /// store. Without `now_ms` nothing expires by time, and nothing above `limit_offset` expires.
+    ///
+    /// # Errors
+    /// `Store` or `Corrupt` if a manifest page cannot be read.
+    pub async fn start_after_retention(
+        &self,
+        tp: TopicPartition,
+        settings: &RetentionSettings,
+        now_ms: Option<i64>,
+        limit_offset: i64,
+        local: &[RetainedSegment],
+    ) -> Result<Option<i64>, TierError> {
+        let manifests = self.reader.manifests();
+        let manifest = manifests.manifest(tp)?;
+        let (tiered_end, log_start) = (manifest.tiered_end_offset, manifest.log_start_offset);
+        let local = local.iter().filter(|segment| segment.end_offset > tiered_end.max(log_start));
+        let local: Vec<_> = local.map(|segment| segment.above(tiered_end)).collect();
+        let local_bytes: u64 = local.iter().map(|segment| segment.size_bytes).sum();
+        let (_, mut tiered_bytes) = manifest.totals();
+        let scan = |tiered_bytes| {
+            RetentionScan::total(settings, tiered_bytes + local_bytes, now_ms, limit_offset)
+        };
+        if scan(tiered_bytes).keeps_everything() {
+            return Ok(None);
+        }
+        let mut discount =
+            |bytes: i64| tiered_bytes = tiered_bytes.saturating_sub(bytes.unsigned_abs());
+        let mut next = manifest.start_offset().unwrap_or(tiered_end);
+        if let Some(root) = &manifest.root
+            && root.end_offset <= log_start
+        {
+            // No need for its pages, which may be gone.
+            discount(root.data_bytes);
+            next = root.end_offset;
+        }
+        while let Some(entry) = manifests.entry_at(&manifest, next).await? {
+            if entry.end_offset > log_start {
+                if entry.has_parts_to_delete(log_start) {
+                    let live = self.live_parts(tp, &entry, log_start).await?;
+                    let live: i64 = live.iter().map(|part| part.data_bytes).sum();
+                    discount((entry.live_bytes() - live).max(0));
+                }
+                break;
+            }
+            discount(entry.live_bytes());
+            next = entry.end_offset;
+        }
+        let (mut scan, mut start) = (scan(tiered_bytes), None);
+        while let Some(entry) = manifests.entry_at(&manifest, next).await? {
+            let first = entry.next_part().retained(next);
+            if first.end_offset > log_start && !scan.clone().expires(&first) {
+                return Ok(start);
+            }
+            for part in self.live_parts(tp, &entry, log_start).await? {
+                if !scan.expires(&part.retained(next)) {
+                    return Ok(start);
+                }
+                next = part.end_offset;
+                start = Some(next);
+            }
+        }
+        Ok(crate::retention::start_after_retention(scan, local).or(start))
+    }
+
+    /// The parts of an object that end above the log start, and at least one. Without a readable
+    /// footer the object is one part.
+    async fn live_parts(
+        &self,
+        tp: TopicPartition,
+        entry: &SegmentEntry,
+        log_start: i64,
+    ) -> Result<Vec<MergedPart>, TierError> {
+        let mut parts = Vec::new();
+        if entry.merge_state().is_some() {
+            match self.reader.footers().open(tp, entry).await {
+                Err(error) if error.is_unreadable() => {}
+                object => parts.clone_from(&object?.footer.record().parts),
+            }
+        }
+        parts.retain(|part| part.end_offset > log_start);
+        if parts.is_empty() {
+            parts.push(entry.as_part());
+        }
+        Ok(parts)
+    }
+}
