@@ -204,8 +204,7 @@ impl BrokerTier {
             let mut segments = partition.log().segments().into_iter();
             segments.find(|segment| segment.end_offset > from).map(|segment| segment.created_ms)
         });
-        let now = self.clock.unix_millis();
-        oldest.min().map_or(0, |oldest| (now - oldest.max(self.tails.complete_ms())).max(0))
+        oldest.min().map_or(0, |oldest| self.tails.age_ms(oldest, self.clock.unix_millis()))
     }
 
     /// The time by which data may be deleted, `None` while no clock can be trusted.

@@ -46,7 +46,26 @@ impl StoredTails {
         self.ends.lock().retain(|tp, _| is_led(tp));
     }
 
-    pub(super) fn complete_ms(&self) -> i64 {
-        self.complete_ms.load(Ordering::Relaxed)
+    /// How long the records of a segment have waited at most, if some are not stored. It is never 0,
+    /// which would mean that all are.
+    pub(super) fn age_ms(&self, created_ms: i64, now_ms: i64) -> i64 {
+        let complete_ms = self.complete_ms.load(Ordering::Relaxed);
+        // After a restart, a segment can have the time of its records, which may be in the future.
+        let is_known = created_ms <= now_ms || complete_ms == 0;
+        let since_ms = if is_known { created_ms.max(complete_ms) } else { complete_ms };
+        (now_ms - since_ms).max(1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timestamp_in_the_future_does_not_hide_unstored_records() {
+        let tails = StoredTails::default();
+        assert_eq!(tails.age_ms(9_000, 5_000), 1);
+        tails.complete(3_000, |_| true);
+        assert_eq!([1_000, 4_000, 9_000].map(|at| tails.age_ms(at, 5_000)), [2_000, 1_000, 2_000]);
     }
 }
