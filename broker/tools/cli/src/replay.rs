@@ -45,7 +45,14 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
         note("resuming the interrupted replay; use --restart to start over");
     }
     for ((_, partition), &offset) in to.done() {
-        offsets.entry(*partition).and_modify(|offsets| offsets.start = offset);
+        if let Some(offsets) = offsets.get_mut(partition) {
+            ensure!(
+                offset >= offsets.start,
+                "{topic}-{partition} no longer has the offsets from {offset} on that were still to \
+                 be replayed; --restart replays what it has now"
+            );
+            offsets.start = offset;
+        }
     }
     wait_for_transactions(&client, topic, &offsets).await?;
     let mut history = History::new(&client, topic, offsets, request.times());
@@ -136,6 +143,9 @@ impl Destination {
                 let opened = opened.await?;
                 check_same_context(client, from, into).await?;
                 Ok(Self::Topic(Box::new(opened)))
+            }
+            (None, Some(file)) if file.as_os_str() == "-" => {
+                bail!("--out needs a file; `strandline consume` prints records")
             }
             (None, Some(file)) => Ok(Self::File(IntoFile::open(request, file, restart)?)),
             (None, None) => bail!("no destination given; use --into TOPIC or --out FILE"),

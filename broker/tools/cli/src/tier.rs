@@ -94,7 +94,8 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
     bail!(
         "{} of {objects} objects are damaged. The broker uploads them again if it leads the \
          partition and still has the records; otherwise try `strandline tier recover`, or \
-         discard them with `strandline topic repair`. Archived objects only need to be restored",
+         discard them with `strandline topic repair`. Before that, try `strandline topic clone --at` \
+         with an earlier time, when they may have been in other objects. Archived objects only need to be restored",
         found.damaged
     );
 }

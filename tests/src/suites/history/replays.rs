@@ -57,6 +57,7 @@ pub(super) fn time_range(run: &Run, broker: &Broker) -> Result<()> {
         strandline(broker, &words)?.arg(&file).env("TZ", "UTC").finish()
     };
     ensure!(!replay("2026-01-21", "2026-01-11")?.is_success(), "swapped bounds are accepted");
+    ensure!(!replay("0", "1768953600000")?.is_success(), "a time is taken for an offset");
     let replayed = replay("2026-01-11", "2026-01-21")?;
     ensure!(replayed.is_success(), "{}", replayed.all());
     let found = days_in(&file)?;

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use strandline_admin::configs::topic_value;
 use strandline_admin::offsets::committed_with_metadata;
-use strandline_client::{Client, Offsets, TransactionalProducer};
+use strandline_client::{Client, EARLIEST, LATEST, OffsetQuery, Offsets, TransactionalProducer};
 
 use super::part::Part;
 use super::request::Request;
 use crate::arguments::Bootstrap;
 use crate::group::{committed, delete};
+use crate::output::note;
 
 /// The cluster aborts a transaction that stays open for this long.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -67,6 +69,9 @@ impl IntoTopic {
         for (_, stored) in done.values() {
             request.resume(stored, &format!("the group {group}"))?;
         }
+        if done.is_empty() {
+            warn_of_surprises(client, into, &existing).await?;
+        }
         Ok(Self {
             from,
             request: request.to_json()?,
@@ -103,4 +108,20 @@ impl IntoTopic {
         }
         Ok(())
     }
+}
+
+/// Says how the destination will differ from a plain copy.
+async fn warn_of_surprises(client: &Client, into: &str, partitions: &[i32]) -> Result<()> {
+    let at = async |time| client.offsets(into, partitions, OffsetQuery::at(time)).await;
+    if at(EARLIEST).await? != at(LATEST).await? {
+        note(format!("warning: {into} is not empty; the records are added, even if it has them"));
+    }
+    let value = async |name| topic_value(client, into, name).await;
+    if value("message.timestamp.type").await?.is_some_and(|kind| kind == "LogAppendTime") {
+        note(format!("warning: {into} replaces the timestamps (message.timestamp.type)"));
+    } else if let Some(millis) = value("retention.ms").await?.and_then(|ms| ms.parse().ok()) {
+        let retention = humantime::format_duration(Duration::from_millis(millis));
+        note(format!("{into} deletes records whose timestamps are over {retention} old"));
+    }
+    Ok(())
 }

@@ -17,6 +17,9 @@ const TRANSACTION_WAIT: Duration = Duration::from_secs(75);
 const NOTE_AFTER: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Milliseconds since 1970 have been larger than this since 2001.
+const TIME_MIN: i64 = 1_000_000_000_000;
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Request {
     pub(super) topic: String,
@@ -106,6 +109,14 @@ impl Request {
             let log = starts.get(&partition).zip(ends.get(&partition));
             let (&start, &end) =
                 log.with_context(|| format!("the broker has no offsets for {topic}-{partition}"))?;
+            for bound in [&self.from, &self.to].into_iter().flatten() {
+                if let Position::Offset(offset @ TIME_MIN..) = bound.position {
+                    ensure!(
+                        offset <= end,
+                        "{topic}-{partition} has no offset {offset}; if it is a time, write @{offset}"
+                    );
+                }
+            }
             let nearest = |bound: &Option<Bound>| match bound.as_ref()?.position {
                 Position::Offset(offset) => {
                     note_nearest(topic, partition, &(start..end.max(start)), offset);
