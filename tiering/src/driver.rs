@@ -319,7 +319,7 @@ impl TierDriver {
         let led = self.host.partitions();
         let known: HashSet<TopicPartition> = led.iter().copied().collect();
         self.plan.keep_only(|tp| known.contains(tp));
-        self.tier.retain_backlog(|tp| known.contains(tp));
+        self.tier.retain_partitions(|tp| known.contains(tp));
         self.swept.retain(|tp, _| known.contains(tp));
         self.waiting.retain(|tp, _| known.contains(tp));
         self.unverified.retain(|tp| known.contains(tp));

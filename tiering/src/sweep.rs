@@ -194,10 +194,19 @@ impl Sweeper {
     /// Whether an object or page of the manifest is missing in the store. `listed` was listed
     /// before the manifest was read.
     async fn is_incomplete(&self, manifest: &Manifest, listed: &[(Path, Listed)]) -> bool {
-        let there: HashSet<Uuid> = listed.iter().map(|(_, listed)| listed.key.id()).collect();
-        let mut next = manifest.first_offset();
+        let mut there: HashSet<Uuid> = listed.iter().map(|(_, listed)| listed.key.id()).collect();
+        let (mut next, mut topics) = (manifest.first_offset(), HashSet::from([Uuid::ZERO]));
         while next < manifest.tiered_end_offset {
-            match self.reader.manifests().entry_at(manifest, next).await {
+            let entry = self.reader.manifests().entry_at(manifest, next).await;
+            // One listing finds a thousand of the objects that a clone shares.
+            if let Ok(Some(entry)) = &entry
+                && topics.insert(entry.topic_id)
+            {
+                let owner = TopicPartition { topic_id: entry.topic_id, ..manifest.tp };
+                let listed = self.trash.list_partition(owner).await.unwrap_or_default();
+                there.extend(listed.iter().map(|(_, listed)| listed.key.id()));
+            }
+            match entry {
                 Ok(Some(entry)) if there.contains(&entry.object_id) => next = entry.end_offset,
                 // It may have been committed since.
                 Ok(Some(entry)) => {

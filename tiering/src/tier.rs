@@ -81,6 +81,7 @@ pub struct Tier {
     counters: Counters,
     /// Segments in the store that are newer than our metadata, by partition.
     unknown: Mutex<HashMap<TopicPartition, u64>>,
+    oldest_parts: Mutex<HashMap<TopicPartition, expiry::OldestPart>>,
     outage: Outage,
     failed_reads: FailedReads,
     /// Held while lost objects are uploaded again: until they are committed they look like orphans.
@@ -191,6 +192,7 @@ impl Tier {
             counters: Counters::default(),
             rewriting: replacing::Rewriting::default(),
             unknown: Mutex::default(),
+            oldest_parts: Mutex::default(),
             outage: Outage::default(),
             failed_reads: FailedReads::default(),
             restoring: tokio::sync::Mutex::default(),
@@ -620,9 +622,10 @@ impl Tier {
         }
     }
 
-    /// Forgets the upload backlog of partitions that this broker no longer leads.
-    pub(crate) fn retain_backlog(&self, led: impl Fn(&TopicPartition) -> bool) {
+    /// Forgets the partitions that this broker no longer leads.
+    pub(crate) fn retain_partitions(&self, led: impl Fn(&TopicPartition) -> bool) {
         self.uploader.backlog.lock().retain(|tp, _| led(tp));
+        self.oldest_parts.lock().retain(|tp, _| led(tp));
     }
 
     /// Counters and gauges now.

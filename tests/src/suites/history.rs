@@ -75,6 +75,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("another replay does not take over", replays::other_request(run, &broker));
     run.check("the commands of docs/operations/replay.md", replays::manual(run, &broker, &store));
     run.check("the commands of docs/operations/backup.md", manual(run, &mut broker, &store));
+    run.check("a topic that leaves the tier leaves no objects", leave_the_tier(run));
     run.check("no other warnings", broker.check_diagnostics());
     Ok(())
 }
@@ -181,6 +182,30 @@ fn clone_and_undelete(run: &Run, broker: &mut Broker, source: &Topic) -> Result<
         strandline(broker, &["topic", "undelete", &source.name, "--admin", &admin])?.output()?;
         compare(&records, source)?;
     }
+    Ok(())
+}
+
+/// Nothing else happens in the cluster, so its last restore point stays the last one.
+fn leave_the_tier(run: &Run) -> Result<()> {
+    let store = run.dir().join("left-store");
+    let options = BrokerOptions::new(run.dir().join("left")).tier(store.display().to_string());
+    let seconds = [
+        "log.retention.check.interval.ms",
+        "tier.trash.retention",
+        "tier.orphan.retention",
+        "tier.restore.interval",
+    ];
+    let broker = seconds.into_iter().fold(options, |it, name| it.set(name, "1000")).start()?;
+    Wire::connect(broker.bootstrap())?.create_topic("leaving", 1, &CONFIGS)?;
+    strandline(&broker, &["produce", "leaving"])?.input("a record\n").output()?;
+    let objects = || Ok::<_, anyhow::Error>(segments(&store).ok().map(|found| found.len()));
+    wait_until("it is uploaded", TIMEOUT, || Ok(objects()? == Some(1)))?;
+    let leave = ["remote.storage.enable=false", "remote.log.delete.on.disable=true"];
+    let alter = strandline(&broker, &["topic", "alter", "leaving"])?;
+    alter.args(leave.into_iter().flat_map(|config| ["--set", config])).output()?;
+    wait_until("its object is deleted", 3 * TIMEOUT, || Ok(objects()? == Some(0)))?;
+    let read = strandline(&broker, &["consume", "leaving"])?.output()?;
+    ensure!(read.trim() == "a record", "the topic has {read:?}");
     Ok(())
 }
 

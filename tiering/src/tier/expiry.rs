@@ -8,6 +8,17 @@ use crate::error::TierError;
 use crate::format::{MergedPart, SegmentEntry};
 use crate::retention::{RetainedSegment, RetentionScan, RetentionSettings};
 
+/// The oldest live part of a partition, so that retention reads no page until that part expires or
+/// the manifest changes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct OldestPart {
+    /// The version of the manifest, and the log start.
+    state: (i64, i64),
+    part: RetainedSegment,
+    /// The live bytes of the manifest.
+    tiered_bytes: u64,
+}
+
 impl Tier {
     /// The offset that the log start should advance to by `retention.*`; `None` if nothing expires.
     /// Scans the tiered segments, oldest first, and then the `local` ones, the active one last.
@@ -37,6 +48,11 @@ impl Tier {
         if scan(tiered_bytes).keeps_everything() {
             return Ok(None);
         }
+        let state = (manifest.version, log_start);
+        let known = self.oldest_parts.lock().get(&tp).copied().filter(|it| it.state == state);
+        if known.is_some_and(|known| !scan(known.tiered_bytes).expires(&known.part)) {
+            return Ok(None);
+        }
         let mut discount =
             |bytes: i64| tiered_bytes = tiered_bytes.saturating_sub(bytes.unsigned_abs());
         let mut next = manifest.start_offset().unwrap_or(tiered_end);
@@ -63,6 +79,10 @@ impl Tier {
         while let Some(entry) = manifests.entry_at(&manifest, next).await? {
             let first = entry.next_part().retained(next);
             if first.end_offset > log_start && !scan.clone().expires(&first) {
+                if start.is_none() {
+                    let oldest = OldestPart { state, part: first, tiered_bytes };
+                    self.oldest_parts.lock().insert(tp, oldest);
+                }
                 return Ok(start);
             }
             for part in self.live_parts(tp, &entry, log_start).await? {

@@ -17,6 +17,7 @@ mod driver;
 mod fault;
 mod faults;
 mod gate;
+mod growth;
 mod leaders;
 mod merge;
 mod minio;

@@ -244,13 +244,19 @@ impl Collection {
             stream::iter(searches).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
         if found.iter().any(|garbage| !garbage.is_empty()) {
             let live = self.settle().await?;
-            let roots = self.roots(&live, now);
+            let (roots, mut deletions) = (self.roots(&live, now), Vec::new());
             for garbage in found.iter_mut().filter(|garbage| !garbage.is_empty()) {
                 match self.kept_until(&live, &garbage.tp).filter(|until| *until > now) {
                     Some(until) => garbage.due_ms = Some(until),
-                    None => collector.delete(garbage, &roots.of(garbage.tp)).await?,
+                    None => {
+                        let roots = roots.of(garbage.tp);
+                        let deletion = async move { collector.delete(garbage, &roots).await };
+                        deletions.push(deletion.boxed());
+                    }
                 }
             }
+            let deletions = stream::iter(deletions).buffer_unordered(CONCURRENT_PARTITIONS);
+            deletions.try_collect::<()>().await?;
         }
         let recheck = expiry_ms(now, RECHECK_MAX.min(self.retention / 24));
         for garbage in found {

@@ -28,6 +28,8 @@ struct PartitionRoot {
     /// Where a restore point ends, if the partition had a leader.
     end_offset: Option<i64>,
     segments: Vec<Uuid>,
+    /// It had left the tier at a restore point, so a restore does not look for its segments.
+    has_left: bool,
 }
 
 /// The manifests in one state of the metadata.
@@ -55,8 +57,13 @@ impl Manifests {
             let known = known.filter(|known| ***known == manifest).cloned();
             let manifest = known.unwrap_or_else(|| Arc::new(manifest));
             let leader_epochs = crate::life_epochs(leader_epoch);
-            let root =
-                PartitionRoot { manifest, leader_epochs, end_offset: None, segments: vec![] };
+            let root = PartitionRoot {
+                manifest,
+                leader_epochs,
+                end_offset: None,
+                segments: vec![],
+                has_left: false,
+            };
             manifests.partitions.insert(tp, root);
         };
         for tp in partitions(topology) {
@@ -130,6 +137,9 @@ impl PointRoots {
         for (tp, end) in ends {
             if let Some(root) = manifests.partitions.get_mut(&tp) {
                 root.end_offset = Some(end.end_offset);
+                root.has_left = !end.is_tiered
+                    && root.manifest.version > 0
+                    && root.manifest.tiered_end_offset == 0;
                 root.segments = end.segments.iter().map(|segment| segment.object_id).collect();
             }
         }
@@ -171,7 +181,7 @@ impl<'a> AllRoots<'a> {
         self.live.add_to(&mut roots, tp, self.now_ms);
         for (point, is_last) in &self.points {
             point.manifests.add_to(&mut roots, tp, self.now_ms);
-            let Some(root) = point.manifests.live(&tp) else {
+            let Some(root) = point.manifests.live(&tp).filter(|root| !root.has_left) else {
                 continue;
             };
             roots.segments.extend(&root.segments);

@@ -105,13 +105,24 @@ impl SealedSegment {
         inner.epochs.range(self.info.base_offset, self.info.end_offset)
     }
 
-    /// Producers as they were at the end of the segment. Blocks: reads footers and headers.
+    /// Producers as they were at the end of the segment, without those that have expired by now.
+    /// Blocks: reads footers and headers.
     ///
     /// # Errors
     ///
     /// If something it needs cannot be read.
     pub fn producers(&self) -> Result<Vec<ProducerState>, ReadError> {
-        Ok(self.log.replay_producers(self.info.end_offset)?.states())
+        let mut states = self.log.replay_producers(self.info.end_offset)?.states();
+        let now_ms = self.log.core.store.now_ms();
+        let inner = self.log.inner.lock();
+        if let Some(current) = &inner.producers {
+            let oldest_ms = now_ms.saturating_sub(inner.options.producer_expiration_ms);
+            states.retain(|state| {
+                state.transaction_first_offset.is_some()
+                    || current.knows(state.producer_id, oldest_ms)
+            });
+        }
+        Ok(states)
     }
 
     /// [`Self::producers`] as an encoded `PartitionState` that says nothing else: what the
