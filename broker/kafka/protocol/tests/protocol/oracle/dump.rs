@@ -4,7 +4,7 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 /// Fields of ours in messages of Kafka, which its classes keep as unknown tagged fields.
-const OWN_FIELDS: [&str; 2] = ["lostfrom", "lostto"];
+const OWN_FIELDS: [&str; 4] = ["lostfrom", "lostto", "fromoffset", "beforetimestamp"];
 
 /// A value without its types: what both sides must agree on.
 #[derive(Debug, Clone, PartialEq)]

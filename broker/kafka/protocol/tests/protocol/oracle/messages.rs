@@ -83,7 +83,9 @@ fn encoding_in_another_version_agrees_with_kafka() {
     let mut source = Seeded(seed());
     let (mut same, mut refused) = (0, 0);
     // Fields of ours are left out of versions without them, where Kafka's classes refuse unknown ones.
-    for entry in all().into_iter().filter(|entry| entry.name != "DeleteRecordsRequest") {
+    let own_fields_since = [("DeleteRecordsRequest", 2), ("ListOffsetsRequest", 6)];
+    for entry in all() {
+        let since = own_fields_since.iter().find(|(name, _)| *name == entry.name);
         for from in entry.versions.clone() {
             let random = (entry.sample)(&mut source, from).expect("a sample");
             let empty = (entry.sample)(&mut Corner::Empty, from).expect("a sample");
@@ -91,6 +93,9 @@ fn encoding_in_another_version_agrees_with_kafka() {
             for (to, bytes) in
                 entry.versions.clone().flat_map(|to| [(to, &random), (to, &empty), (to, &null)])
             {
+                if since.is_some_and(|(_, since)| from >= *since && to < *since) {
+                    continue;
+                }
                 let at = format!("{} v{from} as v{to}", entry.name);
                 let ours = (entry.transcode)(bytes.clone(), from, to);
                 match (ours, transcode(&mut jvm, entry.name, from, to, bytes)) {
