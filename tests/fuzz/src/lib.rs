@@ -11,7 +11,7 @@ use strandline_protocol::messages::registry;
 use strandline_protocol::sample::{Entry, Role};
 
 pub use self::journal::{JOURNAL_DIR, journal_options, seal_journal};
-pub use self::records::{Envelope, decode_record, encode_record, seal};
+pub use self::records::{Envelope, decode_record, encode_record, seal, seal_object};
 
 /// The most that the arrays of one message may take.
 pub const ALLOCATION_LIMIT: usize = 16 << 20;
