@@ -9,8 +9,8 @@ use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, failover, growth, headline, history, idle, link,
-    partitions, produce, rebalance, recovery, replay, replication, schemas, start, tables, tenants,
-    tls, transactions,
+    partitions, produce, rebalance, recovery, replay, replication, schemas, soak, start, tables,
+    tenants, tls, transactions,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -146,6 +146,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("recovery", recovery::rows),
     ("partitions", partitions::rows),
     ("growth", growth::rows),
+    ("soak", soak::rows),
     ("cluster", cluster::rows),
     ("replication", replication::rows),
     ("link", link::rows),

@@ -134,7 +134,7 @@ impl Drop for Broker {
 /// Our broker, built in the profile of packages.
 #[derive(Debug)]
 pub(crate) struct Strandline {
-    binary: PathBuf,
+    pub(crate) binary: PathBuf,
     name: &'static str,
 }
 

@@ -87,6 +87,11 @@ impl TailRange {
     pub fn topic_partition(&self) -> TopicPartition {
         TopicPartition { topic_id: self.topic_id, partition: self.partition }
     }
+
+    /// Whether these are its batches.
+    pub fn matches(&self, batches: &[u8]) -> bool {
+        crate::checksum::crc32c(batches) == self.data_checksum
+    }
 }
 
 /// Reads and writes the backup objects of one cluster.
@@ -250,12 +255,11 @@ impl BackupStore {
         }
     }
 
-    /// Reads a part of an object, or of the old version that it stands for.
-    pub(crate) async fn read(
-        &self,
-        object: &BackupObject,
-        range: Range<u64>,
-    ) -> Result<Bytes, TierError> {
+    /// Reads a part of an object, or of the old version that it stands for, without checking it.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn read(&self, object: &BackupObject, range: Range<u64>) -> Result<Bytes, TierError> {
         let key = &object.key;
         if object.version.is_none() || range.is_empty() {
             let read = get_exact(self.store.as_ref(), key, range, usize::MAX).await?;
@@ -282,7 +286,7 @@ impl BackupStore {
             start.checked_add(bytes).ok_or_else(|| corrupt("it has an invalid byte range"))?;
         let read = get_exact(self.store.as_ref(), key, start..end, usize::MAX).await?;
         let batches = read.into_iter().next().unwrap_or_default();
-        match crate::checksum::crc32c(&batches) == range.data_checksum {
+        match range.matches(&batches) {
             true => Ok(batches),
             false => Err(corrupt("batches do not match their checksum")),
         }

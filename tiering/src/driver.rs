@@ -2,7 +2,7 @@
 //! the search for orphans.
 //!
 //! One loop makes the decisions ([`UploadPlan`] and [`RetentionScan`] are pure); claiming the
-//! prefix and uploads run as separate tasks. A failure of the store never ends the loop: it is
+//! prefix, uploads and sweeps run as separate tasks. A failure of the store never ends the loop: it is
 //! logged when it begins and occasionally while it lasts, and the operation is retried after a
 //! pause. While the prefix is not ours, nothing is uploaded or deleted in the store (I20).
 //!
@@ -15,6 +15,7 @@
 //! neither an upload nor a request waits for it. Idle partitions cost nothing between two rounds.
 
 mod backfill;
+mod sweeps;
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -28,9 +29,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
-use crate::object::is_same_life;
 use crate::retention::{RetainedSegment, RetentionScan};
 use crate::schedule::Schedule;
+use crate::store::StoreJob;
+use crate::sweep::Swept;
 use crate::tier::Tier;
 use crate::upload_plan::{
     Candidate, LedPartition, TierMode, UploadPlan, backlog_bytes, next_segment,
@@ -39,6 +41,7 @@ use crate::uploader::Uploaded;
 use crate::waker::TierWaker;
 
 use self::backfill::BackfillQueue;
+use self::sweeps::Sweeps;
 
 const JOB: JobSpec = JobSpec {
     failure_timeout: Duration::from_secs(10),
@@ -113,6 +116,9 @@ pub trait TierHost: Send + Sync {
 /// Partitions of a round that are checked before uploads get their turn again.
 const ROUND_STEP: usize = 16;
 
+/// A step ends earlier if the store has made it take this long.
+const ROUND_STEP_TIME: Duration = Duration::from_millis(50);
+
 /// Maximum number of objects that one check of a partition confirms in the store before it deletes
 /// local data.
 const CONFIRMED_MAX: usize = 16;
@@ -133,7 +139,7 @@ pub struct TierDriver {
     /// When to check a partition again.
     schedule: Schedule,
     round: Round,
-    swept: HashMap<TopicPartition, Swept>,
+    sweeps: Sweeps,
     /// Partitions whose local segments are compared with what the store has.
     unverified: HashSet<TopicPartition>,
     /// Partitions whose tiered history is copied back to the local disk.
@@ -142,20 +148,13 @@ pub struct TierDriver {
     possible_losses: (u64, Uuid),
 }
 
-/// The last sweep of a partition.
-#[derive(Debug, Clone, Copy)]
-struct Swept {
-    leader_epoch: i32,
-    /// When an object that it skipped can be deleted.
-    again_ms: Option<i64>,
-}
-
 /// Result of a background task.
 enum TaskResult {
     Claimed(Result<(), TierError>),
     Uploaded(TopicPartition, Result<Uploaded, TierError>),
     Reuploaded(TopicPartition, Result<bool, TierError>),
     Backfilled(TopicPartition, Result<bool, TierError>),
+    Swept(TopicPartition, Result<Swept, TierError>),
 }
 
 /// Claims the prefix of the store, and refreshes the claim.
@@ -214,7 +213,7 @@ impl TierDriver {
             waiting: HashMap::new(),
             schedule: Schedule::default(),
             round: Round::default(),
-            swept: HashMap::new(),
+            sweeps: Sweeps::default(),
             unverified: HashSet::new(),
             backfills: BackfillQueue::default(),
             possible_losses,
@@ -237,7 +236,7 @@ impl TierDriver {
     /// partial commit.
     pub fn start(self, supervisor: &Supervisor) {
         let running = self.run(supervisor.job(JOB), supervisor.stopping(JOB.phase));
-        supervisor.spawn_graceful(JOB.name, JOB.phase, running);
+        supervisor.spawn_graceful(JOB.name, JOB.phase, StoreJob::Uploads.run(running));
     }
 
     async fn run(mut self, job: Job, stop: CancellationToken) {
@@ -289,9 +288,13 @@ impl TierDriver {
                 break;
             };
             if let Some(partition) = self.check_partition(tp).await {
-                self.retain(&partition).await;
+                StoreJob::Retention.run(self.retain(&partition)).await;
+            }
+            if self.clock.monotonic() > now + ROUND_STEP_TIME {
+                break;
             }
         }
+        self.start_sweeps();
         self.start_uploads();
         self.start_backfill();
     }
@@ -300,6 +303,7 @@ impl TierDriver {
     pub async fn wait_for_tasks(&mut self) {
         while let Some(done) = self.work.join_next().await {
             self.task_finished(done.ok());
+            self.start_sweeps();
         }
     }
 
@@ -320,7 +324,7 @@ impl TierDriver {
         let known: HashSet<TopicPartition> = led.iter().copied().collect();
         self.plan.keep_only(|tp| known.contains(tp));
         self.tier.retain_partitions(|tp| known.contains(tp));
-        self.swept.retain(|tp, _| known.contains(tp));
+        self.sweeps.keep_only(|tp| known.contains(tp));
         self.waiting.retain(|tp, _| known.contains(tp));
         self.unverified.retain(|tp| known.contains(tp));
         self.backfills.keep_only(|tp| known.contains(tp));
@@ -407,7 +411,7 @@ impl TierDriver {
         }
         self.claim.running = true;
         let tier = Arc::clone(&self.tier);
-        self.work.spawn(async move {
+        self.spawn(StoreJob::Uploads, async move {
             TaskResult::Claimed(if tier.is_claimed() {
                 tier.refresh().await
             } else {
@@ -429,7 +433,9 @@ impl TierDriver {
     fn start_verification(&mut self) {
         let now = self.clock.monotonic();
         self.unverified.extend(self.tier.newly_damaged());
-        let candidates = self.unverified.iter().copied().map(Candidate::alone).collect();
+        // A sweep would take an object that is uploaded again for an orphan.
+        let candidates = self.unverified.iter().filter(|tp| !self.sweeps.is_running(tp));
+        let candidates = candidates.copied().map(Candidate::alone).collect();
         for tp in self.plan.choose(candidates, now) {
             self.unverified.remove(&tp);
             let partition = self.host.partition(tp);
@@ -447,7 +453,7 @@ impl TierDriver {
                 continue;
             }
             let tier = Arc::clone(&self.tier);
-            self.work.spawn(async move {
+            self.spawn(StoreJob::Uploads, async move {
                 let epoch = partition.leader_epoch;
                 let upload = tier.reupload_lost(tp, epoch, &partition.segments);
                 TaskResult::Reuploaded(tp, upload.await)
@@ -472,12 +478,16 @@ impl TierDriver {
                 continue;
             };
             let tier = Arc::clone(&self.tier);
-            self.work.spawn(async move {
+            self.spawn(StoreJob::Uploads, async move {
                 let upload = tier.upload(tp, leader_epoch, segment);
                 TaskResult::Uploaded(tp, upload.await)
             });
         }
         gone
+    }
+
+    fn spawn(&mut self, job: StoreJob, task: impl Future<Output = TaskResult> + Send + 'static) {
+        self.work.spawn(job.run(task));
     }
 
     fn task_finished(&mut self, done: Option<TaskResult>) {
@@ -486,6 +496,7 @@ impl TierDriver {
             Some(TaskResult::Uploaded(tp, result)) => self.uploaded(tp, result),
             Some(TaskResult::Reuploaded(tp, result)) => self.reuploaded(tp, result),
             Some(TaskResult::Backfilled(tp, result)) => self.backfilled(tp, result),
+            Some(TaskResult::Swept(tp, result)) => self.swept(tp, result),
             None => {}
         }
     }
@@ -508,7 +519,7 @@ impl TierDriver {
     fn reuploaded(&mut self, tp: TopicPartition, result: Result<bool, TierError>) {
         self.released(tp);
         if !matches!(result, Ok(false)) {
-            self.swept.remove(&tp);
+            self.sweeps.repeat(&tp);
         }
         match result {
             Ok(lost) => {
@@ -538,7 +549,7 @@ impl TierDriver {
         self.released(tp);
         if result.is_err() {
             // The failed upload may have left an orphan.
-            self.swept.remove(&tp);
+            self.sweeps.repeat(&tp);
         }
         match result {
             Ok(uploaded) => {
@@ -663,38 +674,7 @@ impl TierDriver {
             return Ok(());
         }
         self.tier.retain(tp, partition.leader_epoch, log_start_offset).await?;
-        self.sweep(partition).await
-    }
-
-    /// Finds what crashes and failed uploads left behind: once per leadership, after failures,
-    /// and again once the skipped objects are old enough.
-    async fn sweep(&mut self, partition: &LedPartition) -> Result<(), TierError> {
-        let (tp, leader_epoch) = (partition.tp, partition.leader_epoch);
-        let now = self.clock.unix_millis();
-        let done = self.swept.get(&tp).is_some_and(|swept| {
-            swept.leader_epoch == leader_epoch && swept.again_ms.is_none_or(|again| now < again)
-        });
-        let has_left = partition.mode == TierMode::Leave && self.tier.tiered_end_offset(tp) == 0;
-        let is_restored = !is_same_life(leader_epoch, 0);
-        if done || (self.tier.range(tp)?.is_none() && !has_left && !is_restored) {
-            return Ok(());
-        }
-        let held_end = has_left.then_some(partition.last_stable_offset);
-        let found = self.tier.sweep(tp, leader_epoch, held_end).await?;
-        if found.objects > 0 {
-            tracing::info!(%tp, found.objects, "moved orphaned objects to the trash");
-        }
-        self.tier.set_unknown(tp, found.unknown);
-        if found.is_incomplete {
-            // This broker may still have the missing segments locally, even if earlier leaders did
-            // not.
-            self.unverified.insert(tp);
-        }
-        // The orphan of a failed upload can be deleted once another upload has replaced it.
-        let failed = self.plan.has_failed(&tp).then_some(now);
-        let swept = Swept { leader_epoch, again_ms: found.again_ms.or(failed) };
-        self.swept.insert(tp, swept);
-        Ok(())
+        self.queue_sweep(partition)
     }
 
     /// Where the log starts after `retention.*`, `None` if everything stays.

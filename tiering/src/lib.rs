@@ -95,7 +95,7 @@ pub use retention::{RetainedSegment, RetentionScan, RetentionSettings, start_aft
 pub use scrub::{ScrubOptions, Scrubber};
 pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
 pub use stats::TierStats;
-pub use store::{Bucket, StoreLocation, StoreOptions, open_store};
+pub use store::{Bucket, StoreJob, StoreLocation, StoreOptions, open_store};
 pub use sweep::Swept;
 pub use tier::{Lineage, MissingRange, Tier, TieredRange};
 pub use upload_plan::{

@@ -21,6 +21,7 @@ use crate::error::{ErrorKind, TierError};
 use crate::format::SegmentEntry;
 use crate::object::Keys;
 use crate::store::CurrentBucket;
+use crate::store::StoreJob;
 use crate::tier::Tier;
 
 const JOB: JobSpec = JobSpec::new("scrub", "Damage to objects in the store is not noticed.");
@@ -80,7 +81,7 @@ impl Scrubber {
             loop {
                 job.pause(step).await;
                 let now_ms = self.clock.unix_millis();
-                match job.attempt(self.pass(done_ms, now_ms)).await {
+                match job.attempt(StoreJob::Scrub.run(self.pass(done_ms, now_ms))).await {
                     Ok(()) => done_ms = now_ms,
                     // The next step retries the same objects.
                     Err(error) => self.tier.report(None, &error),

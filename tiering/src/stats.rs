@@ -1,10 +1,11 @@
 //! What the tier did and holds, as one value for metrics and `status`.
 
 use crate::cache::ChunkCacheStats;
+use crate::store::JobRequests;
 use crate::store::instrument::OperationSnapshot;
 
 /// Counters (they only grow) and gauges at one moment.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct TierStats {
     /// Segments uploaded and committed.
     pub uploads: u64,
@@ -53,4 +54,6 @@ pub struct TierStats {
     pub deleted_bytes: u64,
     /// Requests to the store by operation.
     pub store: Vec<OperationSnapshot>,
+    /// The same by job.
+    pub jobs: Vec<JobRequests>,
 }

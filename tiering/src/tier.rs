@@ -656,6 +656,7 @@ impl Tier {
             deleted_objects: read(&self.counters.deleted_objects),
             deleted_bytes: read(&self.counters.deleted_bytes),
             store: self.store_stats.snapshot(),
+            jobs: self.store_stats.jobs(),
         }
     }
 

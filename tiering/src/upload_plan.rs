@@ -201,8 +201,11 @@ impl UploadPlan {
 
     /// Chooses what to start now, and counts it as running.
     pub fn choose(&mut self, mut candidates: Vec<Candidate>, now: Duration) -> Vec<TopicPartition> {
-        candidates.sort_by_key(|candidate| (candidate.max_timestamp, candidate.tp));
         let mut chosen = Vec::new();
+        if self.running.len() >= self.concurrency {
+            return chosen;
+        }
+        candidates.sort_unstable_by_key(|candidate| (candidate.max_timestamp, candidate.tp));
         for candidate in candidates {
             if self.running.len() >= self.concurrency {
                 break;

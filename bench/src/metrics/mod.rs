@@ -18,6 +18,7 @@ pub(crate) mod recovery;
 pub(crate) mod replay;
 pub(crate) mod replication;
 pub(crate) mod schemas;
+pub(crate) mod soak;
 pub(crate) mod start;
 pub(crate) mod tables;
 pub(crate) mod tenants;

@@ -17,20 +17,21 @@ use crate::stages::{Joined, Stages};
 #[derive(Debug)]
 pub(crate) struct JournalMetrics {
     journal: Arc<Journal>,
-    tail_cache: Arc<Pool>,
+    memory: MemoryBudget,
     data_dir: PathBuf,
 }
 
 impl JournalMetrics {
     pub(crate) fn new(journal: Arc<Journal>, memory: &MemoryBudget, data_dir: PathBuf) -> Self {
-        Self { journal, tail_cache: Arc::clone(memory.pool(PoolName::TailCache)), data_dir }
+        Self { journal, memory: memory.clone(), data_dir }
     }
 }
 
 impl MetricsSource for JournalMetrics {
     fn read(&self, samples: &mut Vec<Sample>) {
         let stats = self.journal.stats();
-        self.tail_cache.report(stats.tail_bytes as u64);
+        self.memory.pool(PoolName::TailCache).report(stats.tail_bytes as u64);
+        self.memory.pool(PoolName::Producers).report(stats.producer_bytes as u64);
         let level = match stats.level {
             DiskLevel::Normal => 0,
             DiskLevel::ProduceRefused => 1,
@@ -47,6 +48,8 @@ impl MetricsSource for JournalMetrics {
         plain("journal_written_bytes", stats.bytes_written);
         plain("journal_acknowledged_bytes", stats.bytes_acknowledged);
         plain("journal_groups", stats.groups);
+        plain("producers_refused", stats.producers_refused);
+        plain("producers_evicted", stats.producers_evicted);
         plain("journal_space_level", level);
         if let Ok(space) = rustix::fs::statvfs(&self.data_dir) {
             plain("disk_free_bytes", space.f_bavail.saturating_mul(space.f_frsize));

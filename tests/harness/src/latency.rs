@@ -2,9 +2,9 @@
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
@@ -14,7 +14,26 @@ use crate::ports::free_port;
 #[derive(Debug)]
 pub struct LatencyProxy {
     address: SocketAddr,
-    delay_ms: Arc<AtomicU64>,
+    delay: Arc<Delay>,
+}
+
+#[derive(Debug, Default)]
+struct Delay {
+    ms: AtomicU64,
+    /// The number of round trips in a row, and when the last one ends.
+    round_trips: Mutex<(u64, Option<Instant>)>,
+}
+
+impl Delay {
+    fn wait(&self) {
+        let (delay, now) = (Duration::from_millis(self.ms.load(Ordering::Relaxed)), Instant::now());
+        let mut round_trips = self.round_trips.lock().unwrap_or_else(PoisonError::into_inner);
+        if round_trips.1.is_none_or(|end| end <= now) {
+            *round_trips = (round_trips.0 + 1, Some(now + delay));
+        }
+        drop(round_trips);
+        std::thread::sleep(delay);
+    }
 }
 
 impl LatencyProxy {
@@ -24,12 +43,12 @@ impl LatencyProxy {
     /// When there is no free port.
     pub fn start(server: SocketAddr) -> Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, free_port()?))?;
-        let proxy = Self { address: listener.local_addr()?, delay_ms: Arc::default() };
-        let delay_ms = Arc::clone(&proxy.delay_ms);
+        let proxy = Self { address: listener.local_addr()?, delay: Arc::default() };
+        let delay = Arc::clone(&proxy.delay);
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let delay_ms = Arc::clone(&delay_ms);
-                std::thread::spawn(move || serve(&client, server, &delay_ms));
+                let delay = Arc::clone(&delay);
+                std::thread::spawn(move || serve(&client, server, &delay));
             }
         });
         Ok(proxy)
@@ -43,23 +62,29 @@ impl LatencyProxy {
 
     /// Delays what clients send from now on: a small request once, and a large one for each read.
     pub fn set_delay_ms(&self, delay_ms: u64) {
-        self.delay_ms.store(delay_ms, Ordering::Relaxed);
+        self.delay.ms.store(delay_ms, Ordering::Relaxed);
+    }
+
+    /// The round trips in a row so far. Requests that begin while another one is delayed count with it.
+    #[must_use]
+    pub fn round_trips(&self) -> u64 {
+        self.delay.round_trips.lock().unwrap_or_else(PoisonError::into_inner).0
     }
 }
 
-fn serve(client: &TcpStream, server: SocketAddr, delay_ms: &AtomicU64) -> io::Result<()> {
+fn serve(client: &TcpStream, server: SocketAddr, delay: &Delay) -> io::Result<()> {
     let server = TcpStream::connect(server)?;
     std::thread::scope(|scope| {
-        scope.spawn(|| forward(&server, client, &AtomicU64::new(0)));
-        forward(client, &server, delay_ms)
+        scope.spawn(|| forward(&server, client, &Delay::default()));
+        forward(client, &server, delay)
     })
 }
 
-fn forward(mut from: &TcpStream, mut to: &TcpStream, delay_ms: &AtomicU64) -> io::Result<()> {
+fn forward(mut from: &TcpStream, mut to: &TcpStream, delay: &Delay) -> io::Result<()> {
     to.set_nodelay(true)?;
     let mut buffer = vec![0; 1 << 20];
     while let Ok(length @ 1..) = from.read(&mut buffer) {
-        std::thread::sleep(Duration::from_millis(delay_ms.load(Ordering::Relaxed)));
+        delay.wait();
         to.write_all(&buffer[..length])?;
     }
     to.shutdown(Shutdown::Write)

@@ -17,6 +17,7 @@
 pub mod apache_kafka;
 pub mod batch;
 pub mod broker;
+pub mod bulk;
 mod cgroup;
 pub mod clients;
 pub mod clouds;

@@ -22,6 +22,7 @@ mod eos;
 mod faults;
 mod fixtures;
 mod fuzz;
+mod growth;
 mod health;
 mod history;
 mod hostile;
@@ -90,6 +91,7 @@ pub(crate) const SUITES: &[Suite] = &[
     bucket::CLOUDS_SUITE,
     health::SUITE,
     history::SUITE,
+    growth::SUITE,
     model::SUITE,
     compaction::SUITE,
     large_batches::SUITE,

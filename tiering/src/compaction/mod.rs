@@ -2,8 +2,11 @@
 //!
 //! The tiered part of a log is compacted separately, by the rules of
 //! [`strandline_log::compaction`], and only by the leader. A pass records the last offset of every
-//! key in the part that was never compacted, and then rewrites the objects from the first one on,
-//! merging small ones. Each new object replaces its sources in one compare-and-set of the manifest,
+//! key in the part that was never compacted, and then rewrites that part and the older objects in
+//! which something is superseded. An unchanged object is merged with its neighbours only while it is
+//! smaller than all that follows it, so that happens a logarithmic number of times.
+//!
+//! Each new object replaces its sources in one compare-and-set of the manifest,
 //! and the sources move to the trash. A reader therefore finds every offset in exactly one object.
 //! A reader in the middle of an old object continues there or in the new one, which has the same
 //! offsets.
@@ -27,10 +30,13 @@
 //! yet.
 
 mod compacted_segment;
+mod groups;
 mod linked;
 mod object_batches;
 mod pass;
 mod swapper;
+
+use std::path::PathBuf;
 
 use async_trait::async_trait;
 
@@ -51,7 +57,7 @@ pub trait CompactionHost: Send + Sync {
 }
 
 /// Options of a compaction pass.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct TierCompactionOptions {
     /// The time, ms since 1970.
     pub now_ms: i64,
@@ -64,6 +70,8 @@ pub struct TierCompactionOptions {
     pub deletes_below: i64,
     /// Memory for keys, in bytes.
     pub key_bytes_max: usize,
+    /// A directory for the keys that exceed it, and the bytes that they may take there.
+    pub spill: Option<(PathBuf, u64)>,
     /// Objects are merged while the total size of the sources is at most this many bytes.
     pub segment_bytes: u64,
 }

@@ -14,6 +14,7 @@ use strandline_protocol::record_batch::{BatchError, RecordBatch};
 use tokio::sync::{mpsc, oneshot};
 
 use super::compacted_segment::{CompactedSegment, Piece, Sources};
+use super::groups::groups;
 use super::linked::read_to_markers;
 use super::object_batches::ObjectBatches;
 use super::swapper::Swapper;
@@ -28,9 +29,6 @@ use crate::uploader::Uploader;
 
 /// Small batches are joined up to this size, in bytes.
 const BATCH_BYTES: usize = 256 << 10;
-
-/// Maximum number of objects that are merged into one.
-const SOURCES_MAX: usize = 1_000;
 
 /// A pass over the history of one partition.
 pub(crate) struct Pass<'a> {
@@ -98,12 +96,13 @@ impl Pass<'_> {
         let done = Compacted { end_offset: known_end, ..Compacted::default() };
         let linked = LinkedTransactions::default();
         let mut state = State { cleaner, dirty_start, end_offset: -1, linked, done };
-        let mut next = 0;
-        while next < known_end {
-            let Some(end_offset) = self.rewrite(&mut state, next, known_end).await? else {
+        let Some(groups) = self.plan(&state, known_end).await? else {
+            return Ok(None);
+        };
+        for group in groups {
+            if !self.rewrite(&mut state, group, known_end).await? {
                 return Ok(None);
-            };
-            next = end_offset;
+            }
         }
         state.done.keys = state.cleaner.lock().keys();
         Ok(Some(state.done))
@@ -205,7 +204,10 @@ impl Pass<'_> {
             batch_bytes: BATCH_BYTES,
         };
         let offsets = u64::try_from(dirty.end - dirty.start).unwrap_or(0);
-        let keys = KeyMap::new(self.options.key_bytes_max, offsets);
+        let mut keys = KeyMap::new(self.options.key_bytes_max, offsets);
+        if let Some((dir, bytes_max)) = &self.options.spill {
+            keys = keys.spilling_to(dir.clone(), *bytes_max, offsets);
+        }
         let mut cleaner = Cleaner::new(options, keys, Vec::new());
         // No batch has to be kept for the sake of producer state, which is in the snapshots.
         cleaner.set_producers(ProducerHistory::new(&[]).with_transactions(&[], &aborted));
@@ -269,18 +271,72 @@ impl Pass<'_> {
         receiver.await.map_err(|_| TierError::Closed)
     }
 
-    /// Merges objects from offset `next` on into one, and returns its end offset. Returns `None` if
+    /// The objects that are rewritten, in the groups that become one object each. Returns `None` if
     /// the host stopped the pass.
+    async fn plan(
+        &self,
+        state: &State,
+        known_end: i64,
+    ) -> Result<Option<Vec<Vec<SegmentEntry>>>, TierError> {
+        let manifests = self.reader.manifests();
+        let manifest = manifests.manifest(self.tp)?;
+        let (mut next, mut objects) = (manifest.first_offset(), Vec::new());
+        while next < known_end
+            && let Some(entry) = manifests.entry_at(&manifest, next).await?
+        {
+            next = entry.end_offset;
+            if self.is_unreadable(&entry) {
+                continue;
+            }
+            let is_dirty = entry.end_offset > state.dirty_start;
+            let changes = if is_dirty { Some(true) } else { self.changes(state, &entry).await? };
+            let Some(changes) = changes else {
+                return Ok(None);
+            };
+            objects.push((entry, changes));
+        }
+        Ok(Some(groups(objects, self.options.segment_bytes)))
+    }
+
+    /// Whether this pass removes or marks something in an object that is compacted already.
+    async fn changes(
+        &self,
+        state: &State,
+        entry: &SegmentEntry,
+    ) -> Result<Option<bool>, TierError> {
+        let mut batches = ObjectBatches::new(self.uploader.store.as_ref(), self.open(entry).await?);
+        loop {
+            let read = self.noted(entry, batches.next().await)?;
+            let (is_end, bytes) = (read.is_empty(), total_len(&read));
+            let check = move |cleaner: &mut Cleaner| read.iter().any(|it| cleaner.would_change(it));
+            let changes = self.on_thread(&state.cleaner, check).await?;
+            if !self.host.worked(bytes).await {
+                return Ok(None);
+            }
+            if changes || is_end {
+                return Ok(Some(changes));
+            }
+        }
+    }
+
+    /// Merges adjacent objects into one. Returns false if the host stopped the pass.
     async fn rewrite(
         &self,
         state: &mut State,
-        next: i64,
+        mut entries: Vec<SegmentEntry>,
         known_end: i64,
-    ) -> Result<Option<i64>, TierError> {
-        let Some(sources) = self.sources(next, known_end).await? else {
-            // Retention has already removed the objects.
-            return Ok(Some(known_end));
+    ) -> Result<bool, TierError> {
+        // Retention may have removed some since the plan was made.
+        let first_offset = self.reader.manifests().manifest(self.tp)?.first_offset();
+        entries.retain(|entry| entry.end_offset > first_offset);
+        let Some(sources) = self.sources(entries).await? else {
+            return Ok(true);
         };
+        let start = sources.entries[0].base_offset;
+        if start > state.end_offset.max(first_offset) {
+            state.cleaner.lock().skip_to(start);
+            state.end_offset = start;
+        }
         let entries = sources.entries.clone();
         let (segment, to) = CompactedSegment::new(sources);
         let (tp, epoch) = (self.tp, self.leader_epoch);
@@ -289,11 +345,16 @@ impl Pass<'_> {
         let (entry, is_fed) = tokio::join!(put, self.feed(state, &entries, to));
         // Check the feed first: if it stopped, that is why the upload failed.
         if !is_fed? {
-            return Ok(None);
+            return Ok(false);
         }
         let entry = entry?;
         let (end_offset, written) = (entry.end_offset, entry.data_bytes.unsigned_abs());
         let is_last = end_offset >= known_end;
+        // With a lost key, a superseded record may have stayed, and its tombstone must not expire.
+        if is_last && let Err(error) = self.on_thread(&state.cleaner, |it| it.check_keys()).await? {
+            self.uploader.delete_uncommitted(tp, &entry).await;
+            return Err(TierError::Invalid(format!("the keys on the disk are lost: {error}")));
+        }
         // The keys of an unreadable object were never compared, so the tombstones after it must
         // stay.
         let first_unreadable = self.unreadable.lock().keys().next().copied();
@@ -306,38 +367,18 @@ impl Pass<'_> {
         let Self { reader, uploader, tp, leader_epoch, .. } = *self;
         Swapper { reader, uploader, tp, leader_epoch }.swap(&swap).await?;
         state.done.bytes_after += written;
-        Ok(Some(end_offset))
+        Ok(true)
     }
 
-    /// The objects from offset `next` on that are merged into one, with their epochs and producers.
-    async fn sources(&self, next: i64, known_end: i64) -> Result<Option<Sources>, TierError> {
-        let manifests = self.reader.manifests();
-        let manifest = manifests.manifest(self.tp)?;
-        let (mut next, mut bytes) = (next.max(manifest.first_offset()), 0);
-        let mut entries: Vec<SegmentEntry> = Vec::new();
+    /// Reads the epochs and producers of objects that are merged; `None` if there are none.
+    async fn sources(&self, entries: Vec<SegmentEntry>) -> Result<Option<Sources>, TierError> {
         let mut leader_epochs: Vec<EpochStart> = Vec::new();
         let mut last = None;
-        while next < known_end
-            && let Some(entry) = manifests.entry_at(&manifest, next).await?
-        {
-            if self.is_unreadable(&entry) {
-                if !entries.is_empty() {
-                    break;
-                }
-                next = entry.end_offset;
-                continue;
-            }
-            bytes += entry.data_bytes.unsigned_abs();
-            let is_full = bytes > self.options.segment_bytes || entries.len() >= SOURCES_MAX;
-            if !entries.is_empty() && is_full {
-                break;
-            }
-            let object = self.open(&entry).await?;
+        for entry in &entries {
+            let object = self.open(entry).await?;
             let known = leader_epochs.last().map_or(-1, |epoch| epoch.leader_epoch);
             let epochs = object.footer.leader_epochs().into_iter();
             leader_epochs.extend(epochs.filter(|epoch| epoch.leader_epoch > known));
-            next = entry.end_offset;
-            entries.push(entry);
             last = Some(object);
         }
         let Some(last) = last else {

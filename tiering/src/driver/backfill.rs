@@ -149,7 +149,7 @@ impl TierDriver {
         if is_complete && are_others_complete {
             self.tier.finish_leaving(tp, epoch).await?;
             // Orphans of the partition can be deleted now.
-            self.swept.remove(&tp);
+            self.sweeps.repeat(&tp);
             tracing::info!(%tp, "the topic has left the tier: all replicas are complete, and its objects are deleted");
         }
         Ok(())

@@ -16,6 +16,7 @@ use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
 use crate::object::Keys;
 use crate::store::CurrentBucket;
+use crate::store::StoreJob;
 use crate::tier::Tier;
 use crate::upload_plan::TierMode;
 
@@ -91,7 +92,7 @@ impl Merger {
         supervisor.spawn_job(JOB, |job| async move {
             loop {
                 job.pause(self.tier.options().retention_interval).await;
-                match Box::pin(self.round(&job)).await {
+                match StoreJob::Merging.run(Box::pin(self.round(&job))).await {
                     Ok(()) => job.succeeded(),
                     Err(error) => job.failed(error.explain()),
                 }

@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use crate::budget::Budget;
 use crate::error::TierError;
 use crate::options::TierOptions;
+use crate::store::StoreJob;
 
 /// How many requests of one object may run at once.
 #[derive(Debug, Clone, Copy)]
@@ -54,10 +55,10 @@ impl<'a, T: Send + 'static> Requests<'a, T> {
             }
         };
         let (number, request) = (self.ended.len() + self.running.len(), request());
-        self.running.spawn(async move {
+        self.running.spawn(StoreJob::current().run(async move {
             let _memory = memory;
             Ok((number, request.await?))
-        });
+        }));
         Ok(())
     }
 

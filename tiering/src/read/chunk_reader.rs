@@ -21,6 +21,7 @@ use crate::cache::{
 use crate::error::TierError;
 use crate::object::ObjectHandle;
 use crate::options::{CHUNK_BYTES, ChunkCacheOptions};
+use crate::store::StoreJob;
 
 /// What a GET counts at least. It stands for the buffers of its connection, and so limits the
 /// number of concurrent requests for small objects.
@@ -384,10 +385,10 @@ impl ChunkReader {
         };
         let (object_of_task, range_of_task) = (Arc::clone(object), range.clone());
         let cache = self.inner.opened_cache().as_ref().map(Arc::downgrade);
-        let task = spawn_owned(async move {
+        let task = spawn_owned(StoreJob::current().run(async move {
             let guard = guard;
             fetch(&guard.inner, &object_of_task, range_of_task, reservation, cache).await
-        });
+        }));
         let flight: Flight<Arc<Fetched>> =
             async move { task.await.unwrap_or(Err(TierError::Closed)) }.boxed().shared();
         let group =

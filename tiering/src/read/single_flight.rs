@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use strandline_supervisor::spawn_owned;
 
 use crate::error::TierError;
+use crate::store::StoreJob;
 
 /// A request that several callers can wait for.
 pub(crate) type Flight<V> = Shared<BoxFuture<'static, Result<V, TierError>>>;
@@ -61,10 +62,10 @@ where
         let guard = FlightGuard { key: key.clone(), flights: Arc::clone(&self.flights) };
         let request = request();
         // The task takes the lock when it ends, so it cannot end before the flight is in the map.
-        let task = spawn_owned(async move {
+        let task = spawn_owned(StoreJob::current().run(async move {
             let _guard = guard;
             request.await
-        });
+        }));
         let flight: Flight<V> =
             async move { task.await.unwrap_or(Err(TierError::Closed)) }.boxed().shared();
         flights.insert(key, flight.clone());

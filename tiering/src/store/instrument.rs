@@ -1,4 +1,4 @@
-//! Counts what is asked of the store: requests, bytes, errors by class and time, per operation.
+//! Sends each request to the store when the scheduler allows it, and counts it by operation and job.
 //!
 //! These numbers determine the cost, because PUT and GET are billed per request. They count the
 //! driver's requests; retries inside the S3 client are not visible here.
@@ -23,10 +23,15 @@ use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 
 use super::classify::class_of;
+use super::job_counts::{JobCounts, JobRequests};
+use super::scheduler::{Scheduler, StoreJob};
 use crate::error::StoreFaultClass;
 
 /// Maximum number of topics whose requests are counted until they are taken.
 const TOPICS_MAX: usize = 100_000;
+
+/// The number of keys that a bucket returns for one request.
+const KEYS_PER_PAGE: usize = 1_000;
 
 /// Operations of an object store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -87,10 +92,13 @@ struct OperationCounters {
 }
 
 /// Counters of a store; shared by all its users.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct StoreStats {
     operations: [OperationCounters; Operation::ALL.len()],
     topics: Mutex<HashMap<Uuid, u64>>,
+    jobs: Mutex<JobCounts>,
+    scheduler: Scheduler,
+    clock: Arc<dyn Clock>,
 }
 
 /// The counters of one operation at one moment.
@@ -130,6 +138,12 @@ impl StoreStats {
             .collect()
     }
 
+    /// The requests of each job.
+    pub fn jobs(&self) -> Vec<JobRequests> {
+        let (jobs, now) = (self.jobs.lock(), self.clock.monotonic());
+        StoreJob::ALL.iter().map(|job| jobs.of(*job, now)).collect()
+    }
+
     /// Requests of one operation.
     pub fn requests(&self, operation: Operation) -> u64 {
         self.operations[operation as usize].requests.load(Ordering::Relaxed)
@@ -140,8 +154,25 @@ impl StoreStats {
         std::mem::take(&mut self.topics.lock())
     }
 
+    /// Sends a request in its turn.
+    async fn send<T>(
+        &self,
+        operation: Operation,
+        topic_id: Option<Uuid>,
+        request: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let _turn = self.scheduler.turn(StoreJob::current()).await;
+        let started = self.clock.monotonic();
+        let result = request.await;
+        let micros = self.clock.monotonic().saturating_sub(started).as_micros();
+        self.request(operation, topic_id, micros);
+        result.inspect_err(|error| self.failed(operation, error))
+    }
+
     fn request(&self, operation: Operation, topic_id: Option<Uuid>, micros: u128) {
-        if let Some(topic_id) = topic_id {
+        let job = StoreJob::current();
+        self.jobs.lock().add(job, operation, self.clock.monotonic());
+        if let Some(topic_id) = topic_id.filter(|_| job.is_billed()) {
             let mut topics = self.topics.lock();
             if topics.len() < TOPICS_MAX {
                 *topics.entry(topic_id).or_default() += 1;
@@ -171,13 +202,14 @@ fn topic_of(key: &Path) -> Option<Uuid> {
 pub struct InstrumentedStore {
     inner: Arc<dyn ObjectStore>,
     stats: Arc<StoreStats>,
-    clock: Arc<dyn Clock>,
 }
 
 impl InstrumentedStore {
     /// Puts counters around a store.
     pub fn new(inner: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>) -> Self {
-        Self { inner, stats: Arc::new(StoreStats::default()), clock }
+        let (operations, topics, scheduler) = Default::default();
+        let jobs = Mutex::new(JobCounts::new(clock.monotonic()));
+        Self { inner, stats: Arc::new(StoreStats { operations, topics, jobs, scheduler, clock }) }
     }
 
     /// The counters.
@@ -185,19 +217,24 @@ impl InstrumentedStore {
         Arc::clone(&self.stats)
     }
 
+    /// Every page of a listing is a request of its own.
     fn count_listing(
         &self,
         prefix: Option<&Path>,
         listing: BoxStream<'static, Result<ObjectMeta>>,
     ) -> BoxStream<'static, Result<ObjectMeta>> {
-        self.stats.request(Operation::List, prefix.and_then(topic_of), 0);
-        let stats = Arc::clone(&self.stats);
-        let count = move |entry: &Result<ObjectMeta>| {
-            if let Err(error) = entry {
-                stats.failed(Operation::List, error);
-            }
-        };
-        listing.inspect(count).boxed()
+        let topic_id = prefix.and_then(topic_of);
+        let start = (listing.fuse(), Arc::clone(&self.stats), 0_usize);
+        let entries =
+            futures::stream::unfold(start, move |(mut listing, stats, keys)| async move {
+                let next = listing.next().map(Option::transpose);
+                let entry = match keys % KEYS_PER_PAGE {
+                    0 => stats.send(Operation::List, topic_id, next).await,
+                    _ => next.await.inspect_err(|error| stats.failed(Operation::List, error)),
+                };
+                Some((entry.transpose()?, (listing, stats, keys + 1)))
+            });
+        entries.fuse().boxed()
     }
 
     async fn count<T>(
@@ -206,14 +243,7 @@ impl InstrumentedStore {
         key: Option<&Path>,
         request: impl Future<Output = Result<T>>,
     ) -> Result<T> {
-        let started = self.clock.monotonic();
-        let result = request.await;
-        let micros = self.clock.monotonic().saturating_sub(started).as_micros();
-        self.stats.request(operation, key.and_then(topic_of), micros);
-        if let Err(error) = &result {
-            self.stats.failed(operation, error);
-        }
-        result
+        self.stats.send(operation, key.and_then(topic_of), request).await
     }
 }
 
@@ -261,7 +291,6 @@ impl ObjectStore for InstrumentedStore {
             inner,
             topic_id: topic_of(location),
             stats: Arc::clone(&self.stats),
-            clock: Arc::clone(&self.clock),
         }))
     }
 
@@ -339,7 +368,6 @@ struct CountedUpload {
     inner: Box<dyn MultipartUpload>,
     topic_id: Option<Uuid>,
     stats: Arc<StoreStats>,
-    clock: Arc<dyn Clock>,
 }
 
 impl fmt::Debug for CountedUpload {
@@ -353,33 +381,20 @@ impl MultipartUpload for CountedUpload {
     fn put_part(&mut self, data: PutPayload) -> UploadPart {
         let bytes = data.content_length();
         let part = self.inner.put_part(data);
-        let (stats, clock) = (Arc::clone(&self.stats), Arc::clone(&self.clock));
-        let topic_id = self.topic_id;
+        let (stats, topic_id) = (Arc::clone(&self.stats), self.topic_id);
         async move {
-            let started = clock.monotonic();
-            let result = part.await;
-            let micros = clock.monotonic().saturating_sub(started).as_micros();
-            stats.request(Operation::PutPart, topic_id, micros);
-            match &result {
-                Ok(()) => stats.moved(Operation::PutPart, bytes),
-                Err(error) => stats.failed(Operation::PutPart, error),
-            }
-            result
+            stats.send(Operation::PutPart, topic_id, part).await?;
+            stats.moved(Operation::PutPart, bytes);
+            Ok(())
         }
         .boxed()
     }
 
     async fn complete(&mut self) -> Result<PutResult> {
-        self.stats.request(Operation::Multipart, self.topic_id, 0);
-        let result = self.inner.complete().await;
-        if let Err(error) = &result {
-            self.stats.failed(Operation::Multipart, error);
-        }
-        result
+        self.stats.send(Operation::Multipart, self.topic_id, self.inner.complete()).await
     }
 
     async fn abort(&mut self) -> Result<()> {
-        self.stats.request(Operation::Multipart, self.topic_id, 0);
-        self.inner.abort().await
+        self.stats.send(Operation::Multipart, self.topic_id, self.inner.abort()).await
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! uploader, readers ──> dyn ObjectStore (object_store)
-//!                          InstrumentedStore   requests, bytes, errors per operation
+//!                          InstrumentedStore   the scheduler; counts by operation and job
 //!                          DeadlineStore       a timeout on every request
 //!                          MovingStore         the location that the metadata names; two during a move
 //!                          S3 | Google | Azure | LocalFileSystem (fsync) | InMemory
@@ -22,6 +22,7 @@ mod current_bucket;
 pub mod deadline;
 mod get;
 pub mod instrument;
+mod job_counts;
 mod location;
 mod moving;
 mod open;
@@ -30,6 +31,7 @@ mod owner_challenge;
 pub mod preflight;
 mod read_only;
 mod s3;
+mod scheduler;
 
 pub use bucket::Bucket;
 pub use bucket_location::{BucketLocation, Cloud};
@@ -38,7 +40,9 @@ pub use clients::open_s3_bucket;
 pub(crate) use clients::open_versions;
 pub use current_bucket::CurrentBucket;
 pub use get::{get_all, get_exact};
+pub use job_counts::JobRequests;
 pub use location::StoreLocation;
 pub use moving::{Locations, Locator, MovingStore};
 pub use open::{StoreOptions, open_store};
 pub use read_only::ReadOnlyStore;
+pub use scheduler::{HOUSEKEEPING_REQUESTS, StoreJob};

@@ -1,16 +1,13 @@
 //! The S3 operations on objects in memory.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::Range;
+use std::ops::{Bound, Range};
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::http::{Request, Response};
-
-/// Clients require a time of modification, and no run is long enough for it to matter. In the future, so that no object
-/// looks like an old orphan.
-const MODIFIED_HEADER: &str = "Fri, 01 Jan 2100 00:00:00 GMT";
-const MODIFIED_XML: &str = "2100-01-01T00:00:00Z";
 
 #[derive(Debug, Default)]
 pub(super) struct Bucket {
@@ -26,6 +23,7 @@ struct Object {
     /// Kept as they were uploaded, because joining them would cost a copy.
     parts: Vec<Bytes>,
     tag: String,
+    modified: SystemTime,
 }
 
 impl Bucket {
@@ -64,13 +62,18 @@ impl Bucket {
         format!("\"{}\"", self.requests)
     }
 
+    fn object(&self, parts: Vec<Bytes>) -> Object {
+        let since_1970 = Duration::from_millis(SystemClock::default().unix_millis().unsigned_abs());
+        Object { parts, tag: self.new_tag(), modified: SystemTime::UNIX_EPOCH + since_1970 }
+    }
+
     fn put(&mut self, request: &Request) -> Response {
         let current = self.objects.get(&request.key).map(|object| &object.tag);
         let exists = request.headers.contains_key("if-none-match") && current.is_some();
         if exists || request.headers.get("if-match").is_some_and(|tag| Some(tag) != current) {
             return error(412, "PreconditionFailed");
         }
-        let object = Object { parts: vec![request.body.clone()], tag: self.new_tag() };
+        let object = self.object(vec![request.body.clone()]);
         self.objects.insert(request.key.clone(), object);
         self.stored()
     }
@@ -89,7 +92,7 @@ impl Bucket {
             }
             "POST" => {
                 let parts = self.uploads.remove(id)?.into_values().collect();
-                self.objects.insert(request.key.clone(), Object { parts, tag: self.new_tag() });
+                self.objects.insert(request.key.clone(), self.object(parts));
                 Some(xml("CompleteMultipartUploadResult", &element("ETag", self.new_tag())))
             }
             "DELETE" => self.uploads.remove(id).map(|_| Response::new(204, "")),
@@ -102,13 +105,15 @@ impl Bucket {
         let parameter = |name| request.query.get(name).map_or("", String::as_str);
         let (prefix, after) = (parameter("prefix"), parameter("start-after"));
         let (mut contents, mut folders) = (String::new(), BTreeSet::new());
-        for (key, size) in self.sizes().filter(|(key, _)| key.starts_with(prefix) && *key > after) {
+        let later =
+            self.objects.range::<str, _>((Bound::Excluded(prefix.max(after)), Bound::Unbounded));
+        for (key, object) in later.take_while(|(key, _)| key.starts_with(prefix)) {
             match key[prefix.len()..].find('/').filter(|_| parameter("delimiter") == "/") {
                 Some(at) => drop(folders.insert(element("Prefix", &key[..=prefix.len() + at]))),
                 None => {
-                    let fields = element("Key", key) + &element("Size", size);
-                    contents +=
-                        &element("Contents", fields + &element("LastModified", MODIFIED_XML));
+                    let fields = element("Key", key) + &element("Size", object.size());
+                    let modified = humantime::format_rfc3339_millis(object.modified);
+                    contents += &element("Contents", fields + &element("LastModified", modified));
                 }
             }
         }
@@ -132,8 +137,10 @@ impl Object {
     }
 
     fn get(&self, range: Option<&String>) -> Response {
-        let mut headers =
-            vec![("ETag", self.tag.clone()), ("Last-Modified", MODIFIED_HEADER.into())];
+        let mut headers = vec![
+            ("ETag", self.tag.clone()),
+            ("Last-Modified", httpdate::fmt_http_date(self.modified)),
+        ];
         let Some(range) = range else {
             return Response { status: 200, headers, body: self.parts.clone() };
         };

@@ -68,6 +68,11 @@ impl Store {
         lock(&self.state).answers_at_once = !has_latency;
     }
 
+    /// The number of objects whose keys end like this.
+    pub(crate) fn count(&self, suffix: &str) -> usize {
+        lock(&self.state).bucket.sizes().filter(|(key, _)| key.ends_with(suffix)).count()
+    }
+
     pub(crate) fn uploaded(&self) -> Uploaded {
         let state = lock(&self.state);
         let sizes = state.bucket.sizes().filter(|(key, _)| key.ends_with(SEGMENT));

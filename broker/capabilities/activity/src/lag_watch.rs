@@ -7,18 +7,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_coordinator::{GroupCoordinator, ListedGroup};
+use strandline_coordinator::GroupCoordinator;
 use strandline_metadata::Metadata;
 use strandline_metrics::{MetricsSource, Sample, topic_label};
-use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_replica::HighWatermarks;
-use strandline_resources::TimeSlice;
+use strandline_resources::{Charge, TimeSlice};
 use strandline_security::Namespace;
 use strandline_supervisor::{Phase, Supervisor};
 
-use crate::track::Track;
+use crate::sample::{Ends, GroupSample, Positions};
 
 /// The time between two samples while nobody asks.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -35,14 +34,6 @@ const OTHERS: &str = "_other";
 /// Bytes of a group id in a label.
 const LABEL_BYTES_MAX: usize = 256;
 
-/// A group at the last sample.
-#[derive(Debug)]
-pub struct GroupSample {
-    pub listed: ListedGroup,
-    pub members: usize,
-    pub partitions: BTreeMap<TopicPartition, Track>,
-}
-
 type Groups = BTreeMap<StrBytes, GroupSample>;
 
 #[derive(Debug)]
@@ -55,6 +46,8 @@ pub struct LagWatch {
     /// When the last sample was complete. It is locked while one is taken.
     sampled: tokio::sync::Mutex<Option<Duration>>,
     groups: Mutex<Arc<Groups>>,
+    ends: Mutex<Arc<Ends>>,
+    memory: Charge,
 }
 
 impl LagWatch {
@@ -64,10 +57,21 @@ impl LagWatch {
         high_watermarks: HighWatermarks,
         clock: Arc<dyn Clock>,
         series_max: usize,
+        memory: Charge,
     ) -> Self {
-        let (sampled, groups) = Default::default();
+        let (sampled, groups, ends) = Default::default();
         let series_max = series_max / SERIES_SHARE;
-        Self { coordinator, metadata, high_watermarks, clock, series_max, sampled, groups }
+        Self {
+            coordinator,
+            metadata,
+            high_watermarks,
+            clock,
+            series_max,
+            sampled,
+            groups,
+            ends,
+            memory,
+        }
     }
 
     /// Takes samples until the supervisor stops it.
@@ -102,31 +106,32 @@ impl LagWatch {
 
     async fn sample(&self) -> Groups {
         let (mut slice, mut found) = (TimeSlice::begin(), Vec::new());
-        let mut partitions = BTreeSet::new();
+        let (former, mut partitions) = (Arc::clone(&self.groups.lock()), BTreeSet::new());
         for listed in self.coordinator.list() {
             // An error means that the group has just moved to another broker.
             if let Ok(progress) = self.coordinator.progress(&listed) {
                 partitions.extend(progress.partitions.keys().copied());
-                found.push((listed, progress));
+                let positions = Positions::new(progress.partitions, former.get(&listed.group_id));
+                found.push((listed, progress.members, positions));
             }
             slice.step().await;
         }
         // The ends are read after the offsets, so that no offset is ahead of them.
         let topology = self.metadata.topology();
-        let ends = self.high_watermarks.find(&topology, partitions.into_iter()).await;
-        let (now, former) = (self.clock.monotonic(), Arc::clone(&self.groups.lock()));
-        let (tables, mut groups) = (self.metadata.tables(), Groups::new());
-        for (listed, progress) in found {
+        let watermarks = self.high_watermarks.find(&topology, partitions.iter().copied()).await;
+        let (now, tables) = (self.clock.monotonic(), self.metadata.tables());
+        let range =
+            |tp| (tp, (tables.partition_state(&tp).log_start_offset, watermarks.get(&tp).copied()));
+        let ends = Arc::new(self.ends.lock().next(now, partitions.into_iter().map(range)));
+        *self.ends.lock() = Arc::clone(&ends);
+        let mut groups = Groups::new();
+        for (listed, members, positions) in found {
             let former = former.get(&listed.group_id);
-            let track = |(tp, at)| {
-                let range = (tables.partition_state(&tp).log_start_offset, ends.get(&tp).copied());
-                (tp, Track::new(former.and_then(|of| of.partitions.get(&tp)), now, at, range))
-            };
-            let partitions = progress.partitions.into_iter().map(track).collect();
-            let sample = GroupSample { listed, members: progress.members, partitions };
+            let sample = GroupSample::new(listed, members, positions, &ends, former);
             groups.insert(sample.listed.group_id.clone(), sample);
             slice.step().await;
         }
+        self.memory.set(ends.bytes() + groups.values().map(GroupSample::bytes).sum::<usize>());
         groups
     }
 }
@@ -136,7 +141,7 @@ impl MetricsSource for LagWatch {
         let groups = Arc::clone(&self.groups.lock());
         // A partition without a leader must not look like progress to an alert.
         let lag = |group: &GroupSample| {
-            group.partitions.values().map(Track::lag_at_least).fold(0, i64::saturating_add)
+            group.tracks().map(|(_, track)| track.lag_at_least()).fold(0, i64::saturating_add)
         };
         let mut lags: Vec<_> = groups.iter().map(|(key, group)| (lag(group), key)).collect();
         lags.sort_unstable_by(|one, other| other.cmp(one));

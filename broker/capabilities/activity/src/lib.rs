@@ -13,9 +13,11 @@
 mod clients;
 mod diagnosis;
 mod lag_watch;
+mod sample;
 mod track;
 
 pub use clients::{ClientIdentity, Clients, Registration};
 pub use diagnosis::{Evidence, OpenTransaction, PartitionEvidence, diagnose};
-pub use lag_watch::{GroupSample, LagWatch};
+pub use lag_watch::LagWatch;
+pub use sample::GroupSample;
 pub use track::{STALL_MIN, Totals, Track};

@@ -1,5 +1,6 @@
 //! The recent progress of a group in one partition, and sums over partitions.
 
+use std::borrow::Borrow;
 use std::time::Duration;
 
 use strandline_coordinator::PartitionProgress;
@@ -82,6 +83,13 @@ impl Track {
         track
     }
 
+    /// The track of a group that has rested at `progress` for all the samples of this one.
+    pub(crate) fn resting_at(&self, progress: PartitionProgress) -> Self {
+        let done = progress.offset.map(|offset| offset.saturating_add(progress.finished));
+        let points = self.points.map(|points| points.map(|point| Point { done, ..point }));
+        Self { progress, points, waiting_since: None, ..*self }
+    }
+
     /// The offset of the next record that the group can read.
     pub fn position(&self) -> i64 {
         self.progress.offset.unwrap_or_default().max(self.start)
@@ -133,9 +141,10 @@ pub struct Totals {
 }
 
 impl Totals {
-    pub fn of<'a>(tracks: impl IntoIterator<Item = &'a Track>) -> Self {
+    pub fn of(tracks: impl IntoIterator<Item = impl Borrow<Track>>) -> Self {
         let mut totals = Self { partitions: 0, lag: Some(0), rates: None };
         for track in tracks {
+            let track = track.borrow();
             totals.partitions += 1;
             totals.lag = totals.lag.zip(track.lag()).map(|(sum, lag)| sum.saturating_add(lag));
             if let Some((consumed, produced)) = track.rates() {

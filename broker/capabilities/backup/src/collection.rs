@@ -18,7 +18,8 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_supervisor::{JobSpec, Supervisor};
-use strandline_tiering::store::CurrentBucket;
+use strandline_tiering::StoreJob;
+use strandline_tiering::store::{CurrentBucket, HOUSEKEEPING_REQUESTS};
 use strandline_tiering::{
     BackupKind, BackupObject, Catalog, Erasures, Garbage, TailRange, TierError,
 };
@@ -43,7 +44,7 @@ const RECHECK_MAX: Duration = Duration::from_secs(3_600);
 /// Number of partitions whose garbage is in memory at once, and of those that are searched
 /// concurrently.
 const PARTITIONS_AT_ONCE: usize = 256;
-const CONCURRENT_PARTITIONS: usize = 8;
+const CONCURRENT_PARTITIONS: usize = HOUSEKEEPING_REQUESTS;
 
 /// Deletes what no root reaches.
 #[derive(Debug)]
@@ -89,7 +90,7 @@ impl Collection {
         supervisor.spawn_job(JOB, |job| async move {
             loop {
                 job.pause(interval.max(INTERVAL_MIN)).await;
-                match job.attempt(self.pass().boxed()).await {
+                match job.attempt(StoreJob::Collection.run(self.pass().boxed())).await {
                     Ok(()) => {}
                     Err(RestorePointError::Store(error)) => self.service.tier.report(None, &error),
                     Err(error) => tracing::info!("no objects are deleted now: {error}"),
@@ -303,10 +304,10 @@ impl Collection {
     /// Removes from `objects` those that are still needed.
     fn keep_needed(&self, objects: &mut Vec<BackupObject>, live: &Manifests, now: i64) {
         let (roots, own) = (self.roots(live, now), self.service.tier.backup().store_id());
-        let mut ranges: HashMap<&Path, Vec<&TailRange>> = HashMap::new();
+        let mut ranges: HashMap<&Path, Vec<TailRange>> = HashMap::new();
         let index = &self.known.unindexed;
-        for (key, range) in index.partitions().flat_map(|tp| index.of(tp)) {
-            ranges.entry(key).or_default().push(range);
+        for (tail, range) in index.partitions().flat_map(|tp| index.of(tp)) {
+            ranges.entry(&tail.key).or_default().push(range);
         }
         let lives: HashSet<Uuid> = self.known.points.iter().map(|p| p.object.store_id).collect();
         objects.retain(|object| match lives.contains(&object.store_id) {

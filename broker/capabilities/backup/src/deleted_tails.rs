@@ -28,11 +28,13 @@ pub(crate) async fn carry_over(
             let state = note.partitions.iter().find(|(number, _)| *number == partition);
             let covered =
                 state.map_or(0, |(_, state)| state.tiered_end_offset.max(state.log_start_offset));
-            for (key, range) in logs.tails.of(&tp) {
+            for (tail, range) in logs.tails.of(&tp) {
                 if range.end_offset <= covered {
                     continue;
                 }
-                let Some(batches) = logs.readable(logs.backup.read_tail(key, range).await)? else {
+                let Some(batches) =
+                    logs.readable(logs.backup.read_tail(&tail.key, &range).await)?
+                else {
                     continue;
                 };
                 // Batches of later epochs were written after an undelete that the restored cluster
@@ -40,7 +42,7 @@ pub(crate) async fn carry_over(
                 if batch_headers(&batches)
                     .all(|(_, batch)| batch.partition_leader_epoch <= *last_epoch)
                 {
-                    object.push(range.clone(), vec![batches]);
+                    object.push(range, vec![batches]);
                 }
                 if object.bytes() >= OBJECT_BYTES {
                     restored

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use futures::future::try_join_all;
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{DrillReport, HealthKind, Progress, Unit};
 use strandline_health::Freshness;
@@ -19,6 +20,9 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::record_batch::batch_headers;
 use strandline_replica::Partitions;
 use strandline_supervisor::{Phase, Supervisor};
+use strandline_tiering::StoreJob;
+use strandline_tiering::TierError;
+use strandline_tiering::store::HOUSEKEEPING_REQUESTS;
 use strandline_tiering::store::ReadOnlyStore;
 use strandline_tiering::{BackupStore, ErrorKind};
 use tokio_util::sync::CancellationToken;
@@ -132,7 +136,8 @@ impl Drills {
         watch: Option<&DrillWatch>,
     ) -> DrillReport {
         let mut report = DrillReport::default();
-        if let Err(error) = self.restore(at_ms, is_light, watch, &mut report).boxed().await {
+        let restoring = self.restore(at_ms, is_light, watch, &mut report).boxed();
+        if let Err(error) = StoreJob::Drill.run(restoring).await {
             report.problems.push(error.to_string());
         }
         if watch.is_some_and(|watch| watch.cancel.is_cancelled()) {
@@ -207,7 +212,11 @@ impl Drills {
         }));
         let day = usize::try_from(self.clock.unix_millis() / 86_400_000).unwrap_or(0);
         let (all, mut compared) = (report.partitions.max(1), Compared::default());
-        for (number, tp) in partitions(topology).enumerate() {
+        let wanted =
+            |tp| WantedLog { stops_at_known_end: at_ms.is_some(), ..point.wanted(tp, &logs.tails) };
+        let every: Vec<_> = partitions(topology).map(wanted).collect();
+        let mut listed = Vec::new();
+        for (number, wanted) in every.iter().enumerate() {
             if let Some(DrillWatch { reporter, cancel }) = watch {
                 let (done, total) = (number as u64, Some(report.partitions as u64));
                 reporter.progress(Progress { unit: Unit::Partitions, done, total, bytes: None });
@@ -215,18 +224,21 @@ impl Drills {
                     return Ok(());
                 }
             }
-            let wanted =
-                WantedLog { stops_at_known_end: at_ms.is_some(), ..point.wanted(tp, &logs.tails) };
+            if number % HOUSEKEEPING_REQUESTS == 0 {
+                let next = every[number..].iter().take(HOUSEKEEPING_REQUESTS);
+                listed = try_join_all(next.map(|wanted| missing_if_tiered(logs, wanted))).await?;
+            }
+            let tp = wanted.tp;
             if !wanted.is_tiered {
                 report.not_tiered.insert(topic_name(topology, &tp.topic_id));
                 continue;
             }
-            let mut missing = logs.missing_in_manifest(tp).await?;
+            let mut missing = listed[number % HOUSEKEEPING_REQUESTS];
             if !is_light {
                 missing = missing.max(damaged_in_manifest(logs, tp).await?);
             }
             if !is_light || (number + day * LIGHT_PARTITIONS) % all < LIGHT_PARTITIONS {
-                let restored = logs.restore(wanted).await?;
+                let restored = logs.restore(wanted.clone()).await?;
                 report.offsets += restored.readable;
                 missing += restored.missing;
                 let samples = take_samples(logs, tp).await?;
@@ -288,6 +300,10 @@ fn changed_topics(then: &Topology, now: &Topology) -> BTreeSet<String> {
         changed.extend(differs.map(|topic| topic_name(one, &topic.id)));
     }
     changed
+}
+
+async fn missing_if_tiered(logs: &LogRestore, wanted: &WantedLog) -> Result<i64, TierError> {
+    if wanted.is_tiered { logs.missing_in_manifest(wanted.tp).await } else { Ok(0) }
 }
 
 /// Reads all segments of a manifest, and returns the number of offsets in those that are damaged.

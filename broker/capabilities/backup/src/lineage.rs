@@ -187,7 +187,9 @@ impl LineageCheck {
         let backup = self.tier.backup();
         let point = Point::last_of(&backup, &backup.catalog().await?, backup.store_id()).await?;
         let mut tails = TailIndex::default();
-        tails.update(&backup, &newest_tails(&backup, point.as_ref()).await?).await?;
+        // Only the ends are compared.
+        let listed = newest_tails(&backup, point.as_ref()).await?;
+        tails.update_above(&backup, &listed, |_| i64::MAX).await?;
         Ok(Stored { point, tails })
     }
 
@@ -214,7 +216,7 @@ impl LineageCheck {
             return Ok(0);
         };
         let unclean_epoch = partition.unclean_epoch;
-        let tails = stored.tails.of(&tp).iter().map(|(_, range)| range);
+        let tails = stored.tails.of(&tp).map(|(_, range)| range);
         let tails = tails.filter(|range| range.leader_epoch >= unclean_epoch);
         let of_point = stored.point.as_ref().and_then(|point| {
             let then = point.metadata.topology().partition(&tp.topic_id, tp.partition)?;

@@ -20,6 +20,7 @@ use crate::error::{RestoreError, is_damage};
 use crate::log_source::LogSource;
 use crate::point_reader::{Manifests, Point};
 use crate::tail_index::TailIndex;
+use crate::tail_prefetch::Prefetched;
 use crate::transactions::{RestoredTransactions, place};
 
 /// Restores the logs of all partitions.
@@ -29,6 +30,7 @@ pub(crate) struct LogRestore {
     pub(crate) tier: Arc<Tier>,
     pub(crate) tables: Tables,
     pub(crate) tails: TailIndex,
+    pub(crate) prefetched: Mutex<Prefetched>,
     pub(crate) transactions: Arc<RestoredTransactions>,
     pub(crate) journal: Arc<Journal>,
     /// The former journal of this broker, for records that are not in the store.
@@ -90,6 +92,7 @@ impl LogRestore {
             backup,
             tables,
             tails: TailIndex::default(),
+            prefetched: Mutex::default(),
             transactions: Arc::new(transactions),
             journal,
             superseded: None,

@@ -71,7 +71,7 @@ impl<'a> LogSource<'a> {
     /// The first offset above `offset` at which the log continues, or its end if that is known to
     /// be above.
     pub(crate) fn next_offset(&self, offset: i64) -> Option<i64> {
-        let tails = self.restore.tails.of(&self.wanted.tp).iter();
+        let tails = self.restore.tails.of(&self.wanted.tp);
         let tails = tails.map(|(_, range)| range.start_offset).filter(|at| *at < self.known_end);
         let segments = self.listed.iter().chain([&self.named]);
         let segments = segments.filter_map(|segments| segments.next_base(offset));
@@ -84,9 +84,8 @@ impl<'a> LogSource<'a> {
     async fn read_tail(&self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
         let restore = self.restore;
         let mut newest: Option<(i32, Bytes)> = None;
-        for (key, range) in restore.tails.find(&self.wanted.tp, offset) {
-            let Some(batches) = restore.readable(restore.backup.read_tail(key, range).await)?
-            else {
+        for (tail, range) in restore.tails.find(&self.wanted.tp, offset) {
+            let Some(batches) = restore.readable(restore.read_tail(tail, &range).await)? else {
                 continue;
             };
             if range.leader_epoch >= 0 {

@@ -51,7 +51,7 @@ impl Namer<'_> {
             let Some(end) = latest.remove(&tp) else {
                 // Until a leader that was just elected has uploaded its log, the tails of its
                 // predecessor are all that the store has.
-                let epochs = self.tails.of(&tp).iter().map(|(_, range)| range.leader_epoch);
+                let epochs = self.tails.of(&tp).map(|(_, range)| range.leader_epoch);
                 let epoch = epochs.max().unwrap_or(-1).min(unclean_epoch);
                 self.name_tails(tp, epoch, known..i64::MAX, &mut objects);
                 objects.incomplete.insert(tp, "it has no leader".to_owned());
@@ -106,11 +106,11 @@ impl Namer<'_> {
         unclean_epoch: i32,
         offsets: std::ops::Range<i64>,
         objects: &mut PointObjects,
-    ) -> Vec<&TailRange> {
+    ) -> Vec<TailRange> {
         let mut ranges = Vec::new();
-        for (key, range) in self.tails.since_election(&tp, unclean_epoch) {
+        for (tail, range) in self.tails.since_election(&tp, unclean_epoch) {
             if range.start_offset.max(offsets.start) < range.end_offset.min(offsets.end) {
-                objects.tails.insert(self.tails.object(key).name().to_owned());
+                objects.tails.insert(tail.name().to_owned());
                 ranges.push(range);
             }
         }
@@ -125,7 +125,7 @@ impl Namer<'_> {
         &self,
         tp: TopicPartition,
         mut next: i64,
-        ranges: &[&TailRange],
+        ranges: &[TailRange],
         end: &mut RestoreEnd,
     ) -> Result<Option<i64>, TierError> {
         let (mut ranges, stored_end) = (ranges.iter().peekable(), end.end_offset);

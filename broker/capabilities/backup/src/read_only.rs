@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::FutureExt as _;
-use futures::stream::{self, StreamExt as _};
+use futures::stream::StreamExt as _;
 use parking_lot::RwLock;
 use strandline_log::Journal;
 use strandline_metadata::controller::{follow, follow_schemas};
@@ -36,6 +36,7 @@ use strandline_tiering::{
 use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, blocking};
 use crate::point_reader::Point;
+use crate::tail_prefetch::LogWork;
 use crate::transactions::RestoredTransactions;
 
 const JOB: JobSpec =
@@ -253,9 +254,15 @@ impl ReadOnlyReplica {
         };
         self.logs.index(&followed.point, &catalog, true).await?;
         let partitions = self.options.partitions.all().into_iter();
-        let work: Vec<_> =
-            partitions.map(|partition| self.follow(followed, partition).boxed()).collect();
-        let done: Vec<_> = stream::iter(work).buffer_unordered(CONCURRENT_LOGS).collect().await;
+        let work = partitions.map(|partition| {
+            let tp = partition.topic_partition();
+            let is_current = self.histories.contains_key(&tp);
+            let from = if is_current { partition.log().log_end_offset() } else { 0 };
+            // The failure of one partition does not stop the others.
+            let work = self.follow(followed, partition).map(Ok::<_, RestoreError>).boxed();
+            LogWork { tp, from, work }
+        });
+        let done = self.logs.for_each_log(work.collect(), CONCURRENT_LOGS).await?;
         for damaged in std::mem::take(self.logs.damaged.get_mut()) {
             // Usually a tail that was deleted after the listing. A segment will contain its records
             // in any case.

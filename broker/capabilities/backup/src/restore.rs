@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures::FutureExt as _;
+use futures::stream::{StreamExt as _, TryStreamExt as _};
 use object_store::ObjectStore;
 use strandline_log::JournalOptions;
 use strandline_metadata::{RestoredBy, level};
@@ -25,6 +26,7 @@ use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, RestoredLog, WantedLog, close_journal, open_journal};
 use crate::point_reader::{Point, cluster_in, partition_name, partitions};
 use crate::retention::{FormerSetting, Retention};
+use crate::tail_prefetch::LogWork;
 use crate::transactions::RestoredTransactions;
 use crate::{left_out, segments_alone};
 
@@ -318,16 +320,17 @@ impl Restore {
         let (done, all) = (AtomicUsize::new(0), topology.partition_count());
         progress(Progress { done: 0, all });
         let done = &done;
-        let restored = stream::iter(partitions(topology).map(|tp| (tp, wanted(tp))));
-        let restored = restored.map(|(tp, wanted)| async move {
+        let restore = |tp, wanted| async move {
             let mut log = logs.restore(wanted).await?;
             let missing = logs.missing_in_manifest(tp).await?;
             (log.missing, log.readable) = (log.missing + missing, log.readable - missing);
             let done = done.fetch_add(1, Ordering::Relaxed) + 1;
             progress(Progress { done, all });
             Ok::<_, RestoreError>((tp, log))
-        });
-        restored.buffer_unordered(CONCURRENT_LOGS).try_collect().await
+        };
+        let work = |tp| LogWork { tp, from: 0, work: restore(tp, wanted(tp)).boxed() };
+        let restored = logs.for_each_log(partitions(topology).map(work).collect(), CONCURRENT_LOGS);
+        Ok(restored.await?.into_iter().collect())
     }
 
     /// Moves everything into place. The metadata goes last, because it is what makes a directory

@@ -17,9 +17,11 @@ use strandline_metadata::records::SetConfigs;
 use strandline_metadata::{ClockProblem, Registries, RestoredMetadata, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_resources::Charge;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_RESTORE_INTERVAL;
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
+use strandline_tiering::StoreJob;
 use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, TierError};
 
 use crate::error::RestorePointError;
@@ -96,6 +98,7 @@ pub struct RestorePoints {
     clock: Arc<dyn Clock>,
     /// The directories of the tails that the last attempt has read. It allows one at a time.
     tails: tokio::sync::Mutex<TailIndex>,
+    tails_memory: Charge,
     /// Tails whose records were found damaged, and that no new point may name.
     damaged: Mutex<HashSet<Path>>,
     pub(crate) health: HealthMonitor,
@@ -111,11 +114,17 @@ impl RestorePoints {
         settings: Arc<Settings>,
         clock: Arc<dyn Clock>,
         health: HealthMonitor,
+        tails_memory: Charge,
         supervisor: &Supervisor,
     ) -> Arc<Self> {
         let ((tails, damaged), job) = (Default::default(), supervisor.job(JOB));
-        let points = Arc::new(Self { service, settings, clock, tails, damaged, health, job });
-        supervisor.spawn(JOB.name, JOB.phase, Arc::clone(&points).run());
+        let points =
+            Arc::new(Self { service, settings, clock, tails, tails_memory, damaged, health, job });
+        supervisor.spawn(
+            JOB.name,
+            JOB.phase,
+            StoreJob::RestorePoints.run(Arc::clone(&points).run()),
+        );
         points
     }
 
@@ -138,6 +147,10 @@ impl RestorePoints {
             registries = metadata.tables().registries();
             let state = (metadata.applied_index(), uploads.written_bytes());
             if metadata.controller_id() != metadata.broker_id() {
+                if let Ok(mut tails) = self.tails.try_lock() {
+                    *tails = TailIndex::default();
+                    self.tails_memory.set(0);
+                }
                 // A new controller makes a point soon, too.
                 pause = interval.min(FIRST_POINT_DELAY_MAX);
                 self.job.succeeded();
@@ -232,7 +245,13 @@ impl RestorePoints {
             metadata.catch_up().await;
             let mut listed = newest_tails(&backup, previous.as_ref()).await?;
             listed.retain(|tail| !self.damaged.lock().contains(&tail.key));
-            tails.update(&backup, &listed).await?;
+            // The tails that deleted topics keep for a day are mostly covered by segments.
+            let covered = |tp: &TopicPartition| {
+                let state = snapshot.tables().partition_state(tp);
+                state.log_start_offset.max(state.tiered_end_offset)
+            };
+            tails.update_above(&backup, &listed, covered).await?;
+            self.tails_memory.set(tails.bytes());
             let namer = Namer { snapshot: &snapshot, tails: &tails, metadata, tier };
             let objects = namer.name(ends).await?;
             let is_complete = objects.incomplete.is_empty();

@@ -197,7 +197,7 @@ impl<'a> AllRoots<'a> {
     }
 
     /// Whether a tail object is needed. `ranges` are those of a tail from before level 4.
-    pub(crate) fn needs_tail(&self, tail: &BackupObject, ranges: &[&TailRange]) -> bool {
+    pub(crate) fn needs_tail(&self, tail: &BackupObject, ranges: &[TailRange]) -> bool {
         let mut points = self.points.iter().filter(|(p, _)| p.object.store_id == tail.store_id);
         points.any(|(point, is_last)| match &point.tails {
             Some(named) if named.contains(&tail.key) => true,

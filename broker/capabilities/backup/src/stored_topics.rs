@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures::stream::{StreamExt as _, TryStreamExt as _};
 use strandline_log::{JournalOptions, LogError};
 use strandline_metadata::controller::{clone_schemas, place_on_live};
 use strandline_metadata::records::{
@@ -36,6 +36,7 @@ use crate::error::{RestoreError, RestorePointError};
 use crate::log_restore::{LogRestore, RestoredLog, Scratch, WantedLog};
 use crate::point_reader::{Point, UNCERTAIN, point_date};
 use crate::restore_points::{Effort, RestorePoints, newest_tails};
+use crate::tail_prefetch::LogWork;
 use crate::transactions::RestoredTransactions;
 
 /// Number of partitions that are processed concurrently.
@@ -506,11 +507,11 @@ impl StoredTopics {
         sources: &[Source],
         target: Target,
     ) -> Result<WrittenTopic, RestoreError> {
-        // Boxed because the compiler cannot otherwise prove that the futures are `Send`.
-        let write = |source| self.write_partition(logs, source, target.id).boxed();
-        let partitions: Vec<_> = sources.iter().map(write).collect();
-        let written: Vec<_> =
-            stream::iter(partitions).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        let partitions = sources.iter().map(|source| {
+            let work = self.write_partition(logs, source, target.id).boxed();
+            LogWork { tp: source.wanted.tp, from: 0, work }
+        });
+        let written = logs.for_each_log(partitions.collect(), CONCURRENT_PARTITIONS).await?;
         let (histories, logs, sizes): (_, _, Vec<u64>) = written.into_iter().collect();
         Ok(WrittenTopic { target, histories, logs, bytes: sizes.iter().sum() })
     }

@@ -9,17 +9,26 @@ use strandline_protocol::TopicPartition;
 use strandline_tiering::{BackupObject, BackupStore, TailRange, TierError};
 
 use crate::error::is_damage;
+use crate::packed_ranges::PackedRanges;
 
 /// Number of tail directories that are read concurrently.
 const CONCURRENT_READS: usize = 16;
 
+/// Covered ranges are dropped after this many directories, so that they never pile up.
+const DIRECTORIES_PER_TRIM: i64 = 256;
+
+/// The memory of an object with its key, about.
+const OBJECT_BYTES: usize = 400;
+
 /// The ranges of all tail objects.
 #[derive(Debug, Default)]
 pub(crate) struct TailIndex {
-    ranges: HashMap<TopicPartition, Vec<(Path, TailRange)>>,
-    objects: HashMap<Path, BackupObject>,
+    ranges: HashMap<TopicPartition, PackedRanges>,
+    /// By the numbers that their ranges have.
+    objects: HashMap<i64, BackupObject>,
+    next_number: i64,
     /// The objects whose directories cannot be read, with the reason.
-    unreadable: HashMap<Path, String>,
+    unreadable: HashMap<i64, String>,
 }
 
 impl TailIndex {
@@ -29,44 +38,79 @@ impl TailIndex {
         backup: &BackupStore,
         tails: &[BackupObject],
     ) -> Result<(), TierError> {
-        let keys: HashSet<&Path> = tails.iter().map(|tail| &tail.key).collect();
-        if self.objects.keys().any(|key| !keys.contains(key)) {
-            self.objects.retain(|key, _| keys.contains(key));
-            self.unreadable.retain(|key, _| keys.contains(key));
-            self.ranges.retain(|_, ranges| {
-                ranges.retain(|(key, _)| keys.contains(key));
+        self.update_above(backup, tails, |_| i64::MIN).await
+    }
+
+    /// The same, but forgets the ranges that end at or below the offset that is `covered` of their
+    /// partition. The last range of each leader stays, and tells how far that leader got.
+    pub(crate) async fn update_above(
+        &mut self,
+        backup: &BackupStore,
+        tails: &[BackupObject],
+        covered: impl Fn(&TopicPartition) -> i64 + Sync,
+    ) -> Result<(), TierError> {
+        let (keys, before): (HashSet<&Path>, _) =
+            (tails.iter().map(|tail| &tail.key).collect(), self.objects.len());
+        self.objects.retain(|_, object| keys.contains(&object.key));
+        self.unreadable.retain(|number, _| self.objects.contains_key(number));
+        if self.objects.len() < before {
+            self.ranges.retain(|tp, ranges| {
+                ranges.retain(*tp, |number, _| self.objects.contains_key(&number));
                 !ranges.is_empty()
             });
         }
-        let new = tails.iter().filter(|tail| !self.objects.contains_key(&tail.key));
+        let known: HashSet<&Path> = self.objects.values().map(|object| &object.key).collect();
+        let new = tails.iter().filter(|tail| !known.contains(&tail.key));
         let read = |tail| backup.tail_ranges(tail).map(move |ranges| (tail, ranges)).boxed();
         let reads: Vec<_> = new.map(read).collect();
         let mut directories = stream::iter(reads).buffered(CONCURRENT_READS);
         while let Some((tail, ranges)) = directories.next().await {
+            let number = self.next_number;
             let ranges = match ranges {
                 Err(error) if is_damage(&error) => {
-                    self.unreadable.insert(tail.key.clone(), error.explain());
+                    self.unreadable.insert(number, error.explain());
                     Vec::new()
                 }
                 ranges => ranges?,
             };
-            self.objects.insert(tail.key.clone(), tail.clone());
+            self.objects.insert(number, tail.clone());
+            self.next_number += 1;
             for range in ranges {
-                let of_partition = self.ranges.entry(range.topic_partition());
-                of_partition.or_default().push((tail.key.clone(), range));
+                self.ranges.entry(range.topic_partition()).or_default().push(number, &range);
+            }
+            if self.next_number % DIRECTORIES_PER_TRIM == 0 {
+                self.trim(&covered);
             }
         }
         Ok(())
     }
 
-    /// The objects whose directories cannot be read, with the reason.
-    pub(crate) fn unreadable(&self) -> impl Iterator<Item = (&BackupObject, &String)> {
-        self.unreadable.iter().map(|(key, reason)| (&self.objects[key], reason))
+    fn trim(&mut self, covered: &impl Fn(&TopicPartition) -> i64) {
+        for (tp, ranges) in &mut self.ranges {
+            let (covered, mut ends) = (covered(tp), HashMap::new());
+            if covered == i64::MIN {
+                continue;
+            }
+            for (_, range) in ranges.iter(*tp) {
+                let end = ends.entry(range.leader_epoch).or_insert(range.end_offset);
+                *end = range.end_offset.max(*end);
+            }
+            ranges.retain(*tp, |_, range| {
+                range.end_offset > covered || range.end_offset == ends[&range.leader_epoch]
+            });
+        }
     }
 
-    /// The object with a key that [`Self::of`] has returned.
-    pub(crate) fn object(&self, key: &Path) -> &BackupObject {
-        &self.objects[key]
+    /// Its memory, about.
+    pub(crate) fn bytes(&self) -> usize {
+        let table = self.ranges.capacity() * size_of::<(TopicPartition, PackedRanges)>();
+        let ranges: usize = self.ranges.values().map(PackedRanges::heap_bytes).sum();
+        table + ranges + self.objects.len() * OBJECT_BYTES
+    }
+
+    /// The objects whose directories cannot be read, with the reason.
+    pub(crate) fn unreadable(&self) -> impl Iterator<Item = (&BackupObject, &String)> {
+        self.unreadable.iter().map(|(number, reason)| (&self.objects[number], reason))
     }
 
     /// The partitions that have ranges.
@@ -79,48 +123,67 @@ impl TailIndex {
         &self,
         tp: &TopicPartition,
         unclean_epoch: i32,
-    ) -> impl Iterator<Item = &(Path, TailRange)> {
-        let counts = move |epoch: i32| epoch < 0 || epoch >= unclean_epoch;
-        self.of(tp).iter().filter(move |(_, range)| counts(range.leader_epoch))
+    ) -> impl Iterator<Item = (&BackupObject, TailRange)> + use<'_> {
+        self.of(tp).filter(move |(_, range)| survives(range, unclean_epoch))
     }
 
     /// The ranges of some partitions, each [since its last unclean election](Self::since_election).
     pub(crate) fn select(&self, partitions: impl Iterator<Item = (TopicPartition, i32)>) -> Self {
-        let ranges = |(tp, epoch)| (tp, self.since_election(&tp, epoch).cloned().collect());
-        Self { ranges: partitions.map(ranges).collect(), ..Self::default() }
+        let ranges = |(tp, unclean_epoch)| {
+            let mut ranges = self.ranges.get(&tp)?.clone();
+            ranges.retain(tp, |_, range| survives(range, unclean_epoch));
+            Some((tp, ranges))
+        };
+        let (objects, next_number) = (self.objects.clone(), self.next_number);
+        Self {
+            ranges: partitions.filter_map(ranges).collect(),
+            objects,
+            next_number,
+            ..Self::default()
+        }
     }
 
-    /// All ranges of a partition.
-    pub(crate) fn of(&self, tp: &TopicPartition) -> &[(Path, TailRange)] {
-        self.ranges.get(tp).map_or(&[], Vec::as_slice)
+    /// All ranges of a partition, each with its object.
+    pub(crate) fn of(
+        &self,
+        tp: &TopicPartition,
+    ) -> impl Iterator<Item = (&BackupObject, TailRange)> + use<'_> {
+        self.numbered(*tp).map(|(number, range)| (&self.objects[&number], range))
+    }
+
+    fn numbered(&self, tp: TopicPartition) -> impl Iterator<Item = (i64, TailRange)> {
+        self.ranges.get(&tp).into_iter().flat_map(move |ranges| ranges.iter(tp))
     }
 
     /// The highest end offset among the ranges of a partition that were uploaded by `time_ms`.
     pub(crate) fn end_at(&self, tp: &TopicPartition, time_ms: i64) -> Option<i64> {
-        let is_there =
-            |key: &Path| self.objects.get(key).is_some_and(|tail| tail.created_ms <= time_ms);
-        let ranges = self.of(tp).iter().filter(|(key, _)| is_there(key));
+        let ranges = self.of(tp).filter(|(tail, _)| tail.created_ms <= time_ms);
         ranges.map(|(_, range)| range.end_offset).max()
     }
 
     /// The ranges that contain `offset`, those of the latest leader first.
-    pub(crate) fn find(&self, tp: &TopicPartition, offset: i64) -> Vec<&(Path, TailRange)> {
-        let holds = |(_, range): &&(Path, TailRange)| {
-            (range.start_offset..range.end_offset).contains(&offset)
-        };
-        let mut ranges: Vec<_> = self.of(tp).iter().filter(holds).collect();
+    pub(crate) fn find(&self, tp: &TopicPartition, offset: i64) -> Vec<(&BackupObject, TailRange)> {
+        let holds =
+            |(_, range): &(_, TailRange)| (range.start_offset..range.end_offset).contains(&offset);
+        let ranges = self.numbered(*tp).filter(holds);
+        let mut ranges: Vec<_> =
+            ranges.map(|(number, range)| (&self.objects[&number], range)).collect();
         ranges.sort_by_key(|(_, range)| std::cmp::Reverse((range.leader_epoch, range.end_offset)));
         ranges
     }
 
     /// The end of what the latest leader of a partition has uploaded.
     pub(crate) fn end(&self, tp: &TopicPartition) -> i64 {
-        let ends = self.of(tp).iter().map(|(_, range)| (range.leader_epoch, range.end_offset));
+        let ends = self.numbered(*tp).map(|(_, range)| (range.leader_epoch, range.end_offset));
         ends.max().map_or(0, |(_, end)| end)
     }
 
     /// The highest log start offset that a leader of a partition had at an upload.
     pub(crate) fn log_start(&self, tp: &TopicPartition) -> i64 {
-        self.of(tp).iter().map(|(_, range)| range.log_start_offset).max().unwrap_or(0)
+        self.numbered(*tp).map(|(_, range)| range.log_start_offset).max().unwrap_or(0)
     }
+}
+
+fn survives(range: &TailRange, unclean_epoch: i32) -> bool {
+    range.leader_epoch < 0 || range.leader_epoch >= unclean_epoch
 }

@@ -14,6 +14,7 @@ use strandline_protocol::record_batch::batch_headers;
 use strandline_replica::Partition;
 use strandline_replica::tier::BrokerTier;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
+use strandline_tiering::StoreJob;
 use strandline_tiering::{TailObject, TailRange, Tier, TierError};
 
 use crate::records::StoredEnd;
@@ -88,7 +89,7 @@ impl TailUploads {
 
     /// Uploads every `interval`, or earlier when a full object is waiting.
     pub fn start(self: Arc<Self>, interval: Duration, supervisor: &Supervisor) {
-        supervisor.spawn_job(JOB, |job| self.run(interval, job));
+        supervisor.spawn_job(JOB, |job| StoreJob::Tails.run(self.run(interval, job)));
     }
 
     async fn run(self: Arc<Self>, interval: Duration, job: Job) {

@@ -77,6 +77,7 @@ impl HealthSource for ReplicaHealth {
                 full(format!("the disk of broker {id} is full, so its replicas fall behind"))
             }));
         }
+        found.extend(about(too_many_producers(id), |it| it.log().refuses_new_producers()));
         if self.metadata.is_full() {
             let problem = "there is no disk space for more metadata";
             let affects = "Offset commits, transactions, new groups and new topics fail.";
@@ -86,4 +87,14 @@ impl HealthSource for ReplicaHealth {
         }
         found
     }
+}
+
+fn too_many_producers(broker: i32) -> HealthFinding {
+    let finding = HealthKind::RefusesWrites.finding(
+        format!("have too many recent producers on broker {broker}, and make new ones wait"),
+        "Producers that have not written to them before time out. Others are not affected.",
+        "Find the application that creates a producer for each record, with `strandline clients`. \
+         If `strandline status` shows that the pool `producers` is full, raise `memory`.",
+    );
+    finding.about(format!("producers {broker}"))
 }

@@ -173,6 +173,8 @@ routes! {
             seconds 600;
         ListCosts: Get "/v1/tier/costs" => 200 Page<TopicCost>,
             needs [Describe Cluster], audit [], errors [NoStore];
+        ListJobCosts: Get "/v1/tier/job-costs" => 200 Page<JobCost>,
+            needs [Describe Cluster], audit [], errors [NoStore, NotFound];
         GetFootprint: Get "/v1/tier/footprint" => 200 Footprint,
             needs [Describe Cluster], audit [], errors [NoStore], seconds 600;
         GetPrices: Get "/v1/tier/prices" => 200 Prices,

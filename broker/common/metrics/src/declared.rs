@@ -195,6 +195,8 @@ pub const DECLARED: &[Declared] = &[
     gauge("disk_free_bytes", "", "Free bytes on the file system of the data directory"),
     gauge("memory_limit_bytes", "pool", "Size of a pool of the memory budget"),
     gauge("memory_used_bytes", "pool", "Used bytes of a pool of the memory budget"),
+    counter("producers_refused", "", "Batches of new producers that were refused at the limit"),
+    counter("producers_evicted", "", "Producers that were forgotten at the limit, before expiry"),
     counter("memory_waits", "pool", "Reservations that had to wait for memory"),
     gauge(
         "metadata_bytes",
@@ -221,6 +223,7 @@ pub const DECLARED: &[Declared] = &[
     counter("link_lost_packets", "lane", "Packets to other brokers that were lost"),
     gauge("link_round_trip_seconds", "lane", "Longest round trip to another broker"),
     counter("tier_requests", "operation", "Requests to the object store"),
+    counter("tier_job_requests", "job", "Requests to the object store, by what they were for"),
     counter("tier_request_errors", "operation", "Requests to the object store that failed"),
     counter("tier_request_bytes", "operation", "Bytes moved to and from the object store"),
     gauge("tier_blocked", "cause", "1 while tiering is blocked, by cause"),

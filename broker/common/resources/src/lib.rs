@@ -33,8 +33,8 @@ pub use decompression::Decompression;
 pub use gate::Gate;
 pub use log_rate_limit::LogRateLimit;
 pub use memory::{
-    MEMORY_TIMEOUT, MemoryBudget, MemoryError, Pool, PoolName, Reservation, SMALL_RESPONSE_BYTES,
-    TENANT_SHARE_PERCENT, upload_memory,
+    Charge, MEMORY_TIMEOUT, MemoryBudget, MemoryError, Pool, PoolName, Reservation,
+    SMALL_RESPONSE_BYTES, TENANT_SHARE_PERCENT, upload_memory,
 };
 pub use panics::end_on_panic;
 pub use process_memory::ProcessMemory;

@@ -28,20 +28,26 @@ pub enum PoolName {
     Replication,
     /// Members, subscriptions and assignments of groups.
     Coordinators,
+    /// The last batches of idempotent producers, by partition.
+    Producers,
+    /// The index of tail objects and the samples of lag.
+    Indexes,
 }
 
 impl PoolName {
     /// Every pool with its share of the budget in percent; the sum is 100.
-    pub const SHARES: [(Self, u64); 9] = [
+    pub const SHARES: [(Self, u64); 11] = [
         (Self::Requests, 23),
         (Self::SmallRequests, 2),
         (Self::Responses, 18),
         (Self::SmallResponses, 2),
-        (Self::TailCache, 25),
+        (Self::TailCache, 15),
         (Self::ChunkCache, 12),
         (Self::ReadAhead, 8),
         (Self::Replication, 5),
         (Self::Coordinators, 5),
+        (Self::Producers, 8),
+        (Self::Indexes, 2),
     ];
 
     /// The label in metrics.
@@ -56,6 +62,8 @@ impl PoolName {
             Self::ReadAhead => "read_ahead",
             Self::Replication => "replication",
             Self::Coordinators => "coordinators",
+            Self::Producers => "producers",
+            Self::Indexes => "indexes",
         }
     }
 }
@@ -196,6 +204,11 @@ impl Pool {
         self.reported.store(bytes, Ordering::Relaxed);
     }
 
+    /// An empty charge.
+    pub fn charge(self: &Arc<Self>) -> Charge {
+        Charge { pool: Arc::clone(self), bytes: AtomicU64::new(0) }
+    }
+
     /// An empty reservation, to be grown.
     pub fn reservation(self: &Arc<Self>) -> Reservation {
         Reservation { pool: Arc::clone(self), bytes: 0 }
@@ -219,6 +232,28 @@ impl Pool {
         let mut reservation = self.reservation();
         reservation.grow(bytes, timeout).await?;
         Ok(reservation)
+    }
+}
+
+/// The size of a table that cannot wait for memory. It counts as used even above the pool's limit, so
+/// the tail cache gives way.
+#[derive(Debug)]
+pub struct Charge {
+    pool: Arc<Pool>,
+    bytes: AtomicU64,
+}
+
+impl Charge {
+    pub fn set(&self, bytes: usize) {
+        self.pool.reported.fetch_add(bytes as u64, Ordering::Relaxed);
+        let former = self.bytes.swap(bytes as u64, Ordering::Relaxed);
+        self.pool.reported.fetch_sub(former, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        self.set(0);
     }
 }
 
@@ -332,7 +367,7 @@ pub fn upload_memory(total: u64) -> u64 {
 /// The setting `memory`, split into pools. Caches allocate on demand: the budget is their limit.
 #[derive(Debug, Clone)]
 pub struct MemoryBudget {
-    pools: Arc<[Arc<Pool>; 9]>,
+    pools: Arc<[Arc<Pool>; 11]>,
 }
 
 impl MemoryBudget {
@@ -421,12 +456,12 @@ mod tests {
     #[test]
     fn the_tail_cache_borrows_what_others_leave() {
         let budget = MemoryBudget::new(1600);
-        assert_eq!(budget.tail_cache_bytes(0), 400 + 1200 / 8 * 7);
+        assert_eq!(budget.tail_cache_bytes(0), 240 + 1360 / 8 * 7);
         assert_eq!(budget.tail_cache_bytes(500), 1600 - 500);
-        assert_eq!(budget.tail_cache_bytes(5000), 400);
+        assert_eq!(budget.tail_cache_bytes(5000), 240);
         let requests = budget.requests().try_reserve(320);
         budget.pool(PoolName::TailCache).report(1000);
-        assert_eq!(budget.tail_cache_bytes(0), 400 + 880 / 8 * 7);
+        assert_eq!(budget.tail_cache_bytes(0), 240 + 1040 / 8 * 7);
         drop(requests);
     }
 
@@ -439,7 +474,7 @@ mod tests {
         let budget = MemoryBudget::new(16_000 * MIB);
         assert_eq!(budget.tail_cache_bytes(12_000 * MIB), 4_000 * MIB);
         assert_eq!(budget.tail_cache_bytes(13_000 * MIB), 3_000 * MIB);
-        assert_eq!(budget.tail_cache_bytes(u64::MAX), (4_000 - 2_000 + 128) * MIB);
+        assert_eq!(budget.tail_cache_bytes(u64::MAX), (2_400 - 2_000 + 128) * MIB);
     }
 
     #[tokio::test(start_paused = true)]
@@ -463,8 +498,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn reservations_wait_are_refused_and_come_back() {
-        let budget = MemoryBudget::new(400);
-        let pool = budget.pool(PoolName::TailCache);
+        let budget = MemoryBudget::new(2_000);
+        let pool = budget.pool(PoolName::Replication);
         let mut first = pool.try_reserve(60).unwrap();
         assert!(pool.try_reserve(60).is_none());
         let too_large = pool.reserve(101, Duration::from_secs(1)).await;

@@ -348,7 +348,7 @@ settings! {
         "Maximum memory that compaction uses for keys, across all threads, at 30 bytes per key. \
          Only as much as the records to compact need is allocated. A partition with more keys is \
          compacted in several passes. With an object store, half of this memory is for compacting \
-         tiered data." {
+         tiered data, which keeps further keys in a temporary file." {
             default: Fallback::Text("134217728"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(1_048_576),

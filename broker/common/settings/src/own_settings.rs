@@ -275,8 +275,8 @@ settings! {
             validator: Validator::AtLeast(16 << 20),
         };
     MEMORY: i64 = BrokerStatic "memory",
-        "Maximum memory for requests, responses, caches, read-ahead, replication and coordinators \
-         together. Divided into named pools; the newest records use memory that no other pool or program \
+        "Maximum memory for requests, responses, caches, read-ahead, replication, coordinators \
+         and producer state together. Divided into named pools; the newest records use memory that no other pool or program \
          needs." {
             default: Fallback::Derived(
                 "a quarter of the machine's or control group's memory, 128 MiB to 8 GiB (1 GiB in `dev`)",

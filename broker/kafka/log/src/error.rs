@@ -165,6 +165,9 @@ pub enum AppendError {
         /// Where the log ends.
         log_end_offset: i64,
     },
+    /// The log admits no new producer until older ones have been idle for long enough.
+    #[error("the partition has too many recent producers to admit another one")]
+    TooManyProducers,
     /// The disk is too full for this origin; try again later.
     #[error("the disk is too full")]
     DiskFull,

@@ -120,6 +120,8 @@ pub struct JournalOptions {
     pub tail_cache_bytes: usize,
     /// Footers that stay in memory for readers.
     pub footer_cache_bytes: usize,
+    /// The producers that all logs remember.
+    pub producer_bytes_max: usize,
     /// The size of a full group. Hot groups grow to eight times that where writes have a high latency.
     pub group_bytes: usize,
     /// Largest batch. It gets a group of its own if it is larger than `group_bytes`, and a larger
@@ -169,6 +171,7 @@ impl JournalOptions {
             prealloc_bytes: 256 << 20,
             tail_cache_bytes: 128 << 20,
             footer_cache_bytes: 16 << 20,
+            producer_bytes_max: 1 << 30,
             group_bytes: 1 << 20,
             batch_bytes_max: BATCH_BYTES_MAX,
             run_bytes_max: 128 << 10,
@@ -215,7 +218,7 @@ pub struct PartitionLogOptions {
     pub seal_max_age_ms: Option<i64>,
     /// `producer.id.expiration.ms`
     pub producer_expiration_ms: i64,
-    /// With more producers than this, the ones not seen for the longest time are forgotten.
+    /// The most producers that the log remembers. It admits no new ones from 90% of that on.
     pub producers_max: usize,
 }
 

@@ -197,6 +197,7 @@ async fn open(
         tail_cache_bytes: process.pool_bytes(PoolName::TailCache),
         pending_bytes_max: process.pool_bytes(PoolName::Requests)
             + process.pool_bytes(PoolName::SmallRequests),
+        producer_bytes_max: process.pool_bytes(PoolName::Producers),
         metadata_reserve_bytes: reserve,
         ..JournalOptions::new(dir.join("journal"))
     };

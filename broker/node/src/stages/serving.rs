@@ -14,6 +14,7 @@ use strandline_link::{Forwarders, Links, LinksOptions};
 use strandline_metering::{History, Reporter};
 use strandline_operations::Operations;
 use strandline_replica::tier::StoreLocator;
+use strandline_resources::PoolName;
 use strandline_security::{AuditLines, Tenant};
 use strandline_settings::own_settings::{METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TIER_URL};
 use strandline_supervisor::Phase;
@@ -163,6 +164,7 @@ impl Wiring<'_> {
             broker.high_watermarks.clone(),
             Arc::clone(&process.clock),
             usize::try_from(process.settings.get(&METRICS_SERIES_MAX)).unwrap_or(0),
+            process.memory.pool(PoolName::Indexes).charge(),
         ));
         process.metrics.add_source(Box::new(Arc::clone(&lags)));
         Arc::clone(&lags).start(&process.supervisor);

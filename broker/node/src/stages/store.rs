@@ -10,6 +10,7 @@ use strandline_backup::{
 };
 use strandline_log::JournalOptions;
 use strandline_replica::tier::{StoreLocator, retention_interval};
+use strandline_resources::PoolName;
 use strandline_security::TenantTurns;
 use strandline_settings::own_settings::{
     JOURNAL_DIRECT_IO, TIER_DRILL_INTERVAL, TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL,
@@ -60,8 +61,9 @@ impl StoreServices {
         let service = Arc::new(StoreService::new(metadata(), tier(), uploads, joined.link.clone()));
         Arc::clone(&service).start(supervisor);
         let (shared, health) = (Arc::clone(settings), joined.health.clone());
+        let memory = process.memory.pool(PoolName::Indexes).charge();
         let restore_points =
-            RestorePoints::start(Arc::clone(&service), shared, clock(), health, supervisor);
+            RestorePoints::start(Arc::clone(&service), shared, clock(), health, memory, supervisor);
         let points = || Arc::clone(&restore_points);
         let collection = Collection::new(Arc::clone(&service), Arc::clone(&current));
         collection.start(retention_interval(settings), supervisor);

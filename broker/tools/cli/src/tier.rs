@@ -36,7 +36,10 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
             verified(&follow(&admin, started, Interrupt::Cancels).await?, format)
         }
         TierCommand::Cat { object, verbose } => tier_cat::run(&object, format, verbose).await,
-        TierCommand::Cost { retention, admin } => {
+        TierCommand::Cost { by_job: true, admin, .. } => {
+            tier_cost::by_job(&bootstrap.admin(admin).await?, format).await
+        }
+        TierCommand::Cost { retention, admin, .. } => {
             tier_cost::run(&bootstrap.admin(admin).await?, format, retention).await
         }
         TierCommand::Setup(setup) => Box::pin(tier_setup::run(setup, format)).await,

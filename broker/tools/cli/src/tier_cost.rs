@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use strandline_admin::tier_cost::GIGABYTE;
 use strandline_admin_api::Code;
 use strandline_admin_api::types::{
-    Footprint, GetFootprint, GetPrices, ListCosts, StoredKind, TopicCost,
+    Footprint, GetFootprint, GetPrices, JobCost, ListCosts, ListJobCosts, StoredKind, TopicCost,
 };
 
 use super::admin::AdminPort;
@@ -22,7 +22,7 @@ pub(super) async fn run(
     let retention_ms = retention.map(|time| i64::try_from(time.as_millis())).transpose()?;
     let retention_ms = retention_ms.map(i64::unsigned_abs);
     let mut costs = admin.all(ListCosts { retention_ms, ..Default::default() }).await?;
-    let footprint = match admin.call(GetFootprint {}).await {
+    let mut footprint = match admin.call(GetFootprint {}).await {
         // A read-only replica has no topics of its own, and does not list the store.
         Err(problem) if problem.code == Code::NoStore => {
             let uncounted = vec!["this broker does not own the store".to_owned()];
@@ -38,6 +38,17 @@ pub(super) async fn run(
         note("The store has less than its topics need: run `strandline tier verify`.");
     }
     costs.extend(beside_topics(&costs, &footprint, price));
+    match admin.all(ListJobCosts::default()).await {
+        Ok(jobs) => {
+            let counted: f64 = jobs.iter().map(|job| job.requests).sum();
+            let requests = counted - costs.iter().map(|row| row.requests).sum::<f64>();
+            let row =
+                TopicCost { topic: "(other-requests)".into(), requests, ..Default::default() };
+            costs.extend((requests > 0.0).then_some(row));
+        }
+        // A broker of an older version, or one that does not respond.
+        Err(problem) => footprint.uncounted.push(format!("requests are only estimated: {problem}")),
+    }
     let mut columns = vec!["TOPIC", "GB", "GB-PER-MONTH", "STORAGE", "REQUESTS", "TOTAL"];
     columns.extend(retention.map(|_| "TOTAL-WITH-RETENTION"));
     let (mut rows, mut all) = (Vec::new(), [0.0; 4]);
@@ -78,6 +89,15 @@ pub(super) async fn run(
     }
     footprint.uncounted.iter().for_each(|reason| note(format!("The bill is higher: {reason}")));
     Ok(())
+}
+
+/// `strandline tier cost --by-job`
+pub(super) async fn by_job(admin: &AdminPort, format: DataFormat) -> Result<()> {
+    let jobs = admin.all(ListJobCosts::default()).await?;
+    let row =
+        |of: &JobCost| vec![json!(of.job), json!(of.puts), json!(of.gets), rounded(of.requests)];
+    let rows: Vec<_> = jobs.iter().map(row).collect();
+    Ok(table(format, &["JOB", "PUTS-PER-MONTH", "GETS-PER-MONTH", "REQUESTS"], &rows)?)
 }
 
 /// The rows that, together with `topics`, add up to the whole store. Their names have parentheses,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_admin_api::types::{Prices, StoredKind, TopicCost};
+use strandline_admin_api::types::{JobCost, Prices, StoredKind, TopicCost};
 
 pub const GIGABYTE: f64 = 1e9;
 const MONTH: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -59,6 +59,15 @@ pub fn backup_requests(kind: StoredKind, per_hour: u64, prices: &Prices) -> f64 
     };
     let per_month = per_hour as f64 * MONTH.as_secs_f64() / 3_600.0;
     per_month * (puts * prices.put + gets * prices.get) / 1_000.0
+}
+
+/// What the requests of a job cost, from their numbers per second.
+pub fn job_cost(job: &str, puts: f64, gets: f64, prices: &Prices) -> JobCost {
+    let [puts, gets] = [puts, gets].map(|rate| (rate * MONTH.as_secs_f64()).round());
+    let requests = (puts * prices.put + gets * prices.get) / 1_000.0;
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole counts")]
+    let [puts, gets] = [puts, gets].map(|count| count as u64);
+    JobCost { job: job.to_owned(), puts, gets, requests }
 }
 
 #[cfg(test)]

@@ -57,11 +57,23 @@ objects! {
         memory_used_bytes: Option<u64>,
         /// The size of its memory pools.
         memory_limit_bytes: Option<u64>,
+        /// Each of those pools, and `offsets`, which has the limit `offsets.memory.max`.
+        memory_pools: Vec<MemoryPool> = default,
         /// The Kafka APIs with the highest mean response time.
         slowest: Vec<ApiTime>,
         /// Its latest warnings; null unless the user may describe every topic, since they name
         /// topics.
         warnings: Option<Vec<String>>,
+    }
+
+    /// A part of a broker's memory.
+    struct MemoryPool {
+        /// Its name.
+        name: String,
+        /// The used bytes. The tail cache also uses what others leave free.
+        used_bytes: u64,
+        /// Its size.
+        limit_bytes: u64,
     }
 
     /// The size of a topic on one disk.

@@ -22,6 +22,13 @@ lists! {
         retention_ms: Option<u64>,
     }
 
+    /// Lists what each job's requests to the object store cost, at the rate that the brokers have
+    /// counted in the last one to two days.
+    struct ListJobCosts {
+        /// Only the requests of this broker.
+        broker: Option<i32>,
+    }
+
     /// Lists the times to which the cluster can be restored, oldest first.
     struct ListRestorePoints {}
 }
@@ -151,6 +158,18 @@ objects! {
         storage: f64,
         /// The cost of requests at the rate of the last hour. Those for segments and manifests are
         /// in the costs of the topics.
+        requests: f64,
+    }
+
+    /// The requests of a job to the object store in a month.
+    struct JobCost {
+        /// The job, such as `uploads` or `scrub`.
+        job: String,
+        /// The requests that write or list.
+        puts: u64,
+        /// The requests that read.
+        gets: u64,
+        /// Their cost.
         requests: f64,
     }
 

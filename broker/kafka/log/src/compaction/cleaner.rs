@@ -148,6 +148,34 @@ impl Cleaner {
         noted.ok()?.break_value()
     }
 
+    /// See [`KeyMap::check`].
+    ///
+    /// # Errors
+    /// If keys that were kept in a file are lost; the pass is to end.
+    pub fn check_keys(&self) -> std::io::Result<()> {
+        self.keys.check()
+    }
+
+    /// Whether rewriting a batch that an earlier pass has written would remove or mark something.
+    #[must_use]
+    pub fn would_change(&self, batch: &RecordBatch) -> bool {
+        let header = batch.header();
+        let horizon = horizon_of(header);
+        if header.attributes.is_control() {
+            return horizon.is_none_or(|horizon| self.is_over(horizon, header));
+        }
+        // Rewriting a batch that cannot be decoded holds back the tombstones after it.
+        header.attributes.is_transactional()
+            || !self.kept(batch).is_ok_and(|kept| {
+                kept.count == kept.seen && (!kept.has_tombstone || horizon.is_some())
+            })
+    }
+
+    /// The batches below `offset` stay as they are. Call it after [`Cleaner::finish`].
+    pub fn skip_to(&mut self, offset: i64) {
+        (self.start, self.end) = (offset, offset);
+    }
+
     /// Rewrites the next batch. Output batches that it completes are added to `out`.
     ///
     /// # Errors

@@ -1,14 +1,18 @@
-//! The last offset of every key, in a fixed amount of memory.
+//! The last offset of every key, in a fixed amount of memory and, if allowed, in a file.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io;
+use std::path::PathBuf;
 
 use siphasher::sip128::{Hasher128, SipHasher13};
 
+use super::spilled_keys::SpilledKeys;
+
 /// A slot: 128 bits of hash, and the offset plus one; 0 is a free slot.
-type Slot = [u64; 3];
+pub(super) type Slot = [u64; 3];
 
 /// Of so many slots, in tenths, no more are used.
-const LOAD_TENTHS: usize = 8;
+pub(super) const LOAD_TENTHS: usize = 8;
 
 /// A key, as a map knows it.
 #[derive(Clone, Copy, Debug)]
@@ -38,23 +42,38 @@ pub struct KeyMap {
     slots: Vec<Slot>,
     len: usize,
     secret: (u64, u64),
+    /// The keys that found no room in memory.
+    spilled: Option<SpilledKeys>,
 }
 
 impl KeyMap {
     /// A map for up to `keys` keys that takes at most `bytes_max` of memory.
     #[must_use]
     pub fn new(bytes_max: usize, keys: u64) -> Self {
-        let wanted = usize::try_from(keys).unwrap_or(usize::MAX).saturating_add(1);
-        let wanted = wanted.saturating_mul(10) / LOAD_TENTHS + 1;
-        let slots = wanted.min(bytes_max / size_of::<Slot>()).max(2);
+        let slots = slots_for(keys, bytes_max as u64).try_into().unwrap_or(usize::MAX);
         let secret = || RandomState::new().build_hasher().finish();
-        Self { slots: vec![[0; 3]; slots], len: 0, secret: (secret(), secret()) }
+        Self { slots: vec![[0; 3]; slots], len: 0, secret: (secret(), secret()), spilled: None }
+    }
+
+    /// Lets up to `keys` further keys take at most `bytes_max` in an unnamed file in `dir`. The file
+    /// is created when the memory is full.
+    #[must_use]
+    pub fn spilling_to(self, dir: PathBuf, bytes_max: u64, keys: u64) -> Self {
+        Self { spilled: Some(SpilledKeys::new(dir, slots_for(keys, bytes_max))), ..self }
+    }
+
+    /// Checks that all answers so far were right.
+    ///
+    /// # Errors
+    /// If the file could not be read, or has lost a write.
+    pub fn check(&self) -> io::Result<()> {
+        self.spilled.as_ref().map_or(Ok(()), SpilledKeys::check)
     }
 
     /// Number of keys.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.len
+        self.len + self.spilled.as_ref().map_or(0, SpilledKeys::len)
     }
 
     /// Whether there is no key.
@@ -84,7 +103,7 @@ impl KeyMap {
         let noted = offset.unsigned_abs() + 1;
         if self.slots[at][2] == 0 {
             if (self.len + 1) * 10 > self.slots.len() * LOAD_TENTHS {
-                return false;
+                return self.spilled.as_mut().is_some_and(|file| file.insert(hash, noted));
             }
             self.len += 1;
         }
@@ -95,8 +114,17 @@ impl KeyMap {
     /// Whether a later offset than this one is known of a key.
     #[must_use]
     pub fn supersedes(&self, KeyHash(hash): KeyHash, offset: i64) -> bool {
-        self.slots[self.slot(hash)][2] > offset.unsigned_abs() + 1
+        let noted = match (self.slots[self.slot(hash)][2], &self.spilled) {
+            (0, Some(file)) => file.get(hash),
+            (noted, _) => noted,
+        };
+        noted > offset.unsigned_abs() + 1
     }
+}
+
+fn slots_for(keys: u64, bytes_max: u64) -> u64 {
+    let wanted = keys.saturating_add(1).saturating_mul(10) / LOAD_TENTHS as u64 + 1;
+    wanted.min(bytes_max / size_of::<Slot>() as u64).max(2)
 }
 
 #[cfg(test)]

@@ -31,6 +31,7 @@ mod empty_batches;
 mod key_map;
 mod pass;
 mod producer_history;
+mod spilled_keys;
 
 pub use cleaner::{Cleaner, CleanerOptions, batch_from, batch_until};
 pub use empty_batches::empty_batches;

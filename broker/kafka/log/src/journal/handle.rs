@@ -181,7 +181,7 @@ impl Journal {
     /// All logs, in no order.
     #[must_use]
     pub fn logs(&self) -> Vec<Arc<PartitionLog>> {
-        self.logs.logs.read().values().cloned().collect()
+        self.logs.all()
     }
 
     /// The highest metadata index on which a destructive step was based: nothing is served

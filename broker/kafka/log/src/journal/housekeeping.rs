@@ -42,11 +42,13 @@ pub(crate) struct Housekeeper {
     /// Bytes in files, live ones and free ones when nothing was worth a copy.
     pub(super) fruitless: (u64, u64, u64),
     pub(super) pass: Option<PurgePass>,
+    /// When the producers are checked next, by the monotonic clock.
+    producers_due: Duration,
 }
 
 impl Housekeeper {
     pub(crate) fn new(core: Arc<JournalCore>, logs: Arc<Logs>) -> Self {
-        Self { core, logs, fruitless: (0, 0, 0), pass: None }
+        Self { core, logs, fruitless: (0, 0, 0), pass: None, producers_due: Duration::ZERO }
     }
 
     /// Works until the journal stops or closes.
@@ -88,6 +90,7 @@ impl Housekeeper {
         }
         let core = Arc::clone(&self.core);
         let store = &core.store;
+        self.check_producers();
         let mut done = store.free_retired()? || self.recycle_empty()?;
         if !done {
             if !store.files.has_retired() {
@@ -101,6 +104,15 @@ impl Housekeeper {
             core.queue.wake();
         }
         Ok(done)
+    }
+
+    fn check_producers(&mut self) {
+        let store = &self.core.store;
+        let now = store.clock.monotonic();
+        if now >= self.producers_due {
+            self.producers_due = now + HOUSEKEEPING_INTERVAL;
+            store.producers.check(&self.logs.all(), store.now_ms());
+        }
     }
 
     /// Writes down that files without live runs are recycled.

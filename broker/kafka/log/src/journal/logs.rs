@@ -24,6 +24,10 @@ impl Logs {
         Self { logs: RwLock::new(logs), lifecycle: Mutex::new(()), purge: Mutex::new(None) }
     }
 
+    pub(crate) fn all(&self) -> Vec<Arc<PartitionLog>> {
+        self.logs.read().values().cloned().collect()
+    }
+
     pub(crate) fn get(&self, tp: &TopicPartition) -> Option<Arc<PartitionLog>> {
         self.logs.read().get(tp).cloned()
     }

@@ -42,6 +42,12 @@ pub struct JournalStats {
     pub footer_bytes: usize,
     /// Bytes that wait for the disk.
     pub pending_bytes: usize,
+    /// The memory of the producers that the logs remember, estimated from their number.
+    pub producer_bytes: usize,
+    /// Batches that were refused because their producer was new and there were too many.
+    pub producers_refused: u64,
+    /// Producers that were forgotten before they had expired.
+    pub producers_evicted: u64,
     /// Files that somebody reads right now.
     pub pinned_files: usize,
     /// The oldest file that somebody reads right now.
@@ -84,6 +90,9 @@ impl JournalStats {
             tail_bytes: store.tail.bytes(),
             footer_bytes: store.footers.bytes(),
             pending_bytes: usize::try_from(account.accepted).unwrap_or(usize::MAX),
+            producer_bytes: store.producers.bytes(),
+            producers_refused: get(&store.producers.refused),
+            producers_evicted: get(&store.producers.evicted),
             pinned_files: sums.pinned,
             oldest_pinned_file: sums.oldest_pinned,
             oldest_file: sums.oldest,

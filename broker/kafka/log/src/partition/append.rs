@@ -191,7 +191,8 @@ impl PartitionLog {
         if !header.has_producer() {
             return Ok(None);
         }
-        let oldest = self.core.store.now_ms() - inner.options.producer_expiration_ms;
+        let now_ms = self.core.store.now_ms();
+        let oldest = now_ms - inner.options.producer_expiration_ms;
         let table = inner.producers.get_or_insert_default();
         match table.admit(header, ongoing, oldest)? {
             // An unknown producer may start anywhere, but here an earlier batch was refused, and comes again.
@@ -205,6 +206,9 @@ impl PartitionLog {
                     sequence: header.base_sequence,
                     last_sequence: -1,
                 })
+            }
+            Admission::New if table.get(header.producer_id).is_none() => {
+                self.core.store.producers.admit(inner, header, now_ms).map(|()| None)
             }
             Admission::New => Ok(None),
             Admission::Duplicate(first) => Ok(Some(first)),
@@ -247,12 +251,8 @@ impl Inner {
             return;
         }
         let table = self.producers.get_or_insert_default();
-        let known = table.len();
         let ended = table.apply(header, marker);
         table.mark_one_seen(header.producer_id, now_ms);
-        if table.len() > known && table.len().is_power_of_two() && table.len() >= 64 {
-            table.expire(now_ms - self.options.producer_expiration_ms, self.options.producers_max);
-        }
         if let Some(aborted) = AbortedTransaction::of(header, marker, ended) {
             self.aborted.push(aborted, self.open_start());
         }

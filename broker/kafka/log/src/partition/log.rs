@@ -10,6 +10,7 @@ use super::epochs::EpochCache;
 use super::extents::Extent;
 use super::journal_core::JournalCore;
 use super::pending::Pending;
+use super::producer_limit::Admissions;
 use super::producer_snapshot::ProducerSnapshot;
 use super::producers::{AbortedTransaction, CompletedTransaction, ProducerState, ProducerTable};
 use super::queued_log::QueuedLog;
@@ -82,6 +83,7 @@ pub(super) struct Inner {
     /// Segments that overlap `[local_start, log_end)`; the last one is active.
     pub(super) segments: Vec<SegmentSummary>,
     pub(super) producers: Option<Box<ProducerTable>>,
+    pub(super) admissions: Admissions,
     /// One past the last offset that was compacted.
     pub(super) clean_end: i64,
     /// How often the log was cut or emptied.
@@ -150,6 +152,7 @@ impl PartitionLog {
             pending: Pending::default(),
             segments,
             producers: (!producers.is_empty()).then(|| Box::new(producers)),
+            admissions: Admissions::default(),
             clean_end,
             generation: 0,
             start_producers,
@@ -270,6 +273,13 @@ impl PartitionLog {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.inner.lock().segments.iter().map(|s| s.bytes).sum()
+    }
+
+    /// The free bytes of the disk that the journal has not reserved.
+    #[must_use]
+    pub fn free_disk_bytes(&self) -> u64 {
+        let account = self.core.store.space.account();
+        account.left().saturating_sub(account.reserve())
     }
 
     /// The epoch of the newest batch, -1 without one.

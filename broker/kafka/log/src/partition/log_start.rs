@@ -2,7 +2,7 @@
 
 use super::log::{Inner, PartitionLog};
 use super::pending::PendingChange;
-use super::producer_snapshot::{FILE_BYTES_PER_PRODUCER, ProducerSnapshot};
+use super::producer_snapshot::ProducerSnapshot;
 use super::truncate::cut_extents;
 use crate::error::LogError;
 
@@ -100,9 +100,7 @@ impl PartitionLog {
             table
         });
         table.retain_known_to(current);
-        let smallest = self.core.store.options.first_file_size_bytes;
-        let most = smallest / FILE_BYTES_PER_PRODUCER;
-        table.expire(i64::MIN, usize::try_from(most).unwrap_or(usize::MAX));
+        let _ = table.evict(self.core.store.producers.of_log(&inner), i64::MAX);
         (!table.is_empty()).then(|| Box::new(ProducerSnapshot { offset, table }))
     }
 

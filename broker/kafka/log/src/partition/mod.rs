@@ -35,6 +35,7 @@ mod log_start;
 mod overlap;
 pub(crate) mod pending;
 mod prepend;
+pub(crate) mod producer_limit;
 pub(crate) mod producer_snapshot;
 pub(crate) mod producers;
 pub(crate) mod queued_log;

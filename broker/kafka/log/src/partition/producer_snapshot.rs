@@ -16,10 +16,6 @@ use crate::format::footer::{PartitionState, encode_record};
 /// Producers in one `state` entry, so that entries stay small.
 const PRODUCERS_PER_ENTRY: usize = 32;
 
-/// What a producer takes in the group and in the footer of its file, in bytes, with room to
-/// spare: the share of a file's size that bounds how many are kept.
-pub(crate) const FILE_BYTES_PER_PRODUCER: u64 = 1024;
-
 /// The producers at one local log start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ProducerSnapshot {

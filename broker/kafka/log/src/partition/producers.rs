@@ -59,6 +59,9 @@ pub struct ProducerState {
     /// When this process last heard of it: expiry must not depend on the timestamps that a
     /// producer chooses. No part of the state that the log defines.
     seen_ms: i64,
+    /// The time of its last write, as far as that is known. After a restart, all producers count as
+    /// seen, and only their timestamps tell which ones may still retry.
+    active_ms: i64,
 }
 
 impl ProducerState {
@@ -76,6 +79,7 @@ impl ProducerState {
             later_first_offsets: Vec::new(),
             last_marker_offset: -1,
             seen_ms: 0,
+            active_ms: 0,
         }
     }
 
@@ -129,6 +133,7 @@ impl ProducerState {
         if self.batches.len() == BATCHES_KEPT {
             let _ = self.batches.remove(0);
         }
+        self.batches.reserve_exact(1);
         self.batches.push(batch);
     }
 
@@ -218,7 +223,8 @@ impl ProducerTable {
     /// All states, ordered by producer id.
     pub(crate) fn states(&self) -> Vec<ProducerState> {
         let known = self.producers.values().cloned();
-        let mut states: Vec<_> = known.map(|s| ProducerState { seen_ms: 0, ..s }).collect();
+        let mut states: Vec<_> =
+            known.map(|s| ProducerState { seen_ms: 0, active_ms: 0, ..s }).collect();
         states.sort_by_key(|s| s.producer_id);
         states
     }
@@ -230,13 +236,16 @@ impl ProducerTable {
 
     /// Notes that all producers are in use at this time.
     pub(crate) fn mark_seen(&mut self, now_ms: i64) {
-        self.producers.values_mut().for_each(|s| s.seen_ms = s.seen_ms.max(now_ms));
+        for state in self.producers.values_mut() {
+            state.seen_ms = state.seen_ms.max(now_ms);
+            state.active_ms = state.active_ms.max(state.last_timestamp.min(now_ms));
+        }
     }
 
     /// Notes that a producer is in use at this time.
     pub(crate) fn mark_one_seen(&mut self, producer_id: i64, now_ms: i64) {
         if let Some(state) = self.producers.get_mut(&producer_id) {
-            state.seen_ms = now_ms;
+            (state.seen_ms, state.active_ms) = (now_ms, now_ms);
         }
     }
 
@@ -369,14 +378,16 @@ impl ProducerTable {
         None
     }
 
-    /// Forgets producers that `current` has forgotten, and of the others when they were seen.
+    /// Forgets the producers that `current` has forgotten, unless their transaction is open here.
     pub(crate) fn retain_known_to(&mut self, current: &Self) {
-        let known = std::mem::take(self).producers.into_values();
-        for mut state in known {
-            if let Some(now) = current.get(state.producer_id) {
-                state.seen_ms = now.seen_ms;
-                self.join(state);
-            }
+        self.retain(|state| current.get(state.producer_id).is_some());
+    }
+
+    /// A producer with an open transaction always stays.
+    fn retain(&mut self, keep: impl Fn(&ProducerState) -> bool) {
+        self.producers.retain(|_, state| state.transaction_first_offset.is_some() || keep(state));
+        if self.producers.capacity() > 4 * self.producers.len() {
+            self.producers.shrink_to_fit();
         }
     }
 
@@ -403,6 +414,7 @@ impl ProducerTable {
             let _ = self.open.remove(&first);
         }
         newer.seen_ms = newer.seen_ms.max(old.seen_ms);
+        newer.active_ms = newer.active_ms.max(old.active_ms);
         if old.epoch == newer.epoch {
             let mut batches = std::mem::take(&mut old.batches);
             batches.append(&mut newer.batches);
@@ -449,21 +461,28 @@ impl ProducerTable {
         }
     }
 
-    /// Removes producers that were not seen since before `oldest_ms`, and then, if
-    /// there are still more than `max`, the oldest ones. A producer with an open transaction
-    /// stays.
-    pub(crate) fn expire(&mut self, oldest_ms: i64, max: usize) {
-        self.producers.retain(|_, s| !s.is_expired(oldest_ms));
-        if self.producers.len() <= max {
-            return;
+    /// Forgets the producers that were not seen since `oldest_ms`.
+    pub(crate) fn expire(&mut self, oldest_ms: i64) {
+        self.retain(|state| !state.is_expired(oldest_ms));
+    }
+
+    /// Forgets producers until `wanted` are left, in the order of their last writes, but none that
+    /// has written since `recent_ms`. Returns how many it has forgotten.
+    pub(crate) fn evict(&mut self, wanted: usize, recent_ms: i64) -> usize {
+        let (before, surplus) = (self.len(), self.len().saturating_sub(wanted));
+        if surplus == 0 {
+            return 0;
         }
-        let idle = self.producers.values().filter(|s| s.transaction_first_offset.is_none());
-        let mut by_age: Vec<_> = idle.map(|s| (s.seen_ms, s.producer_id)).collect();
-        by_age.sort_unstable();
-        let surplus = self.producers.len() - max;
-        for (_, id) in by_age.into_iter().take(surplus) {
-            let _ = self.producers.remove(&id);
-        }
+        let is_idle =
+            |s: &ProducerState| s.transaction_first_offset.is_none() && s.active_ms < recent_ms;
+        let idle = self.producers.values().filter(|state| is_idle(state));
+        let mut offsets: Vec<i64> = idle.map(ProducerState::last_offset).collect();
+        let kept_from = match surplus < offsets.len() {
+            true => *offsets.select_nth_unstable(surplus).1,
+            false => i64::MAX,
+        };
+        self.retain(|state| !is_idle(state) || state.last_offset() >= kept_from);
+        before - self.len()
     }
 }
 

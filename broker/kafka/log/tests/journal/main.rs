@@ -5,6 +5,7 @@
 mod basics;
 mod damage;
 mod leadership;
+mod producer_limit;
 mod purge;
 mod recycling;
 mod support;

@@ -25,10 +25,10 @@ pub use reader::Reader;
 pub use records::Records;
 pub use str_bytes::StrBytes;
 pub use uuid::{InvalidUuid, Uuid};
-pub(crate) use varint::{parse_signed_varint, parse_signed_varlong};
+pub(crate) use varint::parse_signed_varint;
 pub use varint::{
-    signed_varint_len, signed_varlong_len, unsigned_varint_len, write_signed_varint,
-    write_signed_varlong, write_unsigned_varint,
+    parse_signed_varlong, signed_varint_len, signed_varlong_len, unsigned_varint_len,
+    write_signed_varint, write_signed_varlong, write_unsigned_varint,
 };
 pub use versioned::{decode_versioned, encode_versioned, write_versioned};
 pub use writer::Writer;

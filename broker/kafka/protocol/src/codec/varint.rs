@@ -68,7 +68,8 @@ pub(crate) fn parse_signed_varint(bytes: &[u8]) -> Option<(i32, usize)> {
 
 /// Reads a zigzag varlong from the front of `bytes`.
 #[inline]
-pub(crate) fn parse_signed_varlong(bytes: &[u8]) -> Option<(i64, usize)> {
+#[must_use]
+pub fn parse_signed_varlong(bytes: &[u8]) -> Option<(i64, usize)> {
     let mut zigzag = 0u64;
     for (index, byte) in bytes.iter().take(10).enumerate() {
         zigzag |= u64::from(byte & 0x7f) << (7 * index);

@@ -4,11 +4,16 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use strandline_tiering::{CompactionHost, ErrorKind, TierCompactionOptions};
+use strandline_tiering::{CompactionHost, ErrorKind, StoreJob, TierCompactionOptions};
 use tokio_util::sync::CancellationToken;
 
 use super::compactor::{Compactor, Failure, Pass, Place, ms};
 use crate::Partition;
+
+/// The keys of a pass may take this many times their memory on the disk, but no more than one part
+/// in [`SPILL_DISK_SHARE`] of the free space.
+const SPILL_FACTOR: u64 = 128;
+const SPILL_DISK_SHARE: u64 = 8;
 
 /// This broker, as a pass sees it.
 struct Host<'a> {
@@ -42,6 +47,12 @@ impl CompactionHost for Host<'_> {
 }
 
 impl Compactor {
+    /// The disk space for the keys of one pass.
+    fn spill_bytes(&self, partition: &Partition) -> u64 {
+        let free = partition.log().free_disk_bytes() / SPILL_DISK_SHARE;
+        free.min((self.key_bytes() as u64).saturating_mul(SPILL_FACTOR))
+    }
+
     /// One pass over what is in the object store. Only the leader makes one.
     pub(super) async fn compact_store(
         &self,
@@ -64,13 +75,14 @@ impl Compactor {
             lag_ms: ms(config.compaction_lag_min),
             deletes_below: if self.can_delete() { clean_end } else { 0 },
             key_bytes_max: self.key_bytes(),
+            spill: Some((self.settings.data_dir(), self.spill_bytes(partition))),
             segment_bytes: config.segment_bytes.into(),
         };
         let host = Host { compactor: self, partition, leader_epoch, stop };
         let done = tokio::select! {
             // What it has not committed is deleted by the next leader.
             () = stop.cancelled() => return Ok(None),
-            done = tier.compact(tp, leader_epoch, options, &host) => done,
+            done = StoreJob::Compaction.run(tier.compact(tp, leader_epoch, options, &host)) => done,
         };
         done.map_err(|error| match error.kind() {
             ErrorKind::Fenced | ErrorKind::Conflict | ErrorKind::Retriable => {

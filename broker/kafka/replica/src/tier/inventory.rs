@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures::stream::{self, StreamExt as _};
 use strandline_metadata::{Metadata, Topic};
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_tiering::store::JobRequests;
 use strandline_tiering::{ReferencedObject, StoreFaultClass, Tier, TierError};
 use tokio::sync::mpsc;
 
@@ -108,6 +109,12 @@ impl TierInventory {
         let topology = self.metadata.topology();
         let hidden = topology.topics().filter(|topic| !is_shown(topic)).map(|topic| topic.id);
         Self { hidden: hidden.collect(), ..self.clone() }
+    }
+
+    /// The requests of this broker to the store.
+    #[must_use]
+    pub fn job_requests(&self) -> Vec<JobRequests> {
+        self.tier.stats().jobs
     }
 
     /// What keeps the tier from working now, for people; empty if nothing does.

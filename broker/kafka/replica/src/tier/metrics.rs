@@ -46,6 +46,9 @@ impl MetricsSource for TierMetrics {
         }
         samples.push(Sample::labelled("cache_hits", "chunk", stats.cache_hits as f64));
         samples.push(Sample::labelled("cache_misses", "chunk", stats.cache_misses as f64));
+        for of in &stats.jobs {
+            samples.push(Sample::labelled("tier_job_requests", of.job.label(), of.requests as f64));
+        }
         for operation in &stats.store {
             let name = operation.operation.label();
             let errors: u64 = operation.errors.iter().map(|(_, count)| count).sum();

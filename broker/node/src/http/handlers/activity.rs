@@ -85,8 +85,8 @@ pub(super) fn visible<'a>(
     cx: &'a Session,
     topology: &'a Topology,
     sample: &'a GroupSample,
-) -> impl Iterator<Item = (&'a Arc<Topic>, i32, &'a Track)> {
-    sample.partitions.iter().filter_map(|(tp, track)| {
+) -> impl Iterator<Item = (&'a Arc<Topic>, i32, Track)> {
+    sample.tracks().filter_map(|(tp, track)| {
         let topic = Namespace.topic_by_id(topology, cx.visitor.tenant(), &tp.topic_id)?;
         cx.visitor.sees(&topic.name).then_some((topic, tp.partition, track))
     })

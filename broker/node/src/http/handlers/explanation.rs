@@ -52,7 +52,7 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
         // Members of the other kinds share partitions, or have tasks instead.
         let is_shared = matches!(described.kind, Kind::Share | Kind::Streams);
         PartitionEvidence {
-            track: *track,
+            track,
             is_read: owner.is_some() || (is_shared && described.topics.contains(&name.0)),
             owner: owner.filter(|_| !is_shared),
             last_stable_offset: stable.get(&name).copied(),
@@ -63,7 +63,7 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
             partition,
         }
     });
-    let is_young = |(.., track): &(_, _, &strandline_activity::Track)| {
+    let is_young = |(.., track): &(_, _, strandline_activity::Track)| {
         track.lag() > Some(0) && track.span() < STALL_MIN
     };
     if !described.members.is_empty() && tracks.iter().any(is_young) {

@@ -119,6 +119,7 @@ handlers! {
     ListObjects => tier::objects,
     GetFootprint => tier::footprint,
     ListCosts => tier::costs,
+    ListJobCosts => tier::job_costs,
     GetPrices => tier::prices,
     VerifyTier => backup::verify,
     AdoptStore => tier::adopt,

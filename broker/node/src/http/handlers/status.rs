@@ -1,7 +1,8 @@
 //! The state of one broker, from its metrics.
 
 use strandline_admin_api::Result;
-use strandline_admin_api::types::{ApiTime, BrokerStatus, GetStatus, TopicSize};
+use strandline_admin_api::types::{ApiTime, BrokerStatus, GetStatus, MemoryPool, TopicSize};
+use strandline_coordinator::OffsetMemory;
 use strandline_health::clock_problems;
 use strandline_replica::tier::TierInventory;
 
@@ -55,7 +56,23 @@ pub(super) async fn get(cx: &Session, request: GetStatus) -> Result<BrokerStatus
         resident_bytes: whole("process_resident_bytes"),
         memory_used_bytes: whole("memory_used_bytes"),
         memory_limit_bytes: whole("memory_limit_bytes"),
+        memory_pools: memory_pools(cx),
         slowest: slowest.collect(),
         warnings: cx.sees_all_topics().then(|| process.warnings.lines()),
     })
+}
+
+/// The caches report their sizes to the pools when the metrics are read, which must come first.
+fn memory_pools(cx: &Session) -> Vec<MemoryPool> {
+    let pools = cx.process.memory.pools().iter();
+    let pools = pools.map(|pool| (pool.name().label(), pool.used(), pool.limit()));
+    let offsets_max = OffsetMemory::from_settings(&cx.process.settings).bytes_max;
+    let offsets = cx.metadata().ok().map(|metadata| metadata.tables().offset_bytes("").0);
+    let all = pools.chain(offsets.map(|used| ("offsets", used, offsets_max)));
+    let pool = |(name, used_bytes, limit_bytes): (&str, _, _)| MemoryPool {
+        name: name.to_owned(),
+        used_bytes,
+        limit_bytes,
+    };
+    all.map(pool).collect()
 }

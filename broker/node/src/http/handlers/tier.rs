@@ -1,13 +1,14 @@
 //! The object store.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_admin::tier_cost::{self, Bound};
 use strandline_admin_api::types::{
-    AdoptStore, CancelOperation, CancelTierMove, Footprint, GetFootprint, GetPrices, ListCosts,
-    ListObjects, ListOperations, MoveTier, ObjectUse, Operation, OperationKind, Outcome, Prices,
-    Progress, StoredCost, StoredKind, StoredObject, TopicCost,
+    AdoptStore, CancelOperation, CancelTierMove, Footprint, GetFootprint, GetPrices, JobCost,
+    ListCosts, ListJobCosts, ListObjects, ListOperations, MoveTier, ObjectUse, Operation,
+    OperationKind, Outcome, Prices, Progress, StoredCost, StoredKind, StoredObject, TopicCost,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_backup::{TierMove, TierMoveError};
@@ -101,6 +102,25 @@ pub(super) async fn costs(cx: &Session, request: ListCosts) -> Result<Page<Topic
         tier_cost::priced(usage, &prices, request.retention_ms.map(Duration::from_millis), bound)
     });
     Ok(request.page(costs, |of| of.topic.clone()))
+}
+
+pub(super) async fn job_costs(cx: &Session, request: ListJobCosts) -> Result<Page<JobCost>> {
+    let (inventory, prices) = (cx.inventory()?, prices(cx, GetPrices {}).await?);
+    let costs = if request.broker == Some(cx.process.node_id) {
+        let jobs = inventory.job_requests().into_iter();
+        let rates = jobs.map(|of| (of.job.label(), of.puts_per_second, of.gets_per_second));
+        rates.map(|(job, puts, gets)| tier_cost::job_cost(job, puts, gets, &prices)).collect()
+    } else {
+        let of = |broker| ListJobCosts { broker: Some(broker), ..Default::default() };
+        cx.gather(request.broker, of).await?
+    };
+    let mut sums = BTreeMap::<String, JobCost>::new();
+    for JobCost { job, puts, gets, requests } in costs {
+        let sum = sums.entry(job.clone()).or_insert_with(|| JobCost { job, ..JobCost::default() });
+        (sum.puts, sum.gets, sum.requests) =
+            (sum.puts + puts, sum.gets + gets, sum.requests + requests);
+    }
+    Ok(request.page(sums.into_values(), |of| of.job.clone()))
 }
 
 pub(super) async fn footprint(cx: &Session, _: GetFootprint) -> Result<Footprint> {

@@ -60,6 +60,9 @@ pub(crate) enum TierCommand {
         /// Also estimate the cost with this retention time, such as 90days
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         retention: Option<Duration>,
+        /// Show the requests that the brokers have counted, by job
+        #[arg(long, conflicts_with = "retention")]
+        by_job: bool,
         /// Admin port of any broker [default: 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,

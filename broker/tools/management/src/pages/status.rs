@@ -92,6 +92,12 @@ fn figures(status: &BrokerStatus) -> String {
         bytes(status.memory_used_bytes),
         bytes(status.memory_limit_bytes),
     ));
+    // Smaller amounts would only lengthen the page.
+    let pools = status.memory_pools.iter().filter(|pool| pool.used_bytes > pool.limit_bytes / 100);
+    lines.extend(pools.map(|pool| {
+        let (used, limit) = (bytes(Some(pool.used_bytes)), bytes(Some(pool.limit_bytes)));
+        format!("            {}: {used} of {limit}", pool.name)
+    }));
     let slowest = status.slowest.iter();
     let slowest: Vec<String> =
         slowest.map(|it| format!("{} {:.1} ms ({})", it.api, it.mean_ms, it.requests)).collect();
@@ -131,6 +137,7 @@ fn json(status: &BrokerStatus) -> Value {
         "process_resident_bytes": number(status.resident_bytes),
         "memory_used_bytes": number(status.memory_used_bytes),
         "memory_limit_bytes": number(status.memory_limit_bytes),
+        "memory_pools": status.memory_pools,
     })
 }
 
