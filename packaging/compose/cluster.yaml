@@ -35,6 +35,7 @@ x-broker: &broker
 services:
   broker-1:
     <<: *broker
+    build: {context: ../.., target: strandline}
     environment:
       <<: *settings
       STRANDLINE_CLUSTER_SLOT: broker-1
@@ -48,6 +49,7 @@ services:
 
   broker-2:
     <<: *broker
+    pull_policy: never # broker-1 builds or pulls it
     environment:
       <<: *settings
       STRANDLINE_CLUSTER_SLOT: broker-2
@@ -61,6 +63,7 @@ services:
 
   broker-3:
     <<: *broker
+    pull_policy: never # broker-1 builds or pulls it
     environment:
       <<: *settings
       STRANDLINE_CLUSTER_SLOT: broker-3
@@ -73,7 +76,7 @@ services:
       - broker-3:/var/lib/strandline
 
   minio:
-    image: quay.io/minio/minio:RELEASE.2025-01-20T14-49-07Z
+    build: {context: ../.., target: minio}
     command: [server, /data]
     environment:
       MINIO_ROOT_USER: strandline

@@ -5,6 +5,7 @@ name: strandline
 services:
   broker:
     image: ${STRANDLINE_IMAGE:-strandline:0.1.0}
+    build: {context: ../.., target: strandline}
     environment:
       STRANDLINE_LISTENERS: HOST://:9092,CONTAINERS://:29092
       STRANDLINE_ADVERTISED_LISTENERS: HOST://localhost:9092,CONTAINERS://broker:29092

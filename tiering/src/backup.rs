@@ -370,6 +370,14 @@ pub async fn cluster_of(store: &dyn ObjectStore) -> Result<Uuid, TierError> {
     Ok(read_owner(store).await?.cluster_id)
 }
 
+/// The cluster of a store, and the id of the data directory that has last claimed it.
+///
+/// # Errors
+/// As [`cluster_of`].
+pub async fn writer_of(store: &dyn ObjectStore) -> Result<(Uuid, Uuid), TierError> {
+    read_owner(store).await.map(|owner| (owner.cluster_id, owner.writer))
+}
+
 /// When a broker has last refreshed its claim on a store, by the store's clock; `None` if none has
 /// since the last restore.
 ///

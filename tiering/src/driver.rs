@@ -590,22 +590,13 @@ impl TierDriver {
         if stays || !possible {
             return Ok(());
         }
-        let Some(first) = partition.segments.first() else {
-            return Ok(());
-        };
-        let now_ms = self.clock.unix_millis();
-        let segments = partition.retained_locally(now_ms);
-        let scan = RetentionScan::local(
-            &partition.retention,
-            segments.iter().map(|segment| segment.size_bytes).sum(),
-            Some(now_ms),
-            self.tier.tiered_end_offset(tp),
-        );
-        let Some(below) = crate::retention::start_after_retention(scan, segments) else {
+        let Some(below) = self.expired_locally(partition) else {
             return Ok(());
         };
         // Records below the log start do not need an object.
-        let from = first.base_offset().max(partition.log_start_offset);
+        let from =
+            partition.segments.first().map_or(partition.local_start_offset, |it| it.base_offset());
+        let from = from.max(partition.log_start_offset);
         let held = match self.tier.stored_until(tp, from, below, CONFIRMED_MAX).await {
             Err(error @ TierError::ObjectMissing { .. }) => {
                 self.unverified.insert(tp);
@@ -614,13 +605,31 @@ impl TierDriver {
             held => held?,
         };
         let mut ends = partition.segments.iter().map(|segment| segment.end_offset());
-        if let Some(end) = ends.rfind(|end| *end <= held) {
+        // A follower's segments need not end where the leader's do.
+        let exact = Some(held.min(below)).filter(|_| partition.is_offloaded);
+        if let Some(end) = exact.or_else(|| ends.rfind(|end| *end <= held)) {
             self.host.delete_local_below(tp, end).await?;
             if held < below {
                 self.waker.wake(tp);
             }
         }
         Ok(())
+    }
+
+    /// The offset below which local data may go once the store has confirmed it.
+    fn expired_locally(&self, partition: &LedPartition) -> Option<i64> {
+        let tiered_end_offset = self.tier.tiered_end_offset(partition.tp);
+        if partition.is_offloaded {
+            let below = tiered_end_offset.min(partition.last_stable_offset);
+            return (below > partition.local_start_offset).then_some(below);
+        }
+        partition.segments.first()?;
+        let now_ms = self.clock.unix_millis();
+        let segments = partition.retained_locally(now_ms);
+        let bytes = segments.iter().map(|segment| segment.size_bytes).sum();
+        let scan =
+            RetentionScan::local(&partition.retention, bytes, Some(now_ms), tiered_end_offset);
+        crate::retention::start_after_retention(scan, segments)
     }
 
     /// Runs [`Self::retain_total`], unless it has to be skipped or postponed.

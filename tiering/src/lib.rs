@@ -69,6 +69,7 @@ mod waker;
 
 pub use backup::{
     BackupKind, BackupObject, BackupStore, Catalog, Erasures, TailObject, cluster_of, last_seen_ms,
+    writer_of,
 };
 pub use budget::{Budget, Reservation};
 pub use collector::{Collector, Garbage, Roots, Span};

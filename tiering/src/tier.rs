@@ -45,6 +45,7 @@ use crate::outage::{Outage, Problem};
 use crate::read::{RemoteReader, Wanted};
 use crate::segment_source::{EpochStart, SegmentSource};
 use crate::stats::TierStats;
+use crate::store::InjectedFault;
 use crate::store::deadline::DeadlineStore;
 use crate::store::instrument::{InstrumentedStore, StoreStats};
 use crate::store::owner::Ownership;
@@ -232,6 +233,11 @@ impl Tier {
     /// The store requests for the objects of each topic since the last call.
     pub fn take_topic_requests(&self) -> HashMap<Uuid, u64> {
         self.store_stats.take_topic_requests()
+    }
+
+    /// Applies `fault` to all requests for `duration`, in place of an earlier one.
+    pub fn inject_fault(&self, fault: InjectedFault, duration: Duration) {
+        self.store_stats.inject(fault, duration);
     }
 
     /// Access to the tail objects and restore points.

@@ -42,6 +42,8 @@ pub struct LedPartition {
     pub keeps_local_copy: bool,
     /// Bytes that are copied back to the local log at once.
     pub backfill_bytes_max: u64,
+    /// Everything that is tiered leaves the local disk now, whatever the retention is.
+    pub is_offloaded: bool,
     /// The other replicas; `None` while one of them is unavailable, or this broker is not the
     /// leader.
     pub replicas: Option<OtherReplicas>,

@@ -98,28 +98,33 @@ impl Soak<'_> {
         command.env("BOOTSTRAP_SERVERS", self.cluster.bootstrap()).output()
     }
 
-    fn wires(&self) -> Result<Vec<Wire>> {
-        self.cluster.bootstrap().split(',').map(Wire::connect).collect()
+    /// Sends a request to every broker. Like a client, it carries on after a timeout.
+    fn ask_all<T>(&self, request: impl Fn(&mut Wire) -> Result<T>) -> Vec<T> {
+        let ask = |address: &str| {
+            let answer = Wire::connect(address).and_then(|mut wire| request(&mut wire));
+            answer.inspect_err(|error| eprintln!("  no answer from {address}: {error}")).ok()
+        };
+        self.cluster.bootstrap().split(',').filter_map(ask).collect()
     }
 
     /// Sends the batch to every broker until the leaders of all partitions have it. The producer id
     /// keeps them from storing it twice.
-    fn write(wires: &mut [Wire], topic: &str, producer: i64, time_ms: i64) -> Result<()> {
+    fn write(&self, topic: &str, producer: i64, time_ms: i64) -> Result<()> {
         let batch = first_batch(producer, time_ms)?;
         wait_until("every partition has the batch", TIMEOUT, || {
-            let each = wires.iter_mut().map(|wire| produce_to_all(wire, topic, PARTITIONS, &batch));
-            Ok(each.sum::<Result<i32>>()? >= PARTITIONS)
+            let stored = self.ask_all(|wire| produce_to_all(wire, topic, PARTITIONS, &batch));
+            Ok(stored.iter().sum::<i32>() >= PARTITIONS)
         })
     }
 
     fn write_history(&self) -> Result<()> {
-        let (first, mut wires) = (&self.topics[0], self.wires()?);
+        let first = &self.topics[0];
         self.store.set_latency(false);
         let configs = "--set segment.ms=1 --set tier.seal.max.age=1s";
         self.command(&format!("topic create {first} -p {PARTITIONS} {configs}"))?;
         for object in 0..OBJECTS {
             let age_ms = THREE_YEARS_MS - object * THREE_YEARS_MS / OBJECTS;
-            Self::write(&mut wires, first, object, now_ms() - age_ms)?;
+            self.write(first, object, now_ms() - age_ms)?;
             // The next batch must not arrive in the same millisecond.
             std::thread::sleep(Duration::from_millis(2));
         }
@@ -139,22 +144,22 @@ impl Soak<'_> {
     }
 
     fn step(&mut self, step: usize) -> Result<Sample> {
-        let (began, mut wires) = (Instant::now(), self.wires()?);
+        let began = Instant::now();
         let producer = OBJECTS + i64::try_from(step)?;
         for topic in &self.topics {
-            Self::write(&mut wires, topic, producer, now_ms())?;
+            self.write(topic, producer, now_ms())?;
             for group in (0..GROUPS_PER_TOPIC).map(|number| format!("{topic}-{number}")) {
                 let commit =
                     |wire: &mut Wire| commit_all(wire, &group, (topic, PARTITIONS), producer);
                 wait_until("the offsets are accepted", TIMEOUT, || {
-                    Ok(wires.iter_mut().map(commit).collect::<Result<Vec<_>>>()?.contains(&true))
+                    Ok(self.ask_all(commit).contains(&true))
                 })?;
             }
         }
         self.command(&format!(
             "topic create brief-{step} -p {PARTITIONS} --set tier.seal.max.age=10s"
         ))?;
-        Self::write(&mut wires, &format!("brief-{step}"), producer, now_ms())?;
+        self.write(&format!("brief-{step}"), producer, now_ms())?;
         if let Some(former) = step.checked_sub(1) {
             self.command(&format!("topic delete brief-{former}"))?;
         }

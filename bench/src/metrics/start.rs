@@ -1,9 +1,11 @@
 //! From the start of the process on an empty directory to the first acknowledged record.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use strandline_harness::command::Cmd;
+use strandline_harness::process::Process;
 
 use super::TOPIC;
 use crate::compare::Run;
@@ -15,13 +17,34 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let (ours, theirs) = run.alternate(measure)?;
-    Ok(vec![Row::new(
-        "process start to first acknowledged record",
-        "ms",
-        &ours,
-        &theirs,
-        Target::AtMost(100.0),
-    )])
+    let starts = (0..3 * run.rounds()).map(|_| ephemeral(run)).collect::<Result<Vec<_>>>()?;
+    let (times, sizes): (Vec<f64>, Vec<f64>) = starts.into_iter().unzip();
+    Ok(vec![
+        Row::new(
+            "process start to first acknowledged record",
+            "ms",
+            &ours,
+            &theirs,
+            Target::AtMost(100.0),
+        ),
+        Row::new("`dev --ephemeral` until it is ready", "ms", &times, &[], Target::AtMost(100.0)),
+        Row::new("its files a second later", "MB", &sizes, &[], Target::AtMost(16.0)),
+    ])
+}
+
+/// The milliseconds until the ready line, and the megabytes of its files.
+fn ephemeral(run: &Run) -> Result<(f64, f64)> {
+    let dir = tempfile::Builder::new().prefix("bench-").tempdir_in(&run.dir)?;
+    let command = run.strandline.command().args(["dev", "--ephemeral", "--free-ports"]);
+    let began = Instant::now();
+    let mut dev = Process::start("dev", command.env("TMPDIR", dir.path()))?;
+    dev.wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))?;
+    let took = began.elapsed().as_secs_f64() * 1e3;
+    // Files that are prepared in the background count too.
+    std::thread::sleep(Duration::from_secs(1));
+    let used = Cmd::new("du").args(["--summarize", "--block-size=1"]).arg(dir.path()).output()?;
+    dev.stop(TIMEOUT)?;
+    Ok((took, used.split_whitespace().next().unwrap_or_default().parse::<f64>()? / 1e6))
 }
 
 fn measure(system: &dyn System, dir: &Path) -> Result<f64> {

@@ -16,7 +16,8 @@ use crate::process::Process;
 use crate::workspace;
 
 /// Variables of the tests: to the broker, all that begin so are settings.
-const OWN_VARIABLES: [&str; 13] = [
+const OWN_VARIABLES: [&str; 14] = [
+    "STRANDLINE_ADMIN",
     "STRANDLINE_BROKER",
     "STRANDLINE_SEED",
     "STRANDLINE_SEEDS",

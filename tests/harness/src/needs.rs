@@ -90,6 +90,8 @@ impl Need {
                 let linters = [
                     tools::python().map(drop),
                     tools::shellcheck().map(drop),
+                    tools::actionlint().map(drop),
+                    tools::check_for_macos().map(drop),
                     tools::javascript_checker("tsc").map(drop),
                 ];
                 let is_fatal = |error: &anyhow::Error| Unavailable::reason(error).is_none();

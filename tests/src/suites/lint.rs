@@ -1,5 +1,7 @@
 //! `lint`: formatting, clippy without a warning, JavaScript without a complaint, and generated code equal to what its schemas give.
 
+use std::time::Duration;
+
 use anyhow::Result;
 use strandline_harness::command::Cmd;
 use strandline_harness::tools::{self, javascript_checker};
@@ -9,13 +11,14 @@ use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "lint",
-    about: "cargo fmt --check, clippy -D warnings, codegen --check, ruff, shellcheck, eslint, tsc",
+    about: "cargo fmt --check, clippy -D warnings, a check for macOS, codegen --check, other linters",
     when: When::Always,
     class: Class::Cpu,
-    budget_seconds: 100,
+    budget_seconds: 300,
     needs: &[Need::Linters],
     inputs: &[
         ".ci",
+        ".github",
         "bench",
         "clippy.toml",
         "packaging",
@@ -27,13 +30,17 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
+/// The first check compiles all dependencies.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1_800);
+
 /// The one script of the product.
 const SCRIPT: &str = "broker/capabilities/console/assets/console.js";
 
-const SHELL_SCRIPTS: [&str; 6] = [
+const SHELL_SCRIPTS: [&str; 7] = [
     ".ci/run",
     "tests/environment",
     "tests/run",
+    "packaging/archive",
     "packaging/build",
     "packaging/testcontainers/launch",
     "packaging/testcontainers/skip",
@@ -46,6 +53,14 @@ fn run(run: &mut Run) -> Result<()> {
         .args(["--", "-D", "warnings"])
         .output();
     run.check("cargo clippy", clippy.map(drop));
+    let for_macos = tools::check_for_macos().and_then(|check| {
+        check.args(["-p", "strandline"]).dir(root()).timeout(CHECK_TIMEOUT).output()
+    });
+    run.check("cargo check for macOS", for_macos.map(drop));
+    let workflows = tools::actionlint().and_then(|actionlint| {
+        Cmd::new(actionlint).arg("-shellcheck").arg(tools::shellcheck()?).dir(root()).output()
+    });
+    run.check("actionlint", workflows.map(drop));
     let codegen = program("strandline-codegen").and_then(|codegen| {
         let check = Cmd::new(codegen).args(["generate", "--check"]);
         check.dir(root()).output()

@@ -30,6 +30,7 @@ mod kafka_tools;
 mod large_batches;
 mod link;
 mod lint;
+mod local;
 mod logins;
 mod minio;
 mod minio_loss;
@@ -118,6 +119,7 @@ pub(crate) const SUITES: &[Suite] = &[
     hostile::SUITE,
     quickstart::SUITE,
     tutorial::SUITE,
+    local::SUITE,
     fuzz::SUITE,
     bench::SUITE,
 ];

@@ -75,7 +75,7 @@ fn run(run: &mut Run) -> Result<()> {
 }
 
 /// The contents of the code blocks that are tagged with `language`, in order.
-fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
+pub(super) fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
     let fenced = page.split("```").skip(1).step_by(2);
     fenced.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
 }
@@ -151,7 +151,7 @@ impl Terminal {
 }
 
 /// Writes a program to the file that the comment in its first line names.
-fn save(dir: &Path, source: &str) -> Result<PathBuf> {
+pub(super) fn save(dir: &Path, source: &str) -> Result<PathBuf> {
     let comment = source.lines().next().and_then(|line| line.split_once(' '));
     let (_, name) = comment.context("the first line of the program does not name its file")?;
     let path = dir.join(name);
@@ -160,7 +160,7 @@ fn save(dir: &Path, source: &str) -> Result<PathBuf> {
 }
 
 /// `node` with the environment in which the Node.js test client finds the pinned libraries.
-fn node() -> Result<Cmd> {
+pub(super) fn node() -> Result<Cmd> {
     let client = tools::node_client()?.into_std();
     let modules = client.get_envs().find_map(|(name, value)| value.filter(|_| name == "NODE_PATH"));
     let modules = modules.context("the Node.js client has no NODE_PATH")?;

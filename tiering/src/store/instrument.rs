@@ -8,6 +8,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -23,6 +24,7 @@ use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 
 use super::classify::class_of;
+use super::fault::{Faults, InjectedFault};
 use super::job_counts::{JobCounts, JobRequests};
 use super::scheduler::{Scheduler, StoreJob};
 use crate::error::StoreFaultClass;
@@ -98,6 +100,7 @@ pub struct StoreStats {
     topics: Mutex<HashMap<Uuid, u64>>,
     jobs: Mutex<JobCounts>,
     scheduler: Scheduler,
+    faults: Faults,
     clock: Arc<dyn Clock>,
 }
 
@@ -154,6 +157,10 @@ impl StoreStats {
         std::mem::take(&mut self.topics.lock())
     }
 
+    pub(crate) fn inject(&self, fault: InjectedFault, duration: Duration) {
+        self.faults.set(fault, duration);
+    }
+
     /// Sends a request in its turn.
     async fn send<T>(
         &self,
@@ -163,7 +170,10 @@ impl StoreStats {
     ) -> Result<T> {
         let _turn = self.scheduler.turn(StoreJob::current()).await;
         let started = self.clock.monotonic();
-        let result = request.await;
+        let result = match self.faults.apply().await {
+            Ok(()) => request.await,
+            Err(injected) => Err(injected),
+        };
         let micros = self.clock.monotonic().saturating_sub(started).as_micros();
         self.request(operation, topic_id, micros);
         result.inspect_err(|error| self.failed(operation, error))
@@ -207,9 +217,12 @@ pub struct InstrumentedStore {
 impl InstrumentedStore {
     /// Puts counters around a store.
     pub fn new(inner: Arc<dyn ObjectStore>, clock: Arc<dyn Clock>) -> Self {
-        let (operations, topics, scheduler) = Default::default();
+        let (operations, topics, scheduler, faults) = Default::default();
         let jobs = Mutex::new(JobCounts::new(clock.monotonic()));
-        Self { inner, stats: Arc::new(StoreStats { operations, topics, jobs, scheduler, clock }) }
+        Self {
+            inner,
+            stats: Arc::new(StoreStats { operations, topics, jobs, scheduler, faults, clock }),
+        }
     }
 
     /// The counters.

@@ -60,6 +60,7 @@ impl TierHost for Host {
             segments: Vec::new(),
             keeps_local_copy: false,
             backfill_bytes_max: 0,
+            is_offloaded: false,
             replicas: Some(OtherReplicas::NONE),
         })
     }

@@ -129,6 +129,7 @@ impl TierHost for Host {
             mode: TierMode::Copy,
             keeps_local_copy: false,
             backfill_bytes_max: 0,
+            is_offloaded: false,
             replicas: Some(OtherReplicas::NONE),
             retention: log.retention,
             segments: local

@@ -182,6 +182,11 @@ routes! {
         VerifyTier: Post "/v1/tier/verify" => 202 Operation,
             needs [Describe Cluster, Describe Topic(topic)], audit [topic],
             errors [NotFound, Conflict, NoStore];
+        OffloadTopic: Post "/v1/topics/{name}/offload" => 200 Offloaded,
+            needs [Alter Cluster, Describe Topic(name)], audit [name],
+            errors [NotFound, Conflict, NoStore], seconds 600;
+        InjectStoreFault: Post "/v1/dev/store-fault" => 204 (),
+            needs [Alter Cluster], audit [duration_ms, delay_ms], errors [NotFound, NoStore];
         AdoptStore: Post "/v1/tier/adopt" => 204 (),
             needs [Alter Cluster], audit [], errors [Conflict, NoStore];
         MoveTier: Post "/v1/tier/move" => 202 Operation,

@@ -64,7 +64,7 @@ pub use destinations::allows_destination;
 pub use java_regex::whole_match_regex;
 pub use kafka_only::reason_without_meaning;
 pub use listeners::{ListenerAddress, split_host_port};
-pub use loader::{ConfigError, Loader, Place};
+pub use loader::{ADMIN_VARIABLE, ConfigError, Loader, Place};
 pub use machine::Machine;
 pub use name_pattern::NamePattern;
 pub use schema_validation::{NameStrategy, PartValidation, SchemaValidation, ValidationDepth};

@@ -28,6 +28,9 @@ use super::value::Value;
 /// `STRANDLINE_NUM_PARTITIONS`.
 pub(super) const ENVIRONMENT_PREFIX: &str = "STRANDLINE_";
 
+/// Names the admin port for commands. It has the prefix, but is no setting.
+pub const ADMIN_VARIABLE: &str = "STRANDLINE_ADMIN";
+
 /// The place of a value. A later variant wins over an earlier one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
@@ -165,6 +168,7 @@ impl Loader {
     ) -> Result<(), ConfigError> {
         let mut variables: BTreeMap<String, String> = variables.into_iter().collect();
         let switch = variables.remove(kafka_variables::SWITCH);
+        variables.remove(ADMIN_VARIABLE);
         for (variable, text) in &variables {
             let Some(name) = variable.strip_prefix(ENVIRONMENT_PREFIX) else {
                 continue;
@@ -320,6 +324,13 @@ impl Loader {
 /// The environment variable of a setting, without the prefix.
 pub(super) fn environment_name(name: &str) -> String {
     name.to_ascii_uppercase().replace(['.', '-'], "_")
+}
+
+impl Setting {
+    /// Its environment variables.
+    pub fn variables(&self) -> impl Iterator<Item = String> {
+        self.names().map(|name| format!("{ENVIRONMENT_PREFIX}{}", environment_name(name)))
+    }
 }
 
 /// A setting, and the name under which its value is kept.

@@ -1,7 +1,5 @@
 //! The machine that derived defaults depend on.
 
-use std::fs;
-
 use super::control_group::ControlGroup;
 
 const MIB: u64 = 1 << 20;
@@ -20,10 +18,7 @@ pub struct Machine {
 impl Machine {
     /// Detects this machine; 512 MiB and one CPU if unknown.
     pub fn detect() -> Self {
-        let installed = fs::read_to_string("/proc/meminfo")
-            .ok()
-            .and_then(|text| installed_memory(&text))
-            .unwrap_or(512 * MIB);
+        let installed = installed_memory().unwrap_or(512 * MIB);
         let groups = ControlGroup::of_this_process();
         let limit = groups.iter().map(|group| group.limit_bytes).min().unwrap_or(u64::MAX);
         let cpus = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
@@ -43,10 +38,12 @@ impl Default for Machine {
     }
 }
 
-fn installed_memory(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find(|line| line.starts_with("MemTotal:"))?;
-    let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
-    kib.checked_mul(1024)
+/// Linux and macOS both have these values.
+fn installed_memory() -> Option<u64> {
+    #[expect(unsafe_code, reason = "sysconf has no safe interface")]
+    // SAFETY: it only reads a value of the system.
+    let value = |name| u64::try_from(unsafe { libc::sysconf(name) }).ok();
+    value(libc::_SC_PHYS_PAGES)?.checked_mul(value(libc::_SC_PAGESIZE)?)
 }
 
 #[cfg(test)]
@@ -62,9 +59,10 @@ mod tests {
     }
 
     #[test]
-    fn meminfo_is_read_in_kib() {
-        assert_eq!(installed_memory("MemFree: 1 kB\nMemTotal:  2048 kB\n"), Some(2 * MIB));
-        assert_eq!(installed_memory(""), None);
-        assert!(Machine::detect().memory_bytes > 0);
+    #[cfg(target_os = "linux")]
+    fn the_installed_memory_is_what_the_kernel_reports() {
+        let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap();
+        let kib: u64 = meminfo.split_whitespace().nth(1).unwrap().parse().unwrap();
+        assert_eq!(installed_memory(), Some(kib << 10));
     }
 }

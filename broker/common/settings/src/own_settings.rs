@@ -256,7 +256,7 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     JOURNAL_DIRECT_IO: bool = BrokerStatic "journal.direct.io",
-        "Whether the journal bypasses the page cache (O_DIRECT). Otherwise, and where the file system does \
+        "Whether the journal bypasses the page cache (O_DIRECT, on Linux only). Otherwise, and where the file system does \
          not support it, each group of writes goes through the page cache and is flushed, which is as \
          durable, but slower." {
             default: Fallback::Text("true"),

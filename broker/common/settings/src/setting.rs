@@ -226,11 +226,16 @@ impl Setting {
         }
     }
 
-    /// Parses and checks a value in Kafka's spelling: numbers without units.
+    /// Parses and checks a value in Kafka's spelling: numbers without units. Our own topic configs
+    /// take units from every client.
     ///
     /// # Errors
     /// An error in Kafka's words with setting and value.
     pub fn parse_kafka(&self, text: &str) -> Result<Value, InvalidValue> {
+        let is_own = ["tier.", "table."].iter().any(|prefix| self.name.starts_with(prefix));
+        if is_own && self.scope == Scope::Topic {
+            return self.parse_humane(text);
+        }
         self.check_unit(text)?;
         Value::parse_kafka(self.kind, text)
             .and_then(|value| self.validator.check(&value).map(|()| value))

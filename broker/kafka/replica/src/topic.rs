@@ -21,6 +21,8 @@ pub struct TopicHandle {
     pub metrics: TopicMetrics,
     config: ArcSwap<TopicConfig>,
     evicts_until_ms: AtomicI64,
+    /// Each running `tier offload` holds a clone.
+    pub(crate) offloads: Arc<()>,
 }
 
 impl TopicHandle {
@@ -32,6 +34,7 @@ impl TopicHandle {
             metrics,
             config: ArcSwap::from_pointee(config),
             evicts_until_ms: AtomicI64::new(i64::MIN),
+            offloads: Arc::default(),
         })
     }
 

@@ -145,7 +145,7 @@ impl Session {
         self.serving()?.replicas.inventory.as_ref().ok_or_else(|| self.no_store())
     }
 
-    fn no_store(&self) -> Problem {
+    pub(super) fn no_store(&self) -> Problem {
         Code::NoStore.because(match self.process.is_read_only {
             true => "this broker has no object store of its own: it is a read-only replica",
             false => "this broker has no object store",

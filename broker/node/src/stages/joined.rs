@@ -30,6 +30,9 @@ use crate::{StartError, cluster};
 /// Maximum length of the Raft log before a snapshot of small metadata, in bytes.
 const SNAPSHOT_LOG_BYTES_MAX: u64 = 64 << 20;
 
+/// The first journal file is filled before the broker is ready, so it is small.
+const FIRST_FILE_BYTES_MAX: u64 = 16 << 20;
+
 #[derive(Debug)]
 pub(crate) struct Joined {
     pub(crate) metadata: Metadata,
@@ -187,13 +190,15 @@ async fn open(
         ..MetadataOptions::new(dir.join("metadata"), process.node_id, incarnation)
     };
     let groups = process.metrics.journal_groups.clone();
+    let prealloc_bytes = bytes(settings.get(&JOURNAL_PREALLOC));
     let journal_options = JournalOptions {
         durable_sequence: Arc::clone(&metadata_options.journal_sequence),
         writing: Arc::clone(&process.writing),
         group_written: GroupHook::new(move |bytes, took| groups.written(bytes, took)),
-        direct_io: settings.get(&JOURNAL_DIRECT_IO),
+        direct_io: settings.get(&JOURNAL_DIRECT_IO) && cfg!(target_os = "linux"),
         file_size_bytes: settings.get(&JOURNAL_FILE_SIZE).map_or(0, bytes),
-        prealloc_bytes: bytes(settings.get(&JOURNAL_PREALLOC)),
+        prealloc_bytes,
+        first_file_size_bytes: (prealloc_bytes / 4).min(FIRST_FILE_BYTES_MAX),
         tail_cache_bytes: process.pool_bytes(PoolName::TailCache),
         pending_bytes_max: process.pool_bytes(PoolName::Requests)
             + process.pool_bytes(PoolName::SmallRequests),

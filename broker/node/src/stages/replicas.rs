@@ -28,7 +28,7 @@ pub(crate) struct Replicas {
     pub(crate) loads: BrokerLoads,
     /// `None` for a standalone broker.
     pub(crate) replication: Option<Arc<Replication>>,
-    pub(super) host: BrokerTier,
+    pub(crate) host: BrokerTier,
     /// These two are `None` without an object store.
     pub(crate) tier: Option<Arc<Tier>>,
     pub(crate) inventory: Option<TierInventory>,

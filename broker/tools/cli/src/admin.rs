@@ -9,8 +9,9 @@ use serde::Serialize;
 use strandline_admin_api::Problem;
 use strandline_admin_api::{Client, Http};
 use strandline_client::{Login, Security};
+use strandline_settings::ADMIN_VARIABLE;
 
-use super::arguments::{ADMIN, AdminTarget, CommandConfig, DataFormat};
+use super::arguments::{ADMIN, AdminTarget, Bootstrap, CommandConfig, DataFormat};
 use super::output::text;
 
 /// A client of an admin port.
@@ -30,8 +31,10 @@ impl Deref for AdminPort {
 }
 
 impl AdminPort {
-    /// The port at `address`, or else that of the profile, or else the default.
+    /// The port at `address`, or else that of the environment, the profile, or the default.
     pub(super) fn new(address: Option<String>, config: &CommandConfig) -> Result<Self> {
+        let of_environment = std::env::var(ADMIN_VARIABLE).ok().filter(|it| !it.trim().is_empty());
+        let address = address.or_else(|| of_environment.filter(|_| config.profile.is_none()));
         let profile = config.selected_profile(address.as_deref())?;
         let security = config.security(&profile)?;
         let address = address.or(profile.admin);
@@ -44,8 +47,13 @@ impl AdminPort {
         Self::at(address.unwrap_or_else(|| ADMIN.to_owned()), security)
     }
 
-    pub(super) fn of(target: &AdminTarget) -> Result<Self> {
-        Self::new(target.admin.clone(), &target.config)
+    /// The same, but refuses a port of another cluster than the one in `BOOTSTRAP_SERVERS`.
+    pub(super) async fn find(address: Option<String>, config: &CommandConfig) -> Result<Self> {
+        Bootstrap { bootstrap: None, config: config.clone() }.admin(address).await
+    }
+
+    pub(super) async fn of(target: &AdminTarget) -> Result<Self> {
+        Self::find(target.admin.clone(), &target.config).await
     }
 
     pub(super) fn at(address: String, security: Security) -> Result<Self> {

@@ -21,7 +21,7 @@ pub(super) enum Mode {
 }
 
 pub(super) async fn run(arguments: Apply) -> Result<()> {
-    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let admin = AdminPort::find(arguments.admin, &arguments.config).await?;
     let target =
         Target { admin: &admin, login: admin.login(), exempt: None, prune: arguments.prune };
     let mode = match (arguments.dry_run, arguments.yes) {
@@ -66,7 +66,7 @@ pub(super) async fn apply(
 }
 
 pub(super) async fn export(arguments: Export) -> Result<()> {
-    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let admin = AdminPort::find(arguments.admin, &arguments.config).await?;
     let target = Target { admin: &admin, login: admin.login(), exempt: None, prune: false };
     let exported = strandline_apply::export(target).await?;
     match arguments.output.output {

@@ -14,6 +14,7 @@ mod apply;
 mod bench;
 mod cluster;
 mod consume;
+mod dev;
 mod erasure;
 mod filter;
 mod kubernetes;
@@ -36,6 +37,7 @@ pub(super) use self::cluster::{
     BrokerConfig, CanStop, Cluster, ClusterCommand, Configured, DepartureTarget,
 };
 pub(super) use self::consume::{Consume, Short};
+pub(super) use self::dev::{Dev, DevCommand, Fault};
 pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
 pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
@@ -219,52 +221,6 @@ pub(super) struct Output {
     /// Output format of results; messages go to standard error
     #[arg(long, short, value_enum, default_value_t = DataFormat::Text, global = true)]
     pub(super) output: DataFormat,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Dev {
-    /// Address for clients; port 0 picks a free one [default: 127.0.0.1:9092]
-    #[arg(long, value_name = "HOST:PORT")]
-    pub(super) listen: Option<String>,
-    /// Address that clients are told to connect to [default: the address they connected to]
-    #[arg(long, value_name = "HOST[:PORT]")]
-    pub(super) advertise: Option<String>,
-    /// Data directory [default: strandline-data]
-    #[arg(long, value_name = "DIR")]
-    pub(super) data: Option<PathBuf>,
-    /// Before starting, delete Strandline's files in the data directory; asks for confirmation
-    #[arg(long)]
-    pub(super) reset: bool,
-    /// Skip the confirmation of --reset
-    #[arg(long, requires = "reset")]
-    pub(super) yes: bool,
-    /// Keep all data in a temporary directory that is deleted when the broker stops
-    #[arg(long, conflicts_with_all = ["data", "reset"])]
-    pub(super) ephemeral: bool,
-    /// Object store: a directory, or a URL with s3://, gs:// or az:// [default: DATA/tier]
-    #[arg(long, value_name = "DIR-or-URL")]
-    pub(super) tier: Option<String>,
-    /// Override a setting by its Kafka or Strandline name, e.g. num.partitions=4
-    #[arg(long = "set", value_name = "NAME=VALUE")]
-    pub(super) set: Vec<String>,
-    /// Write the ready line to this file as well
-    #[arg(long, value_name = "FILE")]
-    pub(super) ready_file: Option<PathBuf>,
-    /// Start a cluster of this many brokers, each in its own process. Their settings are saved in
-    /// the data directory
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99), conflicts_with_all = ["advertise", "node"])]
-    pub(super) nodes: Option<u32>,
-    /// Start only this broker of a cluster that was created with --nodes, for example after it was
-    /// killed
-    #[arg(long, value_name = "ID", conflicts_with_all = ["listen", "advertise", "tier", "set", "ephemeral", "reset"])]
-    pub(super) node: Option<u32>,
-    /// Stop when standard input is closed
-    #[arg(long, hide = true)]
-    pub(super) with_parent: bool,
-    /// Run a command with BOOTSTRAP_SERVERS set; when it exits, stop the broker and exit with the
-    /// same status
-    #[arg(long, num_args = 1.., trailing_var_arg = true, allow_hyphen_values = true, value_name = "CMD")]
-    pub(super) exec: Vec<String>,
 }
 
 #[derive(Debug, Default, Args)]

@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) async fn run(arguments: CanStop) -> Result<()> {
     let CanStop { node: broker, wait, allow_unreplicated, output, config, admin } = arguments;
-    let (admin, started) = (AdminPort::new(admin, &config)?, Instant::now());
+    let (admin, started) = (AdminPort::find(admin, &config).await?, Instant::now());
     let check = loop {
         let check = admin.call(CheckStop { broker }).await;
         let may_change = match &check {

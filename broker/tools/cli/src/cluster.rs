@@ -29,18 +29,14 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
             result(output.output, &json!({ "broker": node, "directory": out.to_string_lossy() }))?;
             Ok(ExitCode::SUCCESS)
         }
-        ClusterCommand::Status { output, config, admin } => {
-            let admin = AdminPort::new(admin, &config)?;
-            client(async {
-                admin.show(&ClusterStatus::read(&admin).await, "/cluster", output.output).await
-            })
-        }
-        ClusterCommand::Moves { output, config, admin } => {
-            let admin = AdminPort::new(admin, &config)?;
-            client(async {
-                admin.show(&Moves::read(&admin).await, "/cluster/moves", output.output).await
-            })
-        }
+        ClusterCommand::Status { output, config, admin } => client(async {
+            let admin = AdminPort::find(admin, &config).await?;
+            admin.show(&ClusterStatus::read(&admin).await, "/cluster", output.output).await
+        }),
+        ClusterCommand::Moves { output, config, admin } => client(async {
+            let admin = AdminPort::find(admin, &config).await?;
+            admin.show(&Moves::read(&admin).await, "/cluster/moves", output.output).await
+        }),
         ClusterCommand::Config(arguments) => client(cluster_config::run(arguments)),
         ClusterCommand::CanStop(arguments) => client(can_stop::run(arguments)),
         ClusterCommand::Add { node, bootstrap, output } => {
@@ -60,9 +56,9 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         ClusterCommand::Recover { lost, yes, output, configured } => {
             recover::run(&configured, &lost, yes, output.output)
         }
-        ClusterCommand::Upgrade { finalize, output, config, admin } => {
-            client(upgrade(AdminPort::new(admin, &config)?, finalize, output.output))
-        }
+        ClusterCommand::Upgrade { finalize, output, config, admin } => client(async {
+            upgrade(AdminPort::find(admin, &config).await?, finalize, output.output).await
+        }),
     }
 }
 

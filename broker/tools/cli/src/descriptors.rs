@@ -6,14 +6,19 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// Initial size of the kernel's descriptor table, at 8 bytes per entry.
 const PREPARED: u64 = 16 * 1024;
 
+/// The soft limit where the hard one is infinite. macOS refuses a higher one.
+const UNLIMITED: u64 = 10_240;
+
 /// Raises the soft limit of open files, which is often lower than the hard one, and enlarges the
 /// descriptor table. Linux doubles the table on demand; with several threads this takes 10 ms or
 /// more each time and blocks the thread that accepts connections. Must be called before other
 /// threads start.
 pub(super) fn make_room() {
     let limits = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limits.maximum, maximum: limits.maximum };
-    if limits.current != limits.maximum && setrlimit(Resource::Nofile, raised).is_err() {
+    let raised = Rlimit { current: limits.maximum.or(Some(UNLIMITED)), ..limits };
+    if limits.current.is_some_and(|current| Some(current) < raised.current)
+        && setrlimit(Resource::Nofile, raised).is_err()
+    {
         tracing::debug!(?limits, "cannot raise the limit of open files");
     }
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);

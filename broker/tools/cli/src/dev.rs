@@ -1,66 +1,206 @@
 //! `strandline dev`.
 
+mod cluster;
+pub(super) mod fault;
+mod node_files;
+mod reset;
+mod session;
+mod store;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
+use strandline_dev::{Minio, Stop};
 use strandline_resources::random_id;
 use strandline_settings::broker_settings::{ADVERTISED_LISTENERS, DATA_DIR, LISTENERS};
-use strandline_settings::own_settings::TIER_URL;
-use strandline_settings::{Loader, Machine, Profile};
+use strandline_settings::own_settings::{ADMIN_LISTENER, JOURNAL_PREALLOC, TIER_URL};
+use strandline_settings::{Loader, Machine, Place, Profile, Setting, Settings};
+use strandline_tiering::StoreLocation;
+use tokio::runtime::Runtime;
 
+use self::reset::Reset;
+use self::session::{Ready, Session};
+use self::store::{MINIO, TIER};
 use super::arguments::Dev;
-use super::dev_cluster;
 use super::output::note;
-use super::reset::reset;
-use super::serve::{ServeOptions, serve};
+use super::serve::{Ended, ready_line, serve};
 
 /// The listener of a development broker.
 const LISTENER: &str = "PLAINTEXT";
 
-/// The directory of the object store in a data directory.
-const TIER: &str = "tier";
+const FREE_PORT: &str = "127.0.0.1:0";
 
-pub(super) fn run(arguments: Dev) -> Result<ExitCode> {
-    let temporary = Temporary::new(arguments.ephemeral)?;
-    let given = temporary.path().or(arguments.data.as_deref());
-    // Flags, `--set` and the environment can set the data directory, which contains the object
-    // store by default: all settings are loaded once to know it.
-    let data = loader(&arguments, given, Path::new(TIER))?.finish()?.data_dir();
-    let cluster = (arguments.nodes.is_some() && given.is_none()).then(|| cluster_beside(&data));
-    let cluster = cluster.flatten();
-    let given = given.or(cluster.as_deref());
-    let data = cluster.clone().unwrap_or(data);
-    let loader = loader(&arguments, given, &data.join(TIER))?;
-    for warning in loader.warnings() {
-        note(format!("strandline: {warning}"));
-    }
-    let settings = loader.finish()?;
-    if arguments.reset && !reset(&data, arguments.yes)? {
-        return Ok(ExitCode::FAILURE);
-    }
-    if let Some(count) = arguments.nodes {
-        return dev_cluster::run(&arguments, &settings, &data, count);
-    }
-    if let Some(node) = arguments.node {
-        return dev_cluster::run_one(&arguments, &data, node);
-    }
-    if data.join("node-1.toml").exists() {
-        bail!(
-            "{} belongs to a cluster: start all its brokers with --nodes, or one with --node",
-            data.display()
-        );
-    }
-    let suggest = arguments.exec.is_empty();
-    let options = ServeOptions {
-        ready_file: arguments.ready_file,
-        exec: arguments.exec,
-        suggest,
-        with_registry: true,
-        ..ServeOptions::default()
+/// The flag that messages name for the default store.
+const DEFAULT: &str = "--data";
+
+/// One start of `dev`. Its fields are dropped in this order: MinIO stops before its directory goes.
+struct Run<'a> {
+    session: Session<'a>,
+    data: PathBuf,
+    /// The store that the user has named, or MinIO once it runs.
+    url: Option<String>,
+    minio: Option<Minio>,
+    _temporary: Temporary,
+}
+
+pub(super) fn run(arguments: &Dev) -> Result<ExitCode> {
+    let mut run = Run::new(arguments)?;
+    let reset = match arguments.reset.then(|| Reset::confirm(&run.data, arguments.yes)) {
+        Some(Ok(None)) => return Ok(ExitCode::FAILURE),
+        reset => reset.transpose()?.flatten(),
     };
-    serve(settings, &options)
+    run.open_minio()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let mut stop = runtime.block_on(async { Stop::listen(arguments.with_parent) })?;
+    let interrupted = runtime.block_on(async {
+        tokio::select! {
+            prepared = run.prepare(reset) => prepared.map(|()| None),
+            signal = stop.requested() => Ok(Some(signal)),
+        }
+    })?;
+    if let Some(signal) = interrupted {
+        return Ok(Ended::DuringStart(signal).code(!arguments.exec.is_empty()));
+    }
+    let ended = run.serve(&runtime, &mut stop);
+    let cleaned = runtime.block_on(async {
+        tokio::select! {
+            cleaned = run.clean_up() => cleaned,
+            _ = stop.requested() => bail!("it was interrupted"),
+        }
+    });
+    let code = ended?.code(!arguments.exec.is_empty());
+    let url = run.url.unwrap_or_default();
+    cleaned.with_context(|| format!("the objects in {url} were not deleted")).map(|()| code)
+}
+
+impl<'a> Run<'a> {
+    /// Checks the arguments, and changes nothing but a temporary directory.
+    fn new(arguments: &'a Dev) -> Result<Self> {
+        if arguments.minio {
+            Minio::program()?;
+        }
+        let temporary = Temporary::new(arguments.ephemeral)?;
+        let given = temporary.path().or(arguments.data.as_deref());
+        // Flags, `--set` and the environment can all name the data directory and the store.
+        let mut loader = loader(arguments, given)?;
+        if arguments.node.is_none() {
+            loader.warnings().iter().for_each(|warning| note(format!("strandline: {warning}")));
+        }
+        loader.fallback(DEFAULT, TIER_URL.setting(), TIER)?;
+        let settings = loader.finish()?;
+        let named = settings.get(&TIER_URL).filter(|_| is_given(&settings, TIER_URL.setting()));
+        ensure!(!arguments.minio || named.is_none(), "--minio cannot be used with tier.url");
+        let data = settings.data_dir();
+        let is_usual_cluster = arguments.nodes.is_some() && given.is_none();
+        let data = cluster_beside(&data).filter(|_| is_usual_cluster).unwrap_or(data);
+        if arguments.nodes.is_some() {
+            node_files::check(&settings)?;
+        }
+        let url = match named {
+            Some(url) if arguments.ephemeral => Some(store::below(&url)?.to_string()),
+            url => url,
+        };
+        let session = Session { arguments, variables: Vec::new() };
+        Ok(Self { session, data, url, minio: None, _temporary: temporary })
+    }
+
+    fn open_minio(&mut self) -> Result<()> {
+        let (arguments, dir) = (self.session.arguments, self.data.join(MINIO));
+        if !(arguments.minio || self.url.is_none() && Minio::is_in(&dir)) {
+            return Ok(());
+        }
+        // A single broker of a cluster uses the server that its siblings use.
+        if arguments.node.is_none() {
+            if !arguments.reset {
+                store::check_switch_to_minio(&self.data)?;
+            }
+            self.minio = Some(Minio::open(&dir)?);
+        }
+        self.session.variables = store::log_in_to_minio(&self.data)?;
+        Ok(())
+    }
+
+    /// Starts MinIO and carries out a reset.
+    async fn prepare(&mut self, reset: Option<Reset>) -> Result<()> {
+        if let Some(minio) = &mut self.minio {
+            minio.start().await?;
+            note(minio.instructions());
+            let (name, value) = minio.client_variable();
+            self.session.variables.push((name, Some(value.into())));
+            self.url = Some(minio.url());
+        }
+        if let Some(reset) = reset {
+            self.delete_objects().await.context("the data directory was not reset")?;
+            reset.delete()?;
+        }
+        match self.session.arguments.node {
+            Some(_) => Ok(()),
+            None => store::note_founding(&self.data),
+        }
+    }
+
+    async fn delete_objects(&self) -> Result<()> {
+        let default = self.data.join(TIER);
+        let Some(url) = self.url.as_ref().filter(|url| default != Path::new(url)) else {
+            return Ok(());
+        };
+        match store::own_objects(url, &self.data).await? {
+            Some(objects) => objects.delete().await,
+            None => Ok(()),
+        }
+    }
+
+    /// MinIO's objects go with the temporary directory.
+    async fn clean_up(&self) -> Result<()> {
+        if self.session.arguments.ephemeral && self.minio.is_none() {
+            self.delete_objects().await?;
+            if let Some(Ok(StoreLocation::Directory(dir))) = self.url.as_deref().map(str::parse) {
+                // It was made for this run, and may not exist if the start has failed.
+                let _ = fs::remove_dir_all(dir);
+            }
+        }
+        Ok(())
+    }
+
+    fn settings(&self) -> Result<Settings> {
+        let mut loader = loader(self.session.arguments, Some(&self.data))?;
+        if let Some(url) = &self.url {
+            loader.flag("--tier", TIER_URL.setting(), url)?;
+        }
+        loader.fallback(
+            DEFAULT,
+            TIER_URL.setting(),
+            &self.data.join(TIER).display().to_string(),
+        )?;
+        Ok(loader.finish()?)
+    }
+
+    fn serve(&self, runtime: &Runtime, stop: &mut Stop) -> Result<Ended> {
+        let (Self { session, data, .. }, arguments) = (self, self.session.arguments);
+        if let Some(count) = arguments.nodes {
+            let settings = self.settings()?;
+            return runtime.block_on(cluster::run(session, &settings, data, count, stop));
+        }
+        let (settings, pid) = match arguments.node {
+            Some(node) => (node_files::load(data, node)?, format!(" pid={}", std::process::id())),
+            None if data.join("node-1.toml").exists() => bail!(
+                "{} belongs to a cluster: start all its brokers with --nodes, or one with --node",
+                data.display()
+            ),
+            None => (self.settings()?, String::new()),
+        };
+        serve(settings, Some(stop), async |node, stop| {
+            let ready = format!("{}{pid} registry={}", ready_line(node), node.registry());
+            session.attend(&Ready(&ready), node.broker().settings, stop).await
+        })
+    }
+}
+
+/// Whether the user has chosen the value of a setting.
+fn is_given(settings: &Settings, setting: &Setting) -> bool {
+    !matches!(settings.place(setting), None | Some(Place::Flag(DEFAULT)))
 }
 
 /// A separate directory for a cluster, if the default one belongs to a standalone broker.
@@ -69,9 +209,8 @@ fn cluster_beside(data: &Path) -> Option<PathBuf> {
     (is_usual && data.join("journal").exists()).then(|| data.with_file_name("strandline-cluster"))
 }
 
-/// Settings of a development broker. `data` is the directory from a flag, `tier` the default of the
-/// object store.
-fn loader(arguments: &Dev, data: Option<&Path>, tier: &Path) -> Result<Loader> {
+/// Settings of a development broker. `data` is the directory from a flag.
+fn loader(arguments: &Dev, data: Option<&Path>) -> Result<Loader> {
     let mut loader = Loader::new(Profile::Dev, Machine::detect());
     loader.environment(std::env::vars())?;
     for assignment in &arguments.set {
@@ -91,9 +230,20 @@ fn loader(arguments: &Dev, data: Option<&Path>, tier: &Path) -> Result<Loader> {
         let address = format!("{LISTENER}://{address}");
         loader.flag("--advertise", ADVERTISED_LISTENERS.setting(), &address)?;
     }
-    match &arguments.tier {
-        Some(tier) => loader.flag("--tier", TIER_URL.setting(), tier)?,
-        None => loader.fallback("--data", TIER_URL.setting(), &tier.display().to_string())?,
+    if let Some(tier) = &arguments.tier {
+        loader.flag("--tier", TIER_URL.setting(), tier)?;
+    }
+    if arguments.free_ports {
+        loader.fallback(
+            "--free-ports",
+            LISTENERS.setting(),
+            &format!("{LISTENER}://{FREE_PORT}"),
+        )?;
+        loader.fallback("--free-ports", ADMIN_LISTENER.setting(), FREE_PORT)?;
+    }
+    if arguments.ephemeral {
+        // Less than one file, so that none is prepared for records that may never come.
+        loader.fallback("--ephemeral", JOURNAL_PREALLOC.setting(), "16MiB")?;
     }
     Ok(loader)
 }
@@ -134,13 +284,13 @@ mod tests {
     use super::super::arguments::{Arguments, Command};
     use super::*;
 
-    fn settings(words: &[&str]) -> strandline_settings::Settings {
+    fn settings(words: &[&str]) -> Settings {
         let words = ["strandline", "dev"].iter().chain(words);
         let Command::Dev(arguments) = Arguments::try_parse_from(words).unwrap().command else {
             panic!("not dev");
         };
         let data = arguments.data.clone();
-        let loader = loader(&arguments, data.as_deref(), Path::new("beside"));
+        let loader = loader(&arguments, data.as_deref());
         loader.unwrap().finish().unwrap()
     }
 

@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(arguments: arguments::Erasure) -> Result<()> {
-    let admin = AdminPort::of(&arguments.target)?;
+    let admin = AdminPort::of(&arguments.target).await?;
     let format = arguments.output.output;
     match arguments.command {
         ErasureCommand::List => list(&admin, format).await,

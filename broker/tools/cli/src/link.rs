@@ -31,7 +31,7 @@ const IMPORT: &str = "import";
 pub(super) async fn run(arguments: Link) -> Result<()> {
     let config =
         CommandConfig { profile: arguments.profile, command_config: arguments.admin_config };
-    let admin = AdminPort::new(arguments.admin, &config)?;
+    let admin = AdminPort::find(arguments.admin, &config).await?;
     let (format, tenant) = (arguments.output.output, arguments.tenant);
     match arguments.command {
         LinkCommand::Create { name, source, topics, groups, acls } => {
@@ -122,7 +122,7 @@ fn secrets(properties: &ClientProperties) -> BTreeMap<String, Secret> {
 pub(super) async fn import(arguments: Import) -> Result<()> {
     let config =
         CommandConfig { profile: arguments.profile, command_config: arguments.admin_config };
-    let admin = AdminPort::new(arguments.admin, &config)?;
+    let admin = AdminPort::find(arguments.admin, &config).await?;
     let link = definition(IMPORT, arguments.source, arguments.topics, arguments.groups)?;
     let verification = arguments.verification;
     let start = |link: SetLink| {

@@ -21,7 +21,6 @@ mod config;
 mod consume;
 mod descriptors;
 mod dev;
-mod dev_cluster;
 mod directory_owner;
 mod drained;
 mod erasure;
@@ -46,7 +45,6 @@ mod record_format;
 mod recover;
 mod repair;
 mod replay;
-mod reset;
 mod restore;
 mod schema;
 mod security;
@@ -78,7 +76,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 use strandline_admin::{answer, configs, json_record, timestamp};
 
-use arguments::{Arguments, Command};
+use arguments::{Arguments, Command, Dev};
 
 const TOPIC: &str = "--topic";
 
@@ -121,7 +119,8 @@ fn parse(mut words: Vec<OsString>) -> Result<Arguments, clap::Error> {
 
 fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     match arguments.command {
-        Command::Dev(dev) => dev::run(dev),
+        Command::Dev(Dev { command: Some(command), .. }) => client(dev::fault::run(command)),
+        Command::Dev(dev) => dev::run(&dev),
         Command::Server(server) => server::run(&server),
         Command::Config(config) => config::run(&config).map(|()| ExitCode::SUCCESS),
         Command::Journal(journal) => journal::run(&journal),

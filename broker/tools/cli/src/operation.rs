@@ -20,7 +20,7 @@ use super::{link, tier, tier_drill};
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(arguments: arguments::Operation) -> Result<()> {
-    let admin = AdminPort::of(&arguments.target)?;
+    let admin = AdminPort::of(&arguments.target).await?;
     let format = arguments.output.output;
     match arguments.command {
         OperationCommand::List => list(&admin, format).await,

@@ -15,7 +15,7 @@ use super::tenant::show_policy;
 const LISTED: [&str; 4] = ["produce.rate", "consume.rate", "partitions", "stored.bytes"];
 
 pub(super) async fn run(arguments: Plan) -> Result<()> {
-    let admin = AdminPort::of(&arguments.target)?;
+    let admin = AdminPort::of(&arguments.target).await?;
     let format = arguments.output.output;
     match arguments.command {
         PlanCommand::List => list(&admin.all(ListPlans::default()).await?, format),

@@ -18,7 +18,7 @@ use super::output::{self, line, note, table};
 use super::text_file;
 
 pub(super) async fn run(arguments: Schema) -> Result<()> {
-    let admin = AdminPort::of(&arguments.target)?;
+    let admin = AdminPort::of(&arguments.target).await?;
     let (client, format) =
         (&Client::new(&admin, arguments.tenant.as_deref()), arguments.output.output);
     match arguments.command {

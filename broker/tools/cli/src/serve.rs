@@ -1,129 +1,104 @@
 //! Runs a node until it is stopped: the common part of `dev` and `server`.
 
 use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
+use rustix::process::Signal;
+use strandline_dev::{Stop, interrupted};
 use strandline_node::Node;
-use strandline_node::diagnostics;
+use strandline_node::diagnostics::{self, Warnings};
 use strandline_resources::end_on_panic;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::LISTENER_SECURITY_PROTOCOL_MAP;
 use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_ENABLE, THREADS};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::runtime::Runtime;
 
 use super::output::{bootstrap_option, line, note};
 use super::text_file::write_whole;
 use super::{descriptors, heap, profile, service};
 
-/// Options of a run that are not broker settings.
-#[derive(Debug, Default)]
-pub(super) struct ServeOptions {
-    /// Also receives the ready line.
-    pub(super) ready_file: Option<PathBuf>,
-    /// Command to run; the node stops when it exits, and this process exits with its status.
-    pub(super) exec: Vec<String>,
-    /// Whether to print example commands.
-    pub(super) suggest: bool,
-    /// Whether the ready line has the process id.
-    pub(super) with_pid: bool,
-    /// Whether the ready line has the URL of the schema registry.
-    pub(super) with_registry: bool,
-    /// Whether the broker stops when standard input is closed.
-    pub(super) with_parent: bool,
-}
-
-/// Runs a node until Ctrl-C, SIGTERM, or the end of the command.
-pub(super) fn serve(settings: Settings, options: &ServeOptions) -> Result<ExitCode> {
-    let threads = usize::try_from(settings.get(&THREADS)).unwrap_or(1);
-    heap::limit_free_memory(threads);
-    let warnings = diagnostics::start(&settings);
-    end_on_panic();
-    descriptors::make_room();
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(threads)
-        .thread_name("broker")
-        .enable_all()
-        .build()
-        .context("cannot start the worker threads")?;
-    let code = runtime.block_on(async {
+/// Runs a node while `attend` runs, or until a signal during its start. `stop` is created here
+/// unless the caller listens already.
+pub(super) fn serve(
+    settings: Settings,
+    stop: Option<&mut Stop>,
+    attend: impl AsyncFnOnce(&Node, &mut Stop) -> Result<ExitCode>,
+) -> Result<Ended> {
+    let (runtime, warnings) = prepare(&settings)?;
+    runtime.block_on(async {
         // Signal handlers first: a signal during the start must not be lost.
-        let mut interrupt = signal(SignalKind::interrupt())?;
-        let mut terminate = signal(SignalKind::terminate())?;
-        let orphaned = orphaned(options.with_parent);
-        tokio::pin!(orphaned);
+        let mut own = None;
+        let stop = match stop {
+            Some(stop) => stop,
+            None => own.insert(Stop::listen(false)?),
+        };
         // In a cluster a start may wait for other brokers.
         let node = tokio::select! {
             node = Node::start(settings, warnings) => node?,
-            _ = interrupt.recv() => return Ok(ExitCode::SUCCESS),
-            _ = terminate.recv() => return Ok(ExitCode::SUCCESS),
-            () = &mut orphaned => return Ok(ExitCode::SUCCESS),
+            signal = stop.requested() => return Ok(Ended::DuringStart(signal)),
         };
-        let bootstrap = node.bootstrap();
-        let mut ready = format!("ready bootstrap={bootstrap} admin={}", node.admin());
-        if options.with_pid {
-            ready = format!("{ready} pid={}", std::process::id());
-        }
-        if options.with_registry {
-            ready = format!("{ready} registry={}", node.registry());
-        }
-        if !options.with_parent {
-            suggest_release_build();
-        }
-        line(&ready)?;
-        if let Some(path) = &options.ready_file {
-            write_whole(path, &format!("{ready}\n"))
-                .with_context(|| format!("cannot write {}", path.display()))?;
-        }
-        service::notify("READY=1");
-        if options.suggest {
-            suggest(&bootstrap);
-            name_console(node.broker().settings, &node.admin());
-        }
-        let code = tokio::select! {
-            code = command(&options.exec, &bootstrap), if !options.exec.is_empty() => code?,
-            _ = interrupt.recv() => ExitCode::SUCCESS,
-            _ = terminate.recv() => ExitCode::SUCCESS,
-            () = &mut orphaned => ExitCode::SUCCESS,
-        };
+        let code = attend(&node, stop).await;
         note("stopping");
         service::notify("STOPPING=1");
         node.shutdown().await;
-        anyhow::Ok(code)
-    })?;
-    Ok(code)
+        code.map(Ended::With)
+    })
 }
 
-/// Completes when standard input is closed, which means that the parent process has exited.
-async fn orphaned(with_parent: bool) {
-    if !with_parent {
-        return std::future::pending().await;
+/// How a node has ended.
+pub(super) enum Ended {
+    DuringStart(Signal),
+    With(ExitCode),
+}
+
+impl Ended {
+    /// A signal is the usual end of a broker, but a failure if a command has yet to run.
+    pub(super) fn code(self, has_command: bool) -> ExitCode {
+        match self {
+            Self::DuringStart(signal) if has_command => interrupted(signal.as_raw()),
+            Self::DuringStart(_) => ExitCode::SUCCESS,
+            Self::With(code) => code,
+        }
     }
-    let (sender, closed) = tokio::sync::oneshot::channel::<()>();
-    // A thread of its own: the runtime would wait for a read that never ends.
-    std::thread::spawn(move || {
-        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-        drop(sender);
-    });
-    let _ = closed.await;
 }
 
-/// Runs the command of `--exec`.
-pub(super) async fn command(words: &[String], bootstrap: &str) -> Result<ExitCode> {
-    let [program, arguments @ ..] = words else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let status = tokio::process::Command::new(program)
-        .args(arguments)
-        .env("BOOTSTRAP_SERVERS", bootstrap)
-        .kill_on_drop(true)
-        .status()
-        .await
-        .with_context(|| format!("cannot run `{program}`"))?;
-    // A command that was killed by a signal has no exit code.
-    let code = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(128);
-    Ok(ExitCode::from(code))
+fn prepare(settings: &Settings) -> Result<(Runtime, Warnings)> {
+    let threads = usize::try_from(settings.get(&THREADS)).unwrap_or(1);
+    heap::limit_free_memory(threads);
+    let warnings = diagnostics::start(settings);
+    end_on_panic();
+    descriptors::make_room();
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    let runtime = runtime.worker_threads(threads).thread_name("broker").enable_all().build();
+    Ok((runtime.context("cannot start the worker threads")?, warnings))
+}
+
+/// Runs a node until Ctrl-C or SIGTERM.
+pub(super) fn until_stopped(settings: Settings, ready_file: Option<&Path>) -> Result<ExitCode> {
+    let ended = serve(settings, None, async |node, stop| {
+        suggest_release_build();
+        announce(&ready_line(node), ready_file)?;
+        stop.requested().await;
+        Ok(ExitCode::SUCCESS)
+    })?;
+    Ok(ended.code(false))
+}
+
+pub(super) fn ready_line(node: &Node) -> String {
+    format!("ready bootstrap={} admin={}", node.bootstrap(), node.admin())
+}
+
+/// Tells scripts and the service manager that clients can connect.
+pub(super) fn announce(ready: &str, file: Option<&Path>) -> Result<()> {
+    line(ready)?;
+    if let Some(path) = file {
+        write_whole(path, &format!("{ready}\n"))
+            .with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    service::notify("READY=1");
+    Ok(())
 }
 
 /// Prints the address of the console, if the admin port at `admin` has one.
@@ -163,7 +138,7 @@ pub(super) fn suggest(bootstrap: &str) {
 }
 
 /// A command that runs this program in the current directory, as short as possible.
-fn own_command() -> Option<String> {
+pub(super) fn own_command() -> Option<String> {
     let program = std::env::current_exe().ok()?;
     let searched = std::env::var_os("PATH").unwrap_or_default();
     let directory = std::env::current_dir().ok()?;

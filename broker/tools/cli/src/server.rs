@@ -11,7 +11,7 @@ use strandline_settings::{Loader, Machine, Profile, Settings};
 use super::arguments::{Configured, Server};
 use super::drained;
 use super::output::note;
-use super::serve::{ServeOptions, serve};
+use super::serve::until_stopped;
 
 pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
     let mut loader = loader(arguments.config.as_deref())?;
@@ -30,15 +30,14 @@ pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
     for warning in loader.warnings() {
         note(format!("strandline: {warning}"));
     }
-    let options =
-        ServeOptions { ready_file: arguments.ready_file.clone(), ..ServeOptions::default() };
+    let serve = |settings| until_stopped(settings, arguments.ready_file.as_deref());
     let settings = loader.finish()?;
     if !drained::can_start_over(&settings) {
-        return serve(settings, &options);
+        return serve(settings);
     }
     let data = settings.data_dir();
     drained::delete_files(&data)?;
-    serve(settings, &options).map_err(|error| drained::start_over(&data, error))
+    serve(settings).map_err(|error| drained::start_over(&data, error))
 }
 
 /// The settings before flags: the configuration file, if there is one, and the environment.

@@ -8,7 +8,7 @@ use super::admin::AdminPort;
 use super::arguments::Status;
 
 pub(super) async fn run(arguments: Status) -> Result<()> {
-    let admin = AdminPort::new(arguments.admin, &arguments.config)?;
+    let admin = AdminPort::find(arguments.admin, &arguments.config).await?;
     let page = StatusPage::read(&admin).await;
     let format = arguments.output.output;
     // A tenant's user may not see a broker, but has a report of its own.

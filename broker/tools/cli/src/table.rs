@@ -26,7 +26,7 @@ const BLOCKED_TIMEOUT: Duration = Duration::from_secs(20);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
-    let admin = AdminPort::of(&arguments.target)?;
+    let admin = AdminPort::of(&arguments.target).await?;
     let format = arguments.output.output;
     match arguments.command {
         TableCommand::List => list(&admin, format).await,

@@ -16,7 +16,7 @@ use super::arguments::{DataFormat, Tenant, TenantCommand};
 use super::output::{self, confirm, line, note, report, table};
 
 pub(super) async fn run(arguments: Tenant) -> Result<()> {
-    let admin = AdminPort::of(&arguments.target)?;
+    let admin = AdminPort::of(&arguments.target).await?;
     match arguments.command {
         TenantCommand::Create { name, plan, limit, administrator, output } => {
             let limits = assignments(&limit)?;

@@ -6,7 +6,8 @@ use serde_json::json;
 use strandline_admin::pages::RestorePoints;
 use strandline_admin::topics::offsets;
 use strandline_admin_api::types::{
-    AdoptStore, CancelTierMove, CreateRestorePoint, ListObjects, MoveTier, Operation, VerifyTier,
+    AdoptStore, CancelTierMove, CreateRestorePoint, ListObjects, MoveTier, OffloadTopic, Operation,
+    VerifyTier,
 };
 use strandline_admin_api::{Limit, Paged as _};
 use strandline_client::Client;
@@ -51,6 +52,9 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         TierCommand::Move { url, cancel: _, admin } => {
             move_store(&bootstrap.admin(admin).await?, url, format).await
         }
+        TierCommand::Offload { topic, admin } => {
+            offload(&bootstrap.admin(admin).await?, topic, format).await
+        }
         TierCommand::Snapshot { admin } => snapshot(&bootstrap.admin(admin).await?, format).await,
         TierCommand::Drill { at, light, admin } => {
             tier_drill::run(&bootstrap.admin(admin).await?, at, light, format).await
@@ -64,6 +68,12 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
             show(&bootstrap.connect().await?, &topic, partition, format).await
         }
     }
+}
+
+async fn offload(admin: &AdminPort, name: String, format: DataFormat) -> Result<()> {
+    let text = format!("the records of {name} are now read from the object store");
+    let offloaded = admin.call(OffloadTopic { name, broker: None }).await?;
+    Ok(report(format, &json!(offloaded), text)?)
 }
 
 /// Creates a restore point, and names the topics whose records it does not have.

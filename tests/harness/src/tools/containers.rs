@@ -15,6 +15,7 @@ pub fn containers() -> Result<()> {
     for (program, pin) in [("umoci", "umoci"), ("skopeo", "skopeo"), ("strip", "binutils")] {
         debian::program(program, pin)?;
     }
+    super::image_builder()?;
     [ip, python, runc, compose].into_iter().try_for_each(|provide| provide().map(drop))
 }
 

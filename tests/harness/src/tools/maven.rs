@@ -111,6 +111,15 @@ pub fn java_client_jars() -> Result<PathBuf> {
     jars("java-client", &pinned.into_iter().collect::<Result<Vec<_>>>()?)
 }
 
+/// The folder with JUnit and its launcher.
+///
+/// # Errors
+/// When they cannot be downloaded.
+pub fn junit_jars() -> Result<PathBuf> {
+    let name = "junit-platform-console-standalone";
+    jars("junit", &[("org.junit.platform", name, versions()?.of("junit", name)?)])
+}
+
 /// The class path of the client program `Client`.
 ///
 /// # Errors

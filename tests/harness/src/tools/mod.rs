@@ -16,6 +16,7 @@ mod go_programs;
 mod install;
 mod maven;
 mod operations;
+mod portability;
 mod previous;
 mod scripts;
 mod serializers;
@@ -25,15 +26,17 @@ mod versions;
 pub use containers::{compose, containers, control_plane, helm, kubernetes, runc, shellcheck};
 pub use frameworks::{connect_plugins, framework_classes, mirror_maker_jars};
 pub use go::{go_client, minio, versitygw};
-pub use go_programs::franz_go_program;
+pub use go_programs::{franz_go_program, franz_go_test};
 pub use install::dry_run;
 pub(crate) use maven::CLASS_ARCHIVE;
 pub use maven::{
-    java, java_client_classes, java_client_jars, kafka_jars, old_kafka_jars, oldest_kafka_jars,
+    java, java_client_classes, java_client_jars, junit_jars, kafka_jars, old_kafka_jars,
+    oldest_kafka_jars,
 };
 pub use operations::{
     aws_provider, curl, deployment, ip, minio_client, prometheus, seaweedfs, terraform,
 };
+pub use portability::{actionlint, check_for_macos, image_builder};
 pub use previous::previous_program;
 pub use scripts::{
     azurite, browser, cargo_fuzz, javascript_checker, node_client, openapi_tool, python,

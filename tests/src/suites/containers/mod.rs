@@ -3,6 +3,7 @@
 mod chart;
 mod compose;
 mod control_plane;
+mod dockerfile;
 mod engine;
 mod kubernetes;
 mod release;
@@ -20,13 +21,14 @@ pub(crate) const SUITE: Suite = Suite {
     about: "the compose files and Testcontainers' start sequences, with the real images",
     when: When::Changed,
     class: Class::Waiting,
-    budget_seconds: 90,
+    budget_seconds: 150,
     needs: &[Need::Root, Need::Git, Need::Minio, Need::Containers],
-    inputs: &["packaging", "tests/containers"],
+    inputs: &["Dockerfile", "compose.yaml", "packaging", "tests/containers"],
     run,
 };
 
 fn run(run: &mut Run) -> Result<()> {
+    run.check("Dockerfile", dockerfile::check(&run.dir().join("dockerfile")));
     let engine = Engine::open(run.dir())?;
     testcontainers::check(run, &engine);
     run.check("compose.yaml", compose::check(&engine, "compose.yaml"));

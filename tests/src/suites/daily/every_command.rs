@@ -15,7 +15,7 @@ use super::shell::{Shell, broker};
 use crate::suites::tenants::eventually;
 
 /// These have no result.
-const WITHOUT_RESULT: [&str; 3] = ["dev", "server", "completion"];
+const WITHOUT_RESULT: [&str; 2] = ["server", "completion"];
 
 const SCHEMA: &str = r#"{"type": "record", "name": "Sale", "fields": [FIELD]}"#;
 const FIELD: &str = r#"{"name": "count", "type": "int", "default": 1}"#;
@@ -84,6 +84,11 @@ const TIER: &str = "
     tier show orders
     tier verify
     tier cost
+    tier cost --by-job
+    tier offload orders
+    dev fault slow 1ms --for 1s
+    dev fault unavailable --for 0s
+    dev fault clear
     tier snapshots
     tier drill
     tier home orders

@@ -5,6 +5,7 @@ pub(crate) mod form;
 pub(crate) mod format;
 pub(crate) mod layout;
 pub(crate) mod paging;
+pub(crate) mod placement;
 pub(crate) mod table;
 pub(crate) mod widgets;
 

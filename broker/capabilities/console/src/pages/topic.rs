@@ -19,6 +19,7 @@ use crate::html::form::{self, form, input};
 use crate::html::format::{count, or_unknown, record_rate, size};
 use crate::html::layout::Page;
 use crate::html::paging;
+use crate::html::placement;
 use crate::html::table::table;
 use crate::html::url;
 use crate::html::widgets::{badge, curve, figures, live, tabs};
@@ -125,6 +126,11 @@ pub(super) fn tabbed(cx: &Context<'_>, body: &Markup) -> Page {
             "Clone",
             &address(cx, "/clone"),
         )
+        .action(
+            cx.console.options.usages.tier.is_some() && cx.may_operate(Operation::Alter),
+            "Offload",
+            &address(cx, "/offload"),
+        )
         .action(may(Operation::Delete), "Empty", &address(cx, "/empty"))
         .action(may(Operation::Delete), "Delete", &address(cx, "/delete"))
 }
@@ -136,8 +142,16 @@ pub(super) async fn partitions(cx: &Context<'_>) -> Result<Page> {
     let summary = Summary::new(cx, &topic, &replicas);
     let (shown, pager) = paging::page(cx, &topic.partitions, |_| 0)?;
     let rows = shown.iter().map(|partition| row(partition, &replicas));
-    let columns =
-        ["Partition", "~Leader", "Replicas", "~#Start", "#End", "#Local", "~#In the bucket"];
+    let columns = [
+        "Partition",
+        "~Leader",
+        "Replicas",
+        "~#Start",
+        "#End",
+        "#Local",
+        "~#In the bucket",
+        "~Offsets",
+    ];
     let body = live(html! {
         (figures([
             ("Records", html! { (or_unknown(summary.records, count)) }),
@@ -145,7 +159,7 @@ pub(super) async fn partitions(cx: &Context<'_>) -> Result<Page> {
             ("Local", html! { (or_unknown(summary.local_bytes, size)) }),
             ("In the bucket", html! { (or_unknown(summary.tiered_bytes, size)) }),
         ]))
-        (table("Partitions", &columns, rows)) (pager)
+        (table("Partitions", &columns, rows)) (placement::legend()) (pager)
     });
     let command = |of: &str| cx.command(of).argument(cx.text("topic"));
     Ok(tabbed(cx, &body).command(command("topic describe")).command(command("tier ls")))
@@ -173,6 +187,7 @@ fn row(partition: &MetadataResponsePartition, replicas: &Replicas) -> Markup {
         td.n { (or_unknown(leader.map(|of| of.high_watermark), count)) }
         td.n { (or_unknown(leader.map(|of| of.local_bytes as f64), size)) }
         td.n { (or_unknown(leader.map(|of| of.tiered_bytes as f64), size)) }
+        td { @if let Some(leader) = leader { (placement::bar(leader)) } }
     }
 }
 

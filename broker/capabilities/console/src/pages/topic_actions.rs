@@ -1,9 +1,9 @@
-//! Clones, undeletes and empties topics.
+//! Clones, undeletes, offloads and empties topics.
 
 use maud::html;
 use strandline_admin::timestamp::timestamp;
 use strandline_admin::topics;
-use strandline_admin_api::types::{CloneTopic, StoredTopic, UndeleteTopic};
+use strandline_admin_api::types::{CloneTopic, OffloadTopic, StoredTopic, UndeleteTopic};
 
 use super::topic::{address, describe};
 use crate::command::Command;
@@ -65,6 +65,25 @@ pub(super) fn undelete_form(cx: &Context<'_>) -> Result<Page> {
 pub(super) async fn undelete(cx: &Context<'_>) -> Result<Done> {
     let request = UndeleteTopic { name: cx.required("name")?.to_owned(), at_ms: time(cx)? };
     Ok(made(&cx.api().call(request).await?, undeletion(cx)))
+}
+
+fn offloading(cx: &Context<'_>) -> Command {
+    cx.admin_command("tier offload").argument(cx.text("topic"))
+}
+
+pub(super) fn offload_form(cx: &Context<'_>) -> Result<Page> {
+    let text = html! {
+        p { "This uploads all records and deletes their local copies, so that consumers read them from the bucket. It also empties the brokers' caches of the bucket, for all topics." }
+    };
+    let page = Page::new("Offload topic", form(cx, &["topic"], text, "Offload topic"));
+    Ok(page.below(cx.required("topic")?, &address(cx, "")).command(offloading(cx)))
+}
+
+pub(super) async fn offload(cx: &Context<'_>) -> Result<Done> {
+    let name = cx.required("topic")?;
+    cx.api().call(OffloadTopic { name: name.to_owned(), broker: None }).await?;
+    let text = format!("The records of {name} are now read from the bucket.");
+    Ok(Done::new(address(cx, ""), text, offloading(cx)))
 }
 
 fn emptying(cx: &Context<'_>) -> Command {

@@ -94,6 +94,40 @@ objects! {
     /// Creates a restore point now.
     struct CreateRestorePoint {}
 
+    /// Uploads all records of a topic and deletes their local copies, so that the next read comes
+    /// from the object store. It also empties the brokers' caches of the store.
+    struct OffloadTopic {
+        /// The topic. The operator calls the topic of a tenant `TENANT/NAME`.
+        name: String,
+        /// Only on this broker.
+        broker: Option<i32>,
+    }
+
+    /// The result of an offload.
+    struct Offloaded {
+        /// The partitions, in the order of their numbers.
+        partitions: Vec<OffloadedPartition>,
+    }
+
+    /// A partition after an offload.
+    struct OffloadedPartition {
+        /// Its number.
+        partition: i32,
+        /// Records below this offset are in the object store only.
+        end: i64,
+    }
+
+    /// Makes the object store slow or unavailable for the brokers of `strandline dev`, in place of
+    /// an earlier fault. A `server` does not have this route.
+    struct InjectStoreFault {
+        /// How long the fault lasts, up to a day. 0 ends the current one.
+        duration_ms: u64,
+        /// The delay of each request. Without it, every request fails.
+        delay_ms: Option<u64>,
+        /// Only on this broker.
+        broker: Option<i32>,
+    }
+
     /// An object in the store.
     struct StoredObject {
         /// The tenant of its topic.

@@ -7,6 +7,8 @@ use std::sync::{Arc, Weak};
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 
+use super::platform::prefer_huge_pages;
+
 /// The block that direct I/O and torn writes are counted in, in bytes. A device with a larger
 /// block makes the journal use that one; buffers stay aligned to it up to [`ALIGNMENT`].
 pub const BLOCK: usize = 4096;
@@ -222,19 +224,6 @@ fn aligned(capacity: usize) -> BytesMut {
     let mut memory = memory.split_off(start);
     memory.truncate(capacity);
     memory
-}
-
-/// Asks the kernel to back new memory with huge pages. Without them everything works as well.
-fn prefer_huge_pages(memory: &mut BytesMut) {
-    #[expect(unsafe_code, reason = "advice about memory has no safe interface")]
-    // SAFETY: the range is ours, begins at a page, and this advice changes no content.
-    let _ = unsafe {
-        rustix::mm::madvise(
-            memory.as_mut_ptr().cast(),
-            memory.len(),
-            rustix::mm::Advice::LinuxHugepage,
-        )
-    };
 }
 
 #[cfg(test)]

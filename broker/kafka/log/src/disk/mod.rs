@@ -13,6 +13,7 @@
 
 mod aligned;
 mod os;
+pub(crate) mod platform;
 pub mod sim;
 mod zero_filled;
 

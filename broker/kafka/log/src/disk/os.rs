@@ -1,20 +1,16 @@
-//! The operating system's file system. Linux-only calls live in this file.
+//! The operating system's file system. On macOS, the standard library flushes with `F_FULLFSYNC`.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
-#[cfg(target_os = "linux")]
-use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
+use super::platform::{self, Advice};
 use super::{BLOCK, Disk, DiskFile, DiskLock, Space, WriteAccess};
 
 /// The file in a locked directory; it holds the process id of the holder.
 const LOCK_FILE: &str = "journal.lock";
-
-/// Zeros written at a time where blocks cannot be allocated by one call, in bytes.
-const FILL_BYTES: usize = 1 << 20;
 
 /// The real disk.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,7 +37,7 @@ impl Disk for OsDisk {
 
     fn create(&self, path: &Path, len: u64) -> io::Result<()> {
         let file = OpenOptions::new().write(true).create_new(true).open(path)?;
-        let allocated = allocate(&file, len);
+        let allocated = platform::allocate(&file, len);
         if allocated.is_err() {
             // Do not leave a partially allocated file.
             drop(file);
@@ -54,7 +50,7 @@ impl Disk for OsDisk {
         let mut options = OpenOptions::new();
         options.read(true).write(true);
         if access == WriteAccess::DirectDurable {
-            let _ = options.custom_flags(direct_flags()?);
+            let _ = options.custom_flags(platform::direct_flags()?);
         }
         Ok(Arc::new(OsFile(options.open(path)?)))
     }
@@ -123,7 +119,7 @@ impl Disk for OsDisk {
     }
 
     fn block_size(&self, dir: &Path) -> u32 {
-        direct_block(dir).unwrap_or(0).max(4096)
+        platform::direct_block(&dir.join(LOCK_FILE)).unwrap_or(0).max(4096)
     }
 
     fn random_id(&self) -> io::Result<[u8; 16]> {
@@ -131,59 +127,6 @@ impl Disk for OsDisk {
         File::open("/dev/urandom")?.read_exact(&mut id)?;
         Ok(id)
     }
-}
-
-#[cfg(target_os = "linux")]
-fn direct_flags() -> io::Result<i32> {
-    let flags = rustix::fs::OFlags::DIRECT | rustix::fs::OFlags::DSYNC;
-    i32::try_from(flags.bits()).map_err(|_| io::ErrorKind::Unsupported.into())
-}
-
-#[cfg(not(target_os = "linux"))]
-fn direct_flags() -> io::Result<i32> {
-    Err(io::ErrorKind::Unsupported.into())
-}
-
-/// What the file system asks of direct I/O to files in a directory that is locked. The lock is asked, because only files
-/// know it.
-#[cfg(target_os = "linux")]
-fn direct_block(dir: &Path) -> Option<u32> {
-    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
-    let file = dir.join(LOCK_FILE);
-    let answer = statx(CWD, file, AtFlags::empty(), StatxFlags::DIOALIGN).ok()?;
-    let align = answer.stx_dio_offset_align;
-    (align.is_power_of_two() && align <= 16 * 1024).then_some(align)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn direct_block(_dir: &Path) -> Option<u32> {
-    None
-}
-
-#[cfg(target_os = "linux")]
-fn allocate(file: &File, len: u64) -> io::Result<()> {
-    match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, len) {
-        Ok(()) => Ok(()),
-        Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => fill(file, len),
-        Err(error) => Err(error.into()),
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn allocate(file: &File, len: u64) -> io::Result<()> {
-    fill(file, len)
-}
-
-/// Allocates blocks by writing them.
-fn fill(file: &File, len: u64) -> io::Result<()> {
-    let zeros = vec![0; FILL_BYTES];
-    let mut position = 0;
-    while position < len {
-        let n = usize::try_from(len - position).unwrap_or(FILL_BYTES).min(FILL_BYTES);
-        file.write_all_at(&zeros[..n], position)?;
-        position += n as u64;
-    }
-    Ok(())
 }
 
 #[derive(Debug)]
@@ -224,23 +167,16 @@ impl DiskFile for OsFile {
         self.0.sync_data()
     }
 
-    #[cfg(target_os = "linux")]
     fn forget_cached(&self) {
-        // Where the kernel refuses, the cache is all that can be read.
-        let _ = rustix::fs::fadvise(&self.0, 0, None, rustix::fs::Advice::DontNeed);
+        platform::advise(&self.0, Advice::DontNeed);
     }
 
-    #[cfg(target_os = "linux")]
     fn advise_sequential(&self) {
-        // A hint: nothing depends on whether the kernel takes it.
-        let _ = rustix::fs::fadvise(&self.0, 0, None, rustix::fs::Advice::Sequential);
+        platform::advise(&self.0, Advice::Sequential);
     }
 
-    #[cfg(target_os = "linux")]
     fn will_need(&self, position: u64, len: u64) {
-        // A hint as well.
-        let advice = rustix::fs::Advice::WillNeed;
-        let _ = rustix::fs::fadvise(&self.0, position, NonZeroU64::new(len), advice);
+        platform::advise(&self.0, Advice::WillNeed(position..position.saturating_add(len)));
     }
 }
 
@@ -270,7 +206,7 @@ mod tests {
         let kind = rustix::fs::statfs(dir.path()).unwrap().f_type;
         // Other file systems may have no direct I/O.
         if u64::try_from(kind) == Ok(EXT4) {
-            assert!(direct_block(dir.path()).is_some());
+            assert!(platform::direct_block(&dir.path().join(LOCK_FILE)).is_some());
         }
     }
 }

@@ -217,7 +217,7 @@ impl Journal {
     /// Sizes and counters at this moment.
     #[must_use]
     pub fn stats(&self) -> JournalStats {
-        JournalStats::of(&self.core.store)
+        JournalStats::of(&self.core)
     }
 
     /// How full the disk is, and so which writes are still allowed.

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::store::Store;
+use crate::partition::journal_core::JournalCore;
 use crate::store::space::DiskLevel;
 
 /// Sizes and counters of a journal at one moment; bytes unless the name says otherwise.
@@ -69,7 +69,8 @@ pub struct JournalStats {
 }
 
 impl JournalStats {
-    pub(crate) fn of(store: &Store) -> Self {
+    pub(crate) fn of(core: &JournalCore) -> Self {
+        let store = &core.store;
         let (sums, counters, account) =
             (store.files.sums(), &store.counters, store.space.account());
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -90,9 +91,9 @@ impl JournalStats {
             tail_bytes: store.tail.bytes(),
             footer_bytes: store.footers.bytes(),
             pending_bytes: usize::try_from(account.accepted).unwrap_or(usize::MAX),
-            producer_bytes: store.producers.bytes(),
-            producers_refused: get(&store.producers.refused),
-            producers_evicted: get(&store.producers.evicted),
+            producer_bytes: core.producers.bytes(),
+            producers_refused: get(&core.producers.refused),
+            producers_evicted: get(&core.producers.evicted),
             pinned_files: sums.pinned,
             oldest_pinned_file: sums.oldest_pinned,
             oldest_file: sums.oldest,

@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::disk::SLAB_BYTES;
+use crate::disk::{SLAB_BYTES, platform};
 use crate::partition::journal_core::JournalCore;
-
-/// The lowest priority: the cache grows with processor time that nobody else needs.
-const NICENESS: i32 = 19;
 
 /// Works until the journal stops or closes, on a thread of its own.
 pub(super) fn run(core: &Arc<JournalCore>) {
-    let _ = rustix::process::nice(NICENESS);
+    // The cache grows with processor time that nobody else needs.
+    platform::lower_thread_priority();
     let store = &core.store;
     let is_over = || core.is_stopped() || store.is_closing();
     while !is_over() {

@@ -208,7 +208,7 @@ impl PartitionLog {
                 })
             }
             Admission::New if table.get(header.producer_id).is_none() => {
-                self.core.store.producers.admit(inner, header, now_ms).map(|()| None)
+                self.core.producers.admit(inner, header, now_ms).map(|()| None)
             }
             Admission::New => Ok(None),
             Admission::Duplicate(first) => Ok(Some(first)),

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use super::overlap::Overlap;
+use super::producer_limit::ProducerLimit;
 use super::writer_queue::WriterQueue;
 use crate::error::LogError;
 use crate::signal::Signal;
@@ -26,6 +27,7 @@ pub(crate) struct JournalCore {
     pub(crate) store: Store,
     pub(crate) queue: WriterQueue,
     pub(crate) overlap: Overlap,
+    pub(crate) producers: ProducerLimit,
     /// Highest metadata index on which a destructive step was based.
     pub(crate) metadata_index: AtomicU64,
     /// Number of the last sealed cold file.
@@ -51,6 +53,7 @@ impl JournalCore {
     /// Continues after what recovery found: metadata index, last cold file, next sequence.
     pub(crate) fn new(store: Store, (index, cold, sequence): (u64, u64, u64)) -> Self {
         Self {
+            producers: ProducerLimit::new(store.options.producer_bytes_max, store.space.file_size),
             store,
             queue: WriterQueue::default(),
             overlap: Overlap::default(),

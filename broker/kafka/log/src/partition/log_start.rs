@@ -100,7 +100,7 @@ impl PartitionLog {
             table
         });
         table.retain_known_to(current);
-        let _ = table.evict(self.core.store.producers.of_log(&inner), i64::MAX);
+        let _ = table.evict(self.core.producers.of_log(&inner), i64::MAX);
         (!table.is_empty()).then(|| Box::new(ProducerSnapshot { offset, table }))
     }
 

@@ -29,7 +29,6 @@ use crate::error::{LogError, ReadError, io};
 use crate::format::JournalId;
 use crate::format::footer::FileIndex;
 use crate::options::{JournalOptions, sabotaged};
-use crate::partition::producer_limit::ProducerLimit;
 use crate::signal::Signal;
 
 /// Buffers of groups that wait for their next use, in bytes.
@@ -53,7 +52,6 @@ pub(crate) struct Store {
     pub(crate) footers: FooterCache,
     pub(crate) pool: Arc<BufferPool>,
     pub(crate) counters: Counters,
-    pub(crate) producers: ProducerLimit,
     refusals: Refusals,
     /// Groups written, and when that was noticed.
     groups_seen: Mutex<(u64, Duration)>,
@@ -83,7 +81,6 @@ impl Store {
             footers: FooterCache::new(options.footer_cache_bytes),
             pool: BufferPool::new(IDLE_BUFFERS_MAX),
             counters: Counters::default(),
-            producers: ProducerLimit::new(options.producer_bytes_max, file_size),
             refusals: Refusals::default(),
             groups_seen: Mutex::default(),
             taking: Mutex::new(()),

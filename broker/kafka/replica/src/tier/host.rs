@@ -184,6 +184,7 @@ impl BrokerTier {
             keeps_local_copy: config.tier_local_copy
                 || config.cleanup_compact && mode == TierMode::Leave,
             backfill_bytes_max: Backfill::bytes_max(log),
+            is_offloaded: Arc::strong_count(&partition.topic().offloads) > 1,
             replicas: Self::others(partition, log.log_start_offset()),
             retention,
             segments: segments

@@ -11,6 +11,7 @@ mod local_restore;
 mod locator;
 mod manifests;
 mod metrics;
+mod offload;
 mod open;
 mod stored_tails;
 mod untiered_retention;
@@ -21,5 +22,6 @@ pub use inventory::{ListedObject, ObjectCursor, StoredTopic, TierInventory, sele
 pub use locator::StoreLocator;
 pub use manifests::{MetadataManifests, manifest};
 pub use metrics::TierMetrics;
+pub use offload::{OffloadError, offload};
 pub use open::{TierOpenError, directory_id, open};
 pub use untiered_retention::{UntieredRetention, retention_interval};

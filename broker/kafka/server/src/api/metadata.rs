@@ -223,6 +223,20 @@ impl<'a> Answer<'a> {
         if !self.may_create || broker.is_read_only {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
+        // An empty topic of that name would let a monitor wait forever.
+        if let Some(instead) = instead_of_internal_topic(name) {
+            if let Some(suppressed) = REFUSED_CREATIONS.admit(broker.clock.monotonic()) {
+                let (tenant, topic) = (context.tenant.name(), &**name);
+                tracing::warn!(
+                    tenant,
+                    topic,
+                    suppressed,
+                    "a client asks for an internal topic of Kafka, which does not exist here; \
+                     use {instead}"
+                );
+            }
+            return Err(ErrorCode::InvalidTopicException);
+        }
         let cluster = Resource::CLUSTER;
         if !authorization::is_allowed(broker, context, Operation::Create, cluster) {
             authorization::require(broker, context, Operation::Create, Resource::topic(name))?;
@@ -296,4 +310,16 @@ fn failed(name: Option<&StrBytes>, id: Uuid, error: ErrorCode) -> MetadataRespon
         topic_authorized_operations: OPERATIONS_OMITTED,
         ..MetadataResponseTopic::default()
     }
+}
+
+/// Where the contents of one of Kafka's internal topics are; `None` for other topics.
+fn instead_of_internal_topic(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "__consumer_offsets" => "OffsetFetch requests, or the metric strandline_group_lag",
+        "__transaction_state" => "ListTransactions and DescribeTransactions requests",
+        "__share_group_state" => "DescribeShareGroupOffsets requests",
+        "__remote_log_metadata" => "`strandline tier objects`",
+        "__cluster_metadata" => "`strandline cluster status`",
+        _ => return None,
+    })
 }

@@ -34,6 +34,7 @@ const DESCRIPTOR_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Unsent bytes that the kernel buffers for a connection. By default it takes up to 4 MiB of a peer that
 /// reads nothing, which no budget counts.
+#[cfg(target_os = "linux")]
 const UNSENT_BYTES: u32 = 256 << 10;
 
 const WARNINGS_PER_SECOND: u64 = 5;
@@ -405,6 +406,7 @@ fn bind_socket(settings: &Settings, target: SocketAddr) -> io::Result<Socket> {
     if let Ok(bytes) = usize::try_from(settings.get(&SOCKET_SEND_BUFFER_BYTES)) {
         socket.set_send_buffer_size(bytes)?;
     }
+    #[cfg(target_os = "linux")]
     socket.set_tcp_notsent_lowat(UNSENT_BYTES)?;
     socket.bind(&target.into())?;
     Ok(socket)

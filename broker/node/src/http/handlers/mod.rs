@@ -14,11 +14,13 @@ mod groups;
 mod health;
 mod links;
 mod moves;
+mod offload;
 mod operations;
 mod plan_admission;
 mod plans;
 mod status;
 mod stop_check;
+mod store_fault;
 mod stored_topics;
 mod tables;
 mod tenant_lists;
@@ -118,6 +120,8 @@ handlers! {
     ReplaceBroker => brokers::replace,
     ListObjects => tier::objects,
     GetFootprint => tier::footprint,
+    OffloadTopic => offload::offload,
+    InjectStoreFault => store_fault::inject,
     ListCosts => tier::costs,
     ListJobCosts => tier::job_costs,
     GetPrices => tier::prices,

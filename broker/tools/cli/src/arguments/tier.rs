@@ -117,6 +117,17 @@ pub(crate) enum TierCommand {
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
+    /// Upload all records of a topic and delete their local copies
+    ///
+    /// It returns when the next read comes from the object store. It also empties the brokers' caches
+    /// of the store, for all topics.
+    Offload {
+        /// The topic, or TENANT/TOPIC
+        topic: String,
+        /// Admin port of any broker [default: 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
     /// Create a restore point now
     Snapshot {
         /// Admin port of any broker [default: 127.0.0.1:9644]

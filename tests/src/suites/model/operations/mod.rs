@@ -37,6 +37,7 @@ mod lose_last;
 mod lose_majority;
 mod merge;
 mod move_tier;
+mod offload;
 mod older_disks;
 mod pause;
 mod power_cut;
@@ -92,6 +93,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     move_tier::OPERATION,
     evict::OPERATION,
     merge::OPERATION,
+    offload::OPERATION,
     restore_copy::OPERATION,
     drill::OPERATION,
     api::OPERATION,

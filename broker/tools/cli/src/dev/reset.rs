@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use strandline_transport::{Authority, Certificates};
 
-use super::dev_cluster::settings_of_nodes;
-use super::output::{confirm, note};
+use super::node_files::settings_of_nodes;
+use super::store::{FOUNDED, MINIO};
+use crate::output::{confirm, note};
 
 /// Every file in the data directory of a broker. `*` stands for any part of a name.
-const FILES: [&str; 26] = [
+const FILES: [&str; 28] = [
     "founding",
     "journal/journal.lock",
     "journal/journal-*.log",
@@ -39,6 +40,8 @@ const FILES: [&str; 26] = [
     "tier/*/backup/*/*.point",
     "stored-topics/journal/journal.lock",
     "stored-topics/journal/journal-*",
+    "tier/*/backup/*/*.life",
+    FOUNDED,
 ];
 
 /// A broker's certificate files. Other programs use the same names.
@@ -47,32 +50,50 @@ const CERTIFICATES: [&str; 4] = ["*.partial", "ca.key", "node.pem", "ca.pem"];
 /// The file that a running broker locks.
 const LOCK: &str = "metadata/lock";
 
-/// Deletes the data in a directory after confirmation. Returns whether to continue.
-pub(super) fn reset(data: &Path, yes: bool) -> Result<bool> {
-    let cannot_read = || format!("cannot read {}", data.display());
-    let ours = files(data).with_context(cannot_read)?;
-    if ours.is_empty() {
-        let is_empty = !data.exists() || fs::read_dir(data).with_context(cannot_read)?.count() == 0;
-        if is_empty {
-            return Ok(true);
+/// A reset that the user has confirmed.
+#[derive(Debug)]
+pub(super) struct Reset {
+    data: PathBuf,
+    files: Vec<PathBuf>,
+    /// Held until everything is deleted.
+    _locks: Vec<File>,
+}
+
+impl Reset {
+    /// `None` if the user declines.
+    pub(super) fn confirm(data: &Path, yes: bool) -> Result<Option<Self>> {
+        let cannot_read = || format!("cannot read {}", data.display());
+        let files = files(data).with_context(cannot_read)?;
+        if files.is_empty() && data.exists() {
+            let mut entries = fs::read_dir(data).with_context(cannot_read)?.flatten();
+            if entries.any(|entry| entry.file_name() != MINIO) {
+                bail!(
+                    "{} is not a data directory of Strandline; nothing was deleted",
+                    data.display()
+                );
+            }
         }
-        bail!("{} is not a data directory of Strandline; nothing was deleted", data.display());
+        let locks = lock(data)?;
+        let question =
+            format!("Delete all data in {}, and this cluster's objects?", data.display());
+        if !files.is_empty() && !yes && !confirm(&question) {
+            note("nothing was deleted; add --yes to skip the confirmation");
+            return Ok(None);
+        }
+        Ok(Some(Self { data: data.to_owned(), files, _locks: locks }))
     }
-    // Held until everything is deleted.
-    let _locks = lock(data)?;
-    if !yes && !confirm(&format!("Delete all data in {}?", data.display())) {
-        note("nothing was deleted; add --yes to skip the confirmation");
-        return Ok(false);
+
+    pub(super) fn delete(self) -> Result<()> {
+        for path in self.files.iter().filter(|path| path.exists()) {
+            fs::remove_file(path).with_context(|| format!("cannot delete {}", path.display()))?;
+            remove_empty(&self.data, path);
+        }
+        Ok(())
     }
-    for path in ours {
-        fs::remove_file(&path).with_context(|| format!("cannot delete {}", path.display()))?;
-        remove_empty(data, &path);
-    }
-    Ok(true)
 }
 
 /// The data directories in one: itself, and those of the brokers of a cluster.
-fn directories(data: &Path) -> Vec<PathBuf> {
+pub(super) fn directories(data: &Path) -> Vec<PathBuf> {
     let nodes = settings_of_nodes(data).into_iter().map(|file| file.with_extension(""));
     std::iter::once(data.to_owned()).chain(nodes).collect()
 }
@@ -163,6 +184,10 @@ fn remove_empty(data: &Path, file: &Path) {
 mod tests {
     use super::*;
 
+    fn reset(data: &Path) -> Result<()> {
+        Reset::confirm(data, true)?.unwrap().delete()
+    }
+
     fn write(data: &Path, files: &[&str]) {
         for file in files {
             let path = data.join(file);
@@ -201,14 +226,14 @@ mod tests {
     fn what_strandline_has_not_written_stays() {
         let dir = tempfile::tempdir().unwrap();
         write(dir.path(), &PROJECT);
-        let refused = reset(dir.path(), true).unwrap_err().to_string();
+        let refused = reset(dir.path()).unwrap_err().to_string();
         assert!(refused.contains("is not a data directory"), "{refused}");
         let object = "tier/C/T/0/00000000000000000000-0000000000-PNvQ520oQsKSAHYGIWyvdw.segment#1";
         let ours = [LOCK, "journal/journal-00000001.log", object, "node-1/metadata/lock"];
         write(dir.path(), &ours);
         let settings = "# Broker 1 of `strandline dev --nodes`.\n\"node.id\" = \"1\"\n";
         fs::write(dir.path().join("node-1.toml"), settings).unwrap();
-        assert!(reset(dir.path(), true).unwrap());
+        reset(dir.path()).unwrap();
         assert_eq!(left(dir.path()), PROJECT);
         assert!(!dir.path().join("node-1").exists() && !dir.path().join("tier/C").exists());
     }
@@ -219,7 +244,7 @@ mod tests {
         write(dir.path(), &["journal/journal-00000001.log", LOCK]);
         let running = File::open(dir.path().join(LOCK)).unwrap();
         running.lock().unwrap();
-        let refused = reset(dir.path(), true).unwrap_err().to_string();
+        let refused = reset(dir.path()).unwrap_err().to_string();
         assert!(refused.contains("a broker is using"), "{refused}");
         assert_eq!(left(dir.path()).len(), 2);
     }

@@ -1,0 +1,67 @@
+//! Deletes the objects of a development cluster from a store that may hold those of others.
+//!
+//! The owner object of a store names its cluster, and the data directory that writes there. Objects
+//! are deleted only if that is one of ours, and only below the id of that cluster.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
+use futures::{StreamExt as _, TryStreamExt as _};
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt as _};
+use strandline_protocol::clock::SystemClock;
+use strandline_replica::tier::directory_id;
+use strandline_tiering::{
+    Keys, StoreFaultClass, StoreLocation, StoreOptions, open_store, writer_of,
+};
+
+#[derive(Debug)]
+pub struct OwnObjects {
+    store: Arc<dyn ObjectStore>,
+    prefix: Path,
+}
+
+impl OwnObjects {
+    /// The objects that the brokers with these data directories have written to `url`; `None` if no
+    /// cluster uses it.
+    ///
+    /// # Errors
+    /// If the store fails, or belongs to another cluster.
+    pub async fn find(url: &str, directories: &[PathBuf]) -> Result<Option<Self>> {
+        let location: StoreLocation = url.parse()?;
+        if matches!(&location, StoreLocation::Directory(dir) if !dir.exists()) {
+            return Ok(None);
+        }
+        let clock = Arc::new(SystemClock::default());
+        let store = open_store(&location, &StoreOptions::default(), clock).await?;
+        let (cluster_id, writer) = match writer_of(store.as_ref()).await {
+            Ok(owner) => owner,
+            Err(error) => match error.store_class() {
+                Some(StoreFaultClass::NotFound | StoreFaultClass::BucketMissing) => {
+                    return Ok(None);
+                }
+                _ => anyhow::bail!("{url}: {}", error.explain()),
+            },
+        };
+        ensure!(
+            directories.iter().any(|dir| dir.exists() && directory_id(dir) == writer),
+            "{url} has objects that `strandline dev` has not created for this data directory; \
+             choose another prefix with --tier"
+        );
+        Ok(Some(Self { store, prefix: cluster_id.to_string().into() }))
+    }
+
+    /// The owner object goes last, so that an interrupted deletion can be repeated.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub async fn delete(self) -> Result<()> {
+        let keys = self.store.list(Some(&self.prefix)).map_ok(|object| object.location);
+        // A directory cannot be listed while its folders are removed.
+        let keys: Vec<Path> = keys.try_collect().await.context("cannot list the objects")?;
+        let deleted = self.store.delete_stream(futures::stream::iter(keys).map(Ok).boxed());
+        deleted.try_for_each(|_| async { Ok(()) }).await.context("cannot delete the objects")?;
+        self.store.delete(&Keys::owner()).await.context("cannot delete the owner object")
+    }
+}
