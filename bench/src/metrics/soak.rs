@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use strandline_harness::bulk::{commit_all, first_batch, produce_to_all};
 use strandline_harness::cluster::{Cluster, NODES};
-use strandline_harness::http::metric_sum;
+use strandline_harness::http::{metric_sum, request};
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 use strandline_protocol::clock::{Clock as _, SystemClock};
@@ -191,8 +191,8 @@ impl Soak<'_> {
             resident = resident.max(metric_sum(&metrics, "strandline_process_resident_bytes", &[]));
         }
         ensure!(resident > 0.0, "the brokers do not report their memory");
-        let costs: Value =
-            serde_json::from_str(&self.cluster.admin(1, "/v1/tier/costs?limit=1000")?)?;
+        let (admin, line) = (self.cluster.admin_address(1)?, "GET /v1/tier/costs?limit=1000");
+        let costs: Value = serde_json::from_str(&request(admin, line, "", TIMEOUT)?.1)?;
         let topics = costs["items"].as_array().context("the costs have items")?;
         let referenced: f64 = topics.iter().filter_map(|topic| topic["objects"].as_f64()).sum();
         let stored = self.store.count(".segment") + self.store.count(".tail");

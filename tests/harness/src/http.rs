@@ -31,7 +31,10 @@ pub fn post(address: &str, path: &str) -> Result<(u16, String)> {
 }
 
 /// Logs in to a broker that asks for it as a command on its machine does.
-fn request(address: &str, line: &str, json: &str, timeout: Duration) -> Result<(u16, String)> {
+///
+/// # Errors
+/// As [`send`].
+pub fn request(address: &str, line: &str, json: &str, timeout: Duration) -> Result<(u16, String)> {
     let mut answer = send(address, line, &[], json, timeout)?;
     if answer.status == 401
         && let Some(file) =

@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::FutureExt as _;
-use futures::stream::StreamExt as _;
 use parking_lot::RwLock;
 use strandline_log::Journal;
 use strandline_metadata::controller::{follow, follow_schemas};

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::FutureExt as _;
-use futures::stream::{StreamExt as _, TryStreamExt as _};
 use object_store::ObjectStore;
 use strandline_log::JournalOptions;
 use strandline_metadata::{RestoredBy, level};

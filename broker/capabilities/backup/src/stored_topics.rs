@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::stream::{StreamExt as _, TryStreamExt as _};
 use strandline_log::{JournalOptions, LogError};
 use strandline_metadata::controller::{clone_schemas, place_on_live};
 use strandline_metadata::records::{

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use strandline_metadata::{Metadata, Topic};
 use strandline_protocol::{TopicPartition, Uuid};
@@ -16,6 +17,9 @@ const WAITING_MAX: usize = 64;
 
 /// Concurrent requests when objects are checked.
 const CONCURRENT_CHECKS: usize = 16;
+
+/// Partitions whose manifests are read ahead.
+const CONCURRENT_MANIFESTS: usize = 64;
 
 /// Objects of a month count for what is written in one.
 const MONTH_MS: i64 = 30 * 24 * 3_600_000;
@@ -146,14 +150,20 @@ impl TierInventory {
         // An object that clones share is stored once, and counts for the oldest topic.
         let (mut partitions, mut counted) = (self.tiered_partitions(None), HashSet::new());
         partitions.sort_by_key(|(topic, _)| topic.created_index);
-        for (of, tp) in partitions {
+        let open = |(of, tp)| {
+            let mut pages = self.tier.segment_pages(tp);
+            async move { (of, tp, pages.next().await, pages) }.boxed()
+        };
+        let opened: Vec<_> = partitions.into_iter().map(open).collect();
+        let mut opened = stream::iter(opened).buffered(CONCURRENT_MANIFESTS);
+        while let Some((of, tp, mut page, mut pages)) = opened.next().await {
             let new = || {
                 let (tenant, name) = (of.tenant.to_string(), of.name.to_string());
                 (StoredTopic { tenant, name, ..Default::default() }, now_ms)
             };
             let (topic, oldest) = topics.entry(tp.topic_id).or_insert_with(new);
-            let mut pages = self.tier.segment_pages(tp);
-            while let Some(entries) = pages.next().await? {
+            while let Some(entries) = page? {
+                page = pages.next().await;
                 for entry in entries.iter().filter(|entry| counted.insert(entry.object_id)) {
                     let bytes = u64::try_from(entry.object_bytes).unwrap_or(0);
                     topic.objects += 1;
