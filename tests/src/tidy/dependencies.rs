@@ -38,6 +38,7 @@ const ORDER: &[&str] = &[
     "strandline-apply",
     "strandline-kubernetes",
     "strandline-replica",
+    "strandline-dev",
     "strandline-health",
     "strandline-operations",
     "strandline-tenancy",

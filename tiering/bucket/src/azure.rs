@@ -42,6 +42,7 @@ struct Blob {
     version_id: Option<String>,
     is_current_version: Option<bool>,
     deleted: Option<bool>,
+    snapshot: Option<String>,
     properties: Properties,
 }
 
@@ -151,7 +152,8 @@ impl AzureContainer {
 
 impl Blob {
     fn version(self, prefix: &str) -> Option<Version> {
-        let is_soft_deleted = self.deleted == Some(true);
+        // Without versioning, soft delete keeps an overwritten blob as a snapshot. We delete none.
+        let is_soft_deleted = self.deleted == Some(true) || self.snapshot.is_some();
         let is_current = self.version_id.is_none() || self.is_current_version == Some(true);
         Some(Version {
             key: self.name.strip_prefix(prefix)?.to_owned(),
@@ -170,7 +172,7 @@ impl Blob {
 #[async_trait]
 impl Versions for AzureContainer {
     async fn list(&self, prefix: &str, from: Position) -> Result<Page, BucketError> {
-        self.list_with("deleted,versions", prefix, from).await
+        self.list_with("deleted,snapshots,versions", prefix, from).await
     }
 
     async fn delete(&self, version: &Version) -> Result<(), BucketError> {
@@ -223,6 +225,7 @@ mod tests {
     fn only_the_current_version_is_the_latest() {
         for (elements, expected) in [
             ("", (true, false)),
+            ("<Snapshot>2026-12-01T00:00:00Z</Snapshot>", (false, true)),
             ("<VersionId>1</VersionId><IsCurrentVersion>true</IsCurrentVersion>", (true, false)),
             ("<VersionId>1</VersionId>", (false, false)),
             ("<Deleted>true</Deleted>", (false, true)),

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use strandline_admin_api::types::{Damage, Progress};
@@ -13,7 +14,7 @@ use strandline_metadata::Topic;
 use strandline_metadata::records::SetConfigs;
 use strandline_protocol::Uuid;
 use strandline_replica::tier::{TierInventory, selects_topic};
-use strandline_tiering::{BackupObject, BackupStore, ErrorKind, TierError};
+use strandline_tiering::{BackupObject, BackupStore, ErrorKind, StoreJob, TailRange, TierError};
 
 use crate::error::is_damage;
 use crate::point_reader::{Point, qualified_name};
@@ -24,6 +25,9 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Objects that are read concurrently.
 const CONCURRENT_READS: usize = 4;
+
+/// How much of a tail object is read at once.
+const READ_BYTES: u64 = 8 << 20;
 
 /// Is told the totals so far and the damage of each object.
 type Observer = Box<dyn Fn(Progress, Vec<Damage>) + Send + Sync>;
@@ -49,8 +53,8 @@ pub async fn verify(
     let metadata = points.service.metadata.clone();
     let time_ms = metadata.cluster_now_ms();
     let mut run = Verification { points, topic, observer, objects: 0, bytes: 0, damaged: 0 };
-    run.segments().boxed().await?;
-    run.backup().boxed().await?;
+    StoreJob::Scrub.run(run.segments().boxed()).await?;
+    StoreJob::Scrub.run(run.backup().boxed()).await?;
     // So every broker's health report has the result, also after a restart.
     if run.damaged > 0 || run.topic.is_none() {
         let result = DrillRecord { time_ms, has_passed: run.damaged == 0 };
@@ -60,6 +64,34 @@ pub async fn verify(
         }
     }
     Ok(())
+}
+
+/// Reads neighbouring ranges together, and returns those that could not be read or do not match.
+async fn unconfirmed<'a>(
+    backup: &BackupStore,
+    tail: &BackupObject,
+    ranges: &'a [TailRange],
+) -> Vec<&'a TailRange> {
+    let span = |range: &TailRange| {
+        let start = u64::try_from(range.position).unwrap_or(u64::MAX);
+        start..start.saturating_add(range.data_bytes.unsigned_abs())
+    };
+    let (mut left, mut read, mut bytes) = (Vec::new(), 0..0, Bytes::new());
+    for range in ranges {
+        let wanted = span(range);
+        if wanted.start < read.start || wanted.end > read.end {
+            read = wanted.start..wanted.start.saturating_add(READ_BYTES).min(tail.bytes);
+            bytes = match wanted.end <= read.end && !read.is_empty() {
+                true => backup.read(tail, read.clone()).await.unwrap_or_default(),
+                false => Bytes::new(),
+            };
+        }
+        let at = |position: u64| usize::try_from(position - read.start).unwrap_or(usize::MAX);
+        if !bytes.get(at(wanted.start)..at(wanted.end)).is_some_and(|it| range.matches(it)) {
+            left.push(range);
+        }
+    }
+    left
 }
 
 fn at(
@@ -175,7 +207,7 @@ impl Verification {
             let is_selected = |topic: &Arc<Topic>| selects_topic(name, topic);
             ranges.retain(|range| topics.get(&range.topic_id).is_some_and(is_selected));
         }
-        for range in &ranges {
+        for range in unconfirmed(backup, tail, &ranges).await {
             match backup.read_tail(&tail.key, range).await {
                 Err(error) if is_damage(&error) => {
                     // An erasure may have removed the range since.

@@ -6,10 +6,10 @@ use strandline_protocol::clock::Clock;
 use strandline_resources::Blocking;
 use strandline_security::{Authenticator, Authorizer, Users};
 use strandline_settings::Settings;
-use tokio::sync::Semaphore;
 
 use crate::attempts::Attempts;
 use crate::history::History;
+use crate::pool::Pool;
 use crate::sessions::Sessions;
 use crate::submissions::Submissions;
 use crate::usage::Usages;
@@ -54,8 +54,8 @@ pub struct Console {
     pub(crate) attempts: Attempts,
     pub(crate) history: History,
     pub(crate) submissions: Submissions,
-    pub(crate) pages: Semaphore,
-    pub(crate) searches: Semaphore,
+    pub(crate) pages: Pool,
+    pub(crate) searches: Pool,
     pub(crate) blocking: Blocking,
 }
 
@@ -66,8 +66,8 @@ impl Console {
             attempts: Attempts::default(),
             history: History::new(Arc::clone(&options.clock)),
             submissions: Submissions::default(),
-            pages: Semaphore::new(PAGES_MAX),
-            searches: Semaphore::new(SEARCHES_MAX),
+            pages: Pool::new(PAGES_MAX),
+            searches: Pool::new(SEARCHES_MAX),
             blocking: Blocking::new(THREADS),
             options,
         }

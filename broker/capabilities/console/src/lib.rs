@@ -26,6 +26,7 @@ mod login;
 mod navigation;
 mod node;
 mod pages;
+mod pool;
 mod port;
 mod registry;
 mod request;

@@ -205,7 +205,7 @@ async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<
     if let Some(next) = &*outcome {
         return Ok(Redirect::to(next).into_response());
     }
-    let _place = console.pages.acquire().await;
+    let _place = console.pages.enter(&user.tenant).await;
     let once =
         Some(incoming.parameters.text(ONCE)).filter(|once| incoming.is_post && !once.is_empty());
     let cx = Context {

@@ -93,8 +93,8 @@ fn too_many_producers(broker: i32) -> HealthFinding {
     let finding = HealthKind::RefusesWrites.finding(
         format!("have too many recent producers on broker {broker}, and make new ones wait"),
         "Producers that have not written to them before time out. Others are not affected.",
-        "Find the application that creates a producer for each record, with `strandline clients`. \
-         If `strandline status` shows that the pool `producers` is full, raise `memory`.",
+        "Find the application that creates a producer for each record, with `strandline client \
+         list`. If `strandline status` shows that the pool `producers` is full, raise `memory`.",
     );
     finding.about(format!("producers {broker}"))
 }

@@ -17,6 +17,8 @@ routes! {
             needs [Describe AnyTopic], audit [];
         CreateTopic: Post "/v1/topics" => 201 CreatedTopic,
             needs [Create Topic(name)], audit [name], errors [Conflict];
+        CheckTopic: Post "/v1/topics/{name}/check" => 204 (),
+            needs [Create Topic(name)], audit [name], errors [Conflict];
         GetTopic: Get "/v1/topics/{name}" => 200 Topic,
             needs [Describe Topic(name)], audit [name], errors [NotFound];
         DeleteTopic: Delete "/v1/topics/{name}" => 204 (),
@@ -73,6 +75,8 @@ routes! {
             needs [Describe AnyTopic], audit [], errors [Conflict, NoStore];
     }
     "Access" {
+        GetIdentity: Get "/v1/identity" => 200 Identity,
+            needs [Describe AnyTopic], audit [];
         ListUsers: Get "/v1/users" => 200 Page<User>,
             needs [Describe Namespace], audit [];
         SetUser: Put "/v1/users/{name}" => 204 (),

@@ -74,7 +74,7 @@ impl AclAuthorizer {
 ///
 /// # Errors
 /// If one of them belongs to no tenant and is not one of the operator's users.
-pub(super) fn super_users(settings: &Settings) -> Result<Vec<(Tenant, Principal)>, InvalidTenant> {
+pub fn super_users(settings: &Settings) -> Result<Vec<(Tenant, Principal)>, InvalidTenant> {
     let (names, with_tenants) = (settings.get(&SUPER_USERS), settings.get(&TENANT_USERS));
     let principals = names.split(';').filter_map(|name| Principal::parse(name.trim()));
     principals.map(|principal| principal.resolve_tenant(with_tenants)).collect()

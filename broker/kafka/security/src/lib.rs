@@ -47,6 +47,7 @@ mod topic_name;
 mod topic_policy;
 mod users;
 
+pub use acl_authorizer::super_users;
 pub use acl_authorizer::{ANY_HOST, AclAuthorizer};
 pub use audit::{AdminEvent, Audit, AuditLines};
 pub use authenticator::Authenticator;

@@ -8,18 +8,21 @@ use std::time::Duration;
 use axum::extract::connect_info::Connected;
 use axum::serve::{IncomingStream, Listener};
 use parking_lot::Mutex;
+use rustix::process::{Resource, getrlimit};
 use strandline_security::{Principal, ServerTls, Tenant, tls_refusal};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tokio::time::Interval;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
+use super::closable::Closable;
+use super::connections::{Connection, Connections, IDLE_TIMEOUT};
 use super::guard::Guard;
 
-/// Open connections; further clients wait. Silent ones must not use up the files of the broker.
-const CONNECTIONS_MAX: usize = 256;
+/// Open connections, but at most a quarter of the files that the broker may open.
+const CONNECTIONS_MAX: u64 = 4096;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -34,20 +37,13 @@ pub(super) struct Peer {
     pub(super) principal: Principal,
     /// The user of the most recent request.
     user: Arc<Mutex<Option<(Tenant, Principal)>>>,
-    /// Free again when the connection ends.
-    place: Option<Arc<OwnedSemaphorePermit>>,
+    /// `None` for the port itself.
+    pub(super) connection: Option<Arc<Connection>>,
 }
 
 impl Peer {
-    fn new(address: SocketAddr, place: Option<OwnedSemaphorePermit>) -> Self {
-        let (principal, user) = (Principal::anonymous(), Arc::default());
-        Self { address, principal, user, place: place.map(Arc::new) }
-    }
-
-    /// Whether more than half of the port's connections are in use.
-    pub(super) fn is_port_crowded(&self) -> bool {
-        let free = self.place.as_ref().map(|place| place.semaphore().available_permits());
-        free.is_some_and(|free| free < CONNECTIONS_MAX / 2)
+    fn new(address: SocketAddr, connection: Option<Arc<Connection>>) -> Self {
+        Self { address, principal: Principal::anonymous(), user: Arc::default(), connection }
     }
 
     /// Whether the last request of the connection was not from this user.
@@ -56,21 +52,24 @@ impl Peer {
     }
 }
 
-type Stream = Either<TcpStream, TlsStream<TcpStream>>;
+type Stream = Either<Closable, TlsStream<Closable>>;
 
 /// The socket of the admin port.
 #[derive(Debug)]
 pub(super) struct AdminListener {
     socket: TcpListener,
     guard: Guard,
-    places: Arc<Semaphore>,
+    connections: Arc<Connections>,
+    idle_checks: Interval,
     handshakes: JoinSet<Option<(Stream, Peer)>>,
 }
 
 impl AdminListener {
     pub(super) fn new(socket: TcpListener, guard: Guard) -> Self {
-        let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { socket, guard, places, handshakes: JoinSet::new() }
+        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        let connections = Connections::new(CONNECTIONS_MAX.min(files / 4) as usize);
+        let idle_checks = tokio::time::interval(IDLE_TIMEOUT / 4);
+        Self { socket, guard, connections, idle_checks, handshakes: JoinSet::new() }
     }
 }
 
@@ -80,25 +79,26 @@ impl Listener for AdminListener {
 
     async fn accept(&mut self) -> (Stream, Peer) {
         loop {
-            let accepting = async {
-                let place = Arc::clone(&self.places).acquire_owned().await.ok();
-                self.socket.accept().await.map(|(stream, peer)| (stream, Peer::new(peer, place)))
-            };
             let accepted = tokio::select! {
                 Some(done) = self.handshakes.join_next() => match done {
                     Ok(Some(ready)) => return ready,
                     _ => continue,
                 },
-                accepted = accepting => accepted,
-            };
-            match (accepted, &self.guard.tls) {
-                (Ok((stream, peer)), None) => return (Either::Left(stream), peer),
-                (Ok((stream, peer)), Some(tls)) => {
-                    let (guard, tls) = (self.guard.clone(), Arc::clone(tls));
-                    self.handshakes.spawn(encrypted(guard, tls, stream, peer));
+                _ = self.idle_checks.tick() => {
+                    self.connections.close_idle();
+                    continue;
                 }
-                (Err(_), _) => tokio::time::sleep(RETRY_DELAY).await,
-            }
+                accepted = self.socket.accept() => accepted,
+            };
+            let Ok((socket, address)) = accepted else {
+                tokio::time::sleep(RETRY_DELAY).await;
+                continue;
+            };
+            let Some(connection) = self.connections.open() else { continue };
+            let stream = Closable::new(socket, connection.closed.clone());
+            let peer = Peer::new(address, Some(connection));
+            let Some(tls) = &self.guard.tls else { return (Either::Left(stream), peer) };
+            self.handshakes.spawn(encrypted(self.guard.clone(), Arc::clone(tls), stream, peer));
         }
     }
 
@@ -111,7 +111,7 @@ impl Listener for AdminListener {
 async fn encrypted(
     guard: Guard,
     tls: Arc<ServerTls>,
-    stream: TcpStream,
+    stream: Closable,
     mut peer: Peer,
 ) -> Option<(Stream, Peer)> {
     let accepting = TlsAcceptor::from(tls.current()).accept(stream);

@@ -10,6 +10,8 @@
 //! needs and what is recorded is declared in `strandline_admin_api`, and enforced in `session`,
 //! which is the only way to a handler.
 
+mod closable;
+mod connections;
 mod console;
 mod guard;
 mod handlers;

@@ -3,8 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header;
+use axum::middleware::Next;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use axum::{Json, Router, middleware};
@@ -17,6 +18,7 @@ use strandline_settings::{Key, Settings};
 use strandline_supervisor::Phase;
 use tokio::net::TcpListener;
 
+use super::connections::Connection;
 use super::guard::Guard;
 use super::listener::{AdminListener, Peer};
 use super::{console, iceberg, pages, probes, registry, v1};
@@ -138,7 +140,12 @@ fn registry_routes(process: &Arc<Process>, guard: &Guard) -> Router {
 }
 
 fn serve(process: &Process, listener: AdminListener, router: Router) {
-    let service = router.into_make_service_with_connect_info::<Peer>();
+    let track = |ConnectInfo(peer): ConnectInfo<Peer>, request: Request, next: Next| async move {
+        let _busy = peer.connection.as_ref().map(Connection::ask);
+        next.run(request).await
+    };
+    let service =
+        router.layer(middleware::from_fn(track)).into_make_service_with_connect_info::<Peer>();
     let stopping = process.supervisor.stopping(Phase::Background);
     process.supervisor.spawn("http_port", Phase::Background, async move {
         let served =

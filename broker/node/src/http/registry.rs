@@ -1,8 +1,7 @@
 //! The schema registry over HTTP, and the rights and audit lines of its requests.
 
 use axum::body::Bytes;
-use axum::extract::ConnectInfo;
-use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any};
 use axum::{Extension, Json};
@@ -12,7 +11,6 @@ use strandline_registry::{Answer, Caller, Error};
 use strandline_security::{AdminEvent, Operation, Resource};
 use strandline_supervisor::spawn_owned;
 
-use super::listener::Peer;
 use super::session::Session;
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
@@ -21,7 +19,6 @@ const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 pub(super) fn service(prefix: &'static str) -> MethodRouter {
     any(
         move |Extension(client): Extension<Client>,
-              ConnectInfo(peer): ConnectInfo<Peer>,
               method: axum::http::Method,
               uri: Uri,
               body: Bytes| async move {
@@ -35,14 +32,7 @@ pub(super) fn service(prefix: &'static str) -> MethodRouter {
                 uri.path_and_query().and_then(|target| target.as_str().strip_prefix(prefix));
             let target = target.unwrap_or_default().to_owned();
             let answered = client.registry(RegistryRequest { method, target, body }).await;
-            let mut response = answered.map_or_else(|problem| failure(&problem), respond);
-            // Every producer and consumer is a client here, and most keep an idle connection open.
-            if peer.is_port_crowded() {
-                response
-                    .headers_mut()
-                    .insert(header::CONNECTION, HeaderValue::from_static("close"));
-            }
-            response
+            answered.map_or_else(|problem| failure(&problem), respond)
         },
     )
 }

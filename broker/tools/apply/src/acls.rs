@@ -12,9 +12,11 @@ use strandline_admin_api::types::{
 };
 use strandline_security::{ANY_HOST, Resource};
 
+use crate::order::Stage;
+use crate::yaml::Word;
 use crate::{Change, Declaration, Target, links, users};
 
-const KIND: &str = "ACL";
+pub(crate) const KIND: &str = "ACL";
 
 /// The ACLs of one user for one resource.
 #[derive(Debug, Deserialize)]
@@ -22,14 +24,13 @@ const KIND: &str = "ACL";
 pub(crate) struct Grant {
     user: String,
     #[serde(default)]
-    allow: Vec<AclOperation>,
+    allow: Vec<Word<AclOperation>>,
     #[serde(default)]
-    deny: Vec<AclOperation>,
-    resource: AclResourceType,
+    deny: Vec<Word<AclOperation>>,
+    resource: Word<AclResourceType>,
     /// A final `*` makes it a prefix, unless it is `literal`.
     name: Option<String>,
-    #[serde(default)]
-    literal: bool,
+    literal: Option<bool>,
     host: Option<String>,
 }
 
@@ -58,7 +59,8 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             let Acl { user, effect, operation, resource_type, name, is_prefix, host } = acl;
             let request =
                 CreateAcl { user, effect, operation, resource_type, name, is_prefix, host };
-            changes.push(Change::set(false, KIND, &text, line).with(request));
+            let stage = Stage::of_acl(true, effect == AclEffect::Deny);
+            changes.push(Change::set(false, KIND, &text, line).with(request).at(stage));
         }
     }
     if !target.prune || existing.is_empty() {
@@ -75,7 +77,8 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         if !is_copied && !is_own {
             let request =
                 DeleteAcl { user, effect, operation, resource_type, name, is_prefix, host };
-            changes.push(Change::delete(KIND, &text, request));
+            let stage = Stage::of_acl(false, effect == AclEffect::Deny);
+            changes.push(Change::delete(KIND, &text, request).at(stage));
         }
     }
     Ok(changes)
@@ -105,7 +108,7 @@ pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
 
 impl Grant {
     fn acls(&self) -> Result<Vec<Acl>, &'static str> {
-        let name = match (self.name.as_deref(), self.resource) {
+        let name = match (self.name.as_deref(), self.resource.0) {
             (None, AclResourceType::Cluster) => Resource::CLUSTER.name,
             (None | Some(""), _) => {
                 return Err("the ACL needs the `name` of its resource, or \"*\" for all");
@@ -119,12 +122,14 @@ impl Grant {
         if host.as_deref().is_some_and(|host| !is_host(host)) {
             return Err("the host must be an IP address, or a range such as 10.0.0.0/8");
         }
-        let prefix = name.strip_suffix('*').filter(|prefix| !prefix.is_empty() && !self.literal);
-        let acl = |effect, operation: &AclOperation| Acl {
+        let prefix = name
+            .strip_suffix('*')
+            .filter(|prefix| !prefix.is_empty() && self.literal != Some(true));
+        let acl = |effect, operation: &Word<AclOperation>| Acl {
             user: principal(&self.user),
             effect,
-            operation: *operation,
-            resource_type: self.resource,
+            operation: operation.0,
+            resource_type: self.resource.0,
             name: prefix.unwrap_or(name).to_owned(),
             is_prefix: prefix.is_some(),
             host: host.clone(),

@@ -4,8 +4,9 @@ use std::fmt::{self, Display};
 
 use serde::Serialize;
 use serde_json::Value;
-use strandline_admin_api::{Client, Endpoint, Route};
+use strandline_admin_api::{Client, Endpoint, Problem, Route};
 
+use crate::order::Stage;
 use crate::schemas;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -29,7 +30,12 @@ pub struct Change {
     /// Where the file declares the resource.
     pub line: Option<u64>,
     #[serde(skip)]
+    pub(crate) stage: Stage,
+    #[serde(skip)]
     requests: Vec<Request>,
+    /// Requests that fail where the others would, but change nothing.
+    #[serde(skip)]
+    checks: Vec<(&'static Route, Value)>,
 }
 
 enum Request {
@@ -39,8 +45,27 @@ enum Request {
 
 impl Change {
     pub(crate) fn new(action: Action, kind: &'static str, name: &str, line: Option<u64>) -> Self {
-        let name = name.to_owned();
-        Self { action, kind, name, details: Vec::new(), line, requests: Vec::new() }
+        let stage = match action {
+            Action::Create | Action::Change => Stage::Additions,
+            Action::Delete | Action::Erase => Stage::Deletions,
+        };
+        let (name, details) = (name.to_owned(), Vec::new());
+        Self { action, kind, name, details, line, stage, requests: Vec::new(), checks: Vec::new() }
+    }
+
+    pub(crate) fn at(self, stage: Stage) -> Self {
+        Self { stage, ..self }
+    }
+
+    pub(crate) fn add_check<E: Endpoint>(&mut self, request: E) {
+        self.checks.push((E::ROUTE, request.encode()));
+    }
+
+    pub(crate) async fn check(&self, admin: &Client) -> Result<(), Problem> {
+        for (route, request) in &self.checks {
+            admin.send(route, request.clone()).await?;
+        }
+        Ok(())
     }
 
     /// Creates a resource or changes it, depending on whether it exists.

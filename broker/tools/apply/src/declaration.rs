@@ -96,6 +96,14 @@ mod tests {
     }
 
     #[test]
+    fn spellings_of_templates_and_of_kafka_are_read() {
+        let text = "topics: {a: {partitions: '6', replication_factor: 1}, b: {partitions: null}}\n\
+                    acls: [{user: a, allow: [READ], resource: TRANSACTIONAL_ID, name: b, literal: null}]";
+        let file = format!("{:?}", Declaration::parse(Path::new("f"), text).unwrap());
+        assert!(file.contains("partitions: Some(6)") && file.contains("TransactionalId"), "{file}");
+    }
+
+    #[test]
     fn a_password_in_the_file_is_refused_and_not_shown() {
         for password in ["hunter2", "12345", "{hunter2: 12345}"] {
             let error = error(&format!("users:\n  a:\n    password: {password}\n"));

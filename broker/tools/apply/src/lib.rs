@@ -10,9 +10,11 @@
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 
 mod acls;
+mod caller;
 mod change;
 mod declaration;
 mod links;
+mod order;
 mod plans;
 mod quotas;
 mod schemas;
@@ -20,6 +22,7 @@ mod secret;
 mod tenants;
 mod topics;
 mod users;
+mod validation;
 mod yaml;
 
 use std::time::{Duration, Instant};
@@ -27,7 +30,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 use strandline_admin_api::Client;
+use strandline_admin_api::types::Identity;
 
+pub use self::caller::identify;
 pub use self::change::{Action, Change};
 pub use self::declaration::Declaration;
 
@@ -42,16 +47,22 @@ const CONCURRENT_READS: usize = 8;
 #[derive(Debug, Clone, Copy)]
 pub struct Target<'a> {
     pub admin: &'a Client,
-    /// The name that the user has logged in with, if it has used a password.
-    pub login: Option<&'a str>,
+    pub caller: &'a Identity,
     /// A user whose ACLs are managed elsewhere, and are never pruned.
     pub exempt: Option<&'a str>,
     /// Whether to delete what the sections of the file omit.
     pub prune: bool,
 }
 
-/// The changes that make the cluster match the file, in the order in which they can be made.
+/// The changes that make the cluster match the file, in the order in which they can be made. It
+/// fails if the broker would refuse one, as far as that can be known without making the others.
 pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+    let changes = compare(target, file).await?;
+    validation::validate(target, file, &changes).await?;
+    Ok(changes)
+}
+
+async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
     let sections = [
         plans::compare(target, file).await?,
         tenants::compare(target, file).await?,
@@ -62,15 +73,7 @@ pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>>
         quotas::compare(target, file).await?,
         links::compare(target, file).await?,
     ];
-    let (mut changes, mut deletions) = (Vec::new(), Vec::new());
-    for section in sections {
-        let (deleting, other): (Vec<_>, _) = section.into_iter().partition(Change::is_deletion);
-        changes.extend::<Vec<_>>(other);
-        deletions.push(deleting);
-    }
-    // Deletions come last, so that a failure deletes nothing, and a tenant goes before its plan.
-    changes.extend(deletions.into_iter().rev().flatten());
-    Ok(changes)
+    Ok(order::arrange(sections))
 }
 
 /// Makes the changes of a [`plan()`], and checks that the cluster matches the file afterwards.
@@ -84,7 +87,8 @@ pub async fn execute(target: Target<'_>, file: &Declaration, changes: &[Change])
     }
     let started = Instant::now();
     loop {
-        let left = plan(target, file).await.context("the changes were made, but not verified")?;
+        let left =
+            compare(target, file).await.context("the changes were made, but not verified")?;
         let Some(first) = left.first() else { return Ok(()) };
         if started.elapsed() >= VERIFY_TIMEOUT {
             bail!(
@@ -100,7 +104,7 @@ pub async fn execute(target: Target<'_>, file: &Declaration, changes: &[Change])
 
 /// A file that describes the cluster as it is. It has no secrets.
 pub async fn export(target: Target<'_>) -> Result<Exported> {
-    let is_operator = target.tenant().is_none();
+    let is_operator = target.caller.tenant.is_none();
     let sections = [
         ("plans", if is_operator { plans::export(target).await? } else { Value::Null }),
         ("tenants", if is_operator { tenants::export(target).await? } else { Value::Null }),
@@ -128,12 +132,5 @@ impl Exported {
     #[must_use]
     pub fn json(self) -> Value {
         self.0.into_iter().collect()
-    }
-}
-
-impl Target<'_> {
-    /// The tenant that the user belongs to.
-    fn tenant(&self) -> Option<&str> {
-        Some(self.login?.split_once('/')?.0)
     }
 }

@@ -7,12 +7,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::plans::{self, NONE};
 use strandline_admin_api::types::{self, DeletePlan, ListPlans, SetPlan};
-use strandline_admin_api::{Code, Problem};
 
+use crate::order::Stage;
 use crate::yaml::{Entries, Entry};
-use crate::{Change, Declaration, Target};
+use crate::{Change, Declaration, Target, tenants};
 
-const KIND: &str = "plan";
+pub(crate) const KIND: &str = "plan";
 
 /// Limits or rules by name, each in the one form that the cluster reports.
 pub(crate) type Texts = BTreeMap<String, String>;
@@ -25,9 +25,21 @@ pub(crate) struct Plan {
 }
 
 pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
-    let Some(declared) = &file.sections.plans else { return Ok(Vec::new()) };
+    let declared = file.sections.plans.as_ref();
+    if declared.is_none() && file.sections.tenants.is_none() {
+        return Ok(Vec::new());
+    }
     let (mut existing, mut changes) = (list(target).await?, Vec::new());
-    for Entry { line, name, value } in declared.iter() {
+    let is_pruned = |name: &str| {
+        let is_omitted = declared.is_some_and(|all| !all.has(name));
+        target.prune && is_omitted && !strandline_metadata::Plan::is_built_in(name)
+    };
+    let will_exist = |name: &str| match existing.contains_key(name) {
+        true => !is_pruned(name),
+        false => declared.is_some_and(|all| all.has(name)),
+    };
+    tenants::check_plans(target, file, will_exist).await?;
+    for Entry { line, name, value } in declared.iter().flat_map(|all| all.iter()) {
         let old = existing.remove(name);
         let mut change = Change::set(old.is_some(), KIND, name, *line);
         let (exists, old) = (old.is_some(), old.unwrap_or_default());
@@ -41,7 +53,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             policy = differences(&mut change, wanted, &old.policy, NONE, target.prune);
         }
         if !exists || !change.details.is_empty() {
-            changes.push(change.with(SetPlan {
+            changes.push(change.at(Stage::PlansAndTenants).with(SetPlan {
                 name: name.clone(),
                 based_on: None,
                 limits,
@@ -49,9 +61,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             }));
         }
     }
-    let omitted = existing
-        .into_keys()
-        .filter(|name| target.prune && !strandline_metadata::Plan::is_built_in(name));
+    let omitted = existing.into_keys().filter(|name| is_pruned(name));
     changes
         .extend(omitted.map(|name| Change::delete(KIND, &name, DeletePlan { name: name.clone() })));
     Ok(changes)
@@ -95,14 +105,6 @@ pub(crate) fn differences(
     wanted.retain(|name, value| old.get(name).map_or(unset, String::as_str) != value);
     wanted.iter().for_each(|(name, value)| change.note(name, old.get(name), value));
     wanted
-}
-
-/// `None` for a resource that does not exist.
-pub(crate) fn unless_missing<T>(found: Result<T, Problem>) -> Result<Option<T>, Problem> {
-    match found {
-        Err(problem) if problem.code == Code::NotFound => Ok(None),
-        found => found.map(Some),
-    }
 }
 
 fn wanted_policy(declared: &Entries<String>) -> Result<Texts, String> {

@@ -31,6 +31,18 @@ pub(crate) enum TextOrSecret {
 }
 
 impl SecretSource {
+    /// The password that a user should have. An initial one is not read once the user exists.
+    pub(crate) fn choose<'a>(
+        password: Option<&'a Self>,
+        initial: Option<&'a Self>,
+        exists: bool,
+    ) -> Result<Option<&'a Self>, &'static str> {
+        match (password, initial) {
+            (Some(_), Some(_)) => Err("give either `password` or `initial_password`"),
+            _ => Ok(password.or_else(|| initial.filter(|_| !exists))),
+        }
+    }
+
     /// The secret without a byte order mark and a final line break. `line` is where the file names it.
     pub(crate) fn read(&self, file: &Declaration, line: u64) -> Result<Secret> {
         self.text(file).map(Secret).map_err(|error| file.error(line, error))

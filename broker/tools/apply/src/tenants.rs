@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ use strandline_admin_api::types::{
 };
 use strandline_metadata::Plan;
 
+use crate::order::Stage;
 use crate::plans::{Texts, differences, limit_text, wanted_limits};
 use crate::secret::SecretSource;
 use crate::yaml::{Entries, Entry};
@@ -20,14 +21,18 @@ use crate::{Action, CONCURRENT_READS, Change, Declaration, Target, users};
 
 const KIND: &str = "tenant";
 
+const ADMINISTRATOR: &str = "admin";
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Tenant {
-    plan: Option<String>,
+    pub(crate) plan: Option<String>,
     limits: Option<Entries<String>>,
     administrators: Option<Vec<String>>,
     /// That of the first administrator.
     password: Option<SecretSource>,
+    /// Only for a new tenant, whose administrator may then replace it.
+    initial_password: Option<SecretSource>,
     suspended: Option<bool>,
 }
 
@@ -38,14 +43,19 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         let Entry { line, name, value } = entry;
         let old = existing.remove(name);
         let mut change = Change::set(old.is_some(), KIND, name, *line);
-        let password =
-            value.password.as_ref().map(|source| source.read(file, *line)).transpose()?;
-        let first = value.administrators.iter().flatten().next().map_or("admin", String::as_str);
+        let (password, initial) = (value.password.as_ref(), value.initial_password.as_ref());
+        let source = SecretSource::choose(password, initial, old.is_some());
+        let source = source.map_err(|text| file.error(*line, text))?;
+        let password = source.map(|source| source.read(file, *line)).transpose()?;
+        let first = value.administrators.iter().flatten().next().map(String::as_str);
         match (&old, password) {
             (Some(_), None) => {}
-            (Some(_), Some(password)) => {
-                users::set_password(target, &mut change, &format!("{name}/{first}"), password)
-                    .await?;
+            (Some(old), Some(password)) => {
+                let text = "the tenant has several administrators; list them in `administrators`, \
+                            beginning with the one whose password this is";
+                let user = first.or_else(|| administrator(old));
+                let user = format!("{name}/{}", user.ok_or_else(|| file.error(*line, text))?);
+                users::set_password(target, &mut change, &user, password).await?;
             }
             (None, None) => {
                 let text = format!("tenant {name} does not exist yet, so it needs a password");
@@ -54,13 +64,13 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             (None, password) => change.request(CreateTenant {
                 name: name.clone(),
                 plan: value.plan.clone(),
-                administrator: Some(first.to_owned()),
+                administrator: Some(first.unwrap_or(ADMINISTRATOR).to_owned()),
                 password,
                 ..Default::default()
             }),
         }
         alter(&mut change, file, value, &old.unwrap_or_default(), target.prune)?;
-        changes.extend(change.if_needed());
+        changes.extend(change.at(Stage::PlansAndTenants).if_needed());
     }
     let erasure = |tenant: types::Tenant| {
         Change::new(Action::Erase, KIND, &tenant.name, None)
@@ -83,6 +93,47 @@ pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
         (name, content)
     };
     Ok(list(target).await?.into_iter().map(exported).collect())
+}
+
+/// Whose password a file means if it names no administrator.
+fn administrator(tenant: &types::Tenant) -> Option<&str> {
+    let all = &tenant.administrators;
+    match all.len() {
+        0 => Some(ADMINISTRATOR),
+        1 => all.first().map(String::as_str),
+        _ => all.get(ADMINISTRATOR).map(String::as_str),
+    }
+}
+
+/// Refuses a file that would leave a tenant with a plan that does not exist.
+pub(crate) async fn check_plans(
+    target: Target<'_>,
+    file: &Declaration,
+    exists: impl Fn(&str) -> bool,
+) -> Result<()> {
+    let declared = file.sections.tenants.as_ref();
+    let mut has_plan = BTreeSet::new();
+    for Entry { line, name, value } in declared.iter().flat_map(|all| all.iter()) {
+        let Some(plan) = &value.plan else { continue };
+        if plan != Plan::DEFAULT && !exists(plan) {
+            return Err(file.error(*line, format!("there would be no plan `{plan}`")));
+        }
+        has_plan.insert(name);
+    }
+    if !target.prune || file.sections.plans.is_none() {
+        return Ok(());
+    }
+    for (name, tenant) in list(target).await? {
+        let is_erased = declared.is_some_and(|all| !all.has(&name)) && tenant.created_ms.is_some();
+        let keeps_plan = !is_erased && !has_plan.contains(&name);
+        if let Some(plan) = tenant.plan.filter(|plan| keeps_plan && !exists(plan)) {
+            let place = file.place(None);
+            bail!(
+                "{place} omits the plan `{plan}`, which the tenant `{name}` has; nothing was changed"
+            );
+        }
+    }
+    Ok(())
 }
 
 fn alter(

@@ -8,26 +8,36 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::configs::plain_value;
 use strandline_admin_api::types::{
-    self, AddPartitions, AlterTopicConfigs, CreateTopic, DeleteTopic, GetPlan, GetTenant,
-    LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics,
+    self, AddPartitions, AlterTopicConfigs, CheckTopic, CreateTopic, DeleteTopic, LinkedState,
+    ListLinkedTopics, ListTopicConfigs, ListTopics,
 };
-use strandline_metadata::Plan;
 use strandline_security::check_topic_name;
 use strandline_settings::registry::{nearest, topic_setting};
 use strandline_settings::topic_settings::{REMOTE_STORAGE_ENABLE, TOPIC};
 
 use crate::links::Selections;
-use crate::yaml::{Entries, Entry};
+use crate::order::Stage;
+use crate::yaml::{self, Entries, Entry};
 use crate::{CONCURRENT_READS, Change, Declaration, Target};
 
-const KIND: &str = "topic";
+pub(crate) const KIND: &str = "topic";
 
 type Configs = BTreeMap<String, String>;
+
+/// The configs that are set on a topic.
+#[derive(Debug, Default)]
+struct SetConfigs {
+    values: Configs,
+    /// What the topic policy sets when they are reset.
+    of_policy: Configs,
+}
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Topic {
+    #[serde(default, deserialize_with = "yaml::number")]
     partitions: Option<std::num::NonZeroU16>,
+    #[serde(default, deserialize_with = "yaml::number")]
     replication_factor: Option<std::num::NonZeroU8>,
     /// A config without a value has its default.
     configs: Option<Entries<Option<String>>>,
@@ -36,7 +46,6 @@ pub(crate) struct Topic {
 pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
     let Some(declared) = &file.sections.topics else { return Ok(Vec::new()) };
     let (existing, links) = (list(target).await?, Selections::new(file));
-    let kept = if target.prune { Some(set_at_creation(target).await?) } else { None };
     let compared = stream::iter(declared.iter()).map(async |entry| {
         check_topic_name(&entry.name).map_err(|error| file.error(entry.line, error))?;
         let wanted = wanted_configs(file, &entry.value)?;
@@ -46,15 +55,16 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         let mut change = resize(entry, topic).map_err(|text| file.error(entry.line, text))?;
         if entry.value.configs.is_some() {
             let set = set_configs(target, &entry.name).await?;
-            configure(&mut change, wanted, &set, kept.as_ref());
+            configure(&mut change, wanted, &set, target.prune);
         }
-        Ok(change.if_needed())
+        Ok(change.at(Stage::TopicChanges).if_needed())
     });
     let changes: Vec<_> = compared.buffered(CONCURRENT_READS).try_collect().await?;
     let mut changes: Vec<Change> = changes.into_iter().flatten().collect();
     if target.prune {
-        let linked = linked(target).await?;
-        let omitted = existing.keys().filter(|name| !declared.has(name) && !linked.contains(*name));
+        let mut kept = linked(target).await?;
+        kept.extend(target.caller.audit_topic.clone());
+        let omitted = existing.keys().filter(|name| !declared.has(name) && !kept.contains(*name));
         changes.extend(
             omitted.map(|name| Change::delete(KIND, name, DeleteTopic { name: name.clone() })),
         );
@@ -66,7 +76,7 @@ pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
     let (topics, linked) = (list(target).await?, linked(target).await?);
     let own = topics.into_values().filter(|topic| !linked.contains(&topic.name));
     let exported = stream::iter(own).map(async |topic| {
-        let configs = set_configs(target, &topic.name).await?;
+        let configs = set_configs(target, &topic.name).await?.values;
         let types::Topic { name, partitions, replication_factor, .. } = topic;
         let content =
             json!({ "partitions": partitions, "replication_factor": replication_factor, "configs": configs });
@@ -97,12 +107,15 @@ fn create(entry: &Entry<Topic>, wanted: BTreeMap<String, Option<String>>) -> Cha
     change.details.extend(partitions.map(|count| format!("partitions: {count}")));
     change.details.extend(replication_factor.map(|count| format!("replication_factor: {count}")));
     change.details.extend(configs.iter().map(|(name, value)| format!("{name}: {value}")));
-    change.with(CreateTopic {
-        name: entry.name.clone(),
-        partitions: partitions.map(|count| count.get().into()),
-        replication_factor: replication_factor.map(|count| count.get().into()),
-        configs,
-    })
+    let (name, partitions) = (entry.name.clone(), partitions.map(|count| count.get().into()));
+    let replication_factor = replication_factor.map(|count| count.get().into());
+    change.add_check(CheckTopic {
+        name: name.clone(),
+        partitions,
+        replication_factor,
+        configs: configs.clone(),
+    });
+    change.with(CreateTopic { name, partitions, replication_factor, configs })
 }
 
 /// A link does not copy a topic that exists here. With a wildcard, the source may not have one of
@@ -141,28 +154,35 @@ fn resize(entry: &Entry<Topic>, topic: &types::Topic) -> Result<Change, String> 
     }
     if usize::from(total) > topic.partitions {
         change.note("partitions", Some(topic.partitions), total);
-        change.request(AddPartitions { name: name.clone(), total: total.into(), dry_run: false });
+        let request = |dry_run| AddPartitions { name: name.clone(), total: total.into(), dry_run };
+        change.add_check(request(true));
+        change.request(request(false));
     }
     Ok(change)
 }
 
-/// With `kept`, the configs that neither it nor the file has are reset.
+/// With `prune`, the configs that the file omits are reset, unless the broker has set them itself.
 fn configure(
     change: &mut Change,
     mut configs: BTreeMap<String, Option<String>>,
-    set: &Configs,
-    kept: Option<&BTreeSet<String>>,
+    SetConfigs { values, of_policy }: &SetConfigs,
+    prune: bool,
 ) {
-    for name in set.keys().filter(|name| kept.is_some_and(|kept| !kept.contains(*name))) {
+    let is_kept =
+        |name: &String| name == REMOTE_STORAGE_ENABLE.name || of_policy.contains_key(name);
+    for name in values.keys().filter(|name| prune && !is_kept(name)) {
         configs.entry(name.clone()).or_default();
     }
-    configs.retain(|name, value| value.as_ref() != set.get(name));
+    configs
+        .retain(|name, value| value.as_ref().or_else(|| of_policy.get(name)) != values.get(name));
     for (name, value) in &configs {
-        let old = set.get(name).map_or("default", String::as_str);
+        let old = values.get(name).map_or("default", String::as_str);
         change.note(name, Some(old), value.as_deref().unwrap_or("default"));
     }
     if !configs.is_empty() {
-        change.request(AlterTopicConfigs { name: change.name.clone(), configs, dry_run: false });
+        let request = AlterTopicConfigs { name: change.name.clone(), configs, dry_run: false };
+        change.add_check(AlterTopicConfigs { dry_run: true, ..request.clone() });
+        change.request(request);
     }
 }
 
@@ -172,15 +192,18 @@ async fn list(target: Target<'_>) -> Result<BTreeMap<String, types::Topic>> {
     Ok(own.map(|topic| (topic.name.clone(), topic)).collect())
 }
 
-async fn set_configs(target: Target<'_>, topic: &str) -> Result<Configs> {
+async fn set_configs(target: Target<'_>, topic: &str) -> Result<SetConfigs> {
     let request = ListTopicConfigs { name: topic.to_owned(), ..Default::default() };
     let configs = target.admin.all(request).await;
     let configs = configs.with_context(|| format!("cannot read the configs of topic {topic}"))?;
-    let set = configs.into_iter().filter(|config| config.is_set).map(|config| {
-        let value = plain_value(topic_setting(&config.name), &config.value.unwrap_or_default());
-        (config.name, value)
-    });
-    Ok(set.collect())
+    let mut set = SetConfigs::default();
+    for config in configs.into_iter().filter(|config| config.is_set) {
+        let plain =
+            |value: &str| (config.name.clone(), plain_value(topic_setting(&config.name), value));
+        set.values.extend([plain(config.value.as_deref().unwrap_or_default())]);
+        set.of_policy.extend(config.policy_default.as_deref().map(plain));
+    }
+    Ok(set)
 }
 
 /// The topics that belong to a link.
@@ -188,20 +211,4 @@ async fn linked(target: Target<'_>) -> Result<BTreeSet<String>> {
     let topics = target.admin.all(ListLinkedTopics::default()).await;
     let topics = topics.context("cannot list linked topics")?.into_iter();
     Ok(topics.filter(|it| it.state != LinkedState::Open).map(|it| it.topic).collect())
-}
-
-/// The configs that a broker sets on new topics by itself, and that pruning therefore keeps.
-async fn set_at_creation(target: Target<'_>) -> Result<BTreeSet<String>> {
-    let policy = match target.tenant() {
-        Some(tenant) => {
-            target.admin.call(GetTenant { tenant: tenant.to_owned() }).await.map(|it| it.policy)
-        }
-        None => {
-            target.admin.call(GetPlan { name: Plan::CLUSTER.to_owned() }).await.map(|it| it.policy)
-        }
-    };
-    let policy = crate::plans::unless_missing(policy).context("cannot read the topic policy")?;
-    let rules = policy.iter().flat_map(BTreeMap::keys);
-    let defaults = rules.filter_map(|rule| rule.strip_suffix(".default"));
-    Ok(defaults.chain([REMOTE_STORAGE_ENABLE.name]).map(str::to_owned).collect())
 }

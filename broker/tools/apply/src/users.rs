@@ -8,16 +8,19 @@ use serde_json::{Value, json};
 use strandline_admin_api::Secret;
 use strandline_admin_api::types::{CheckPassword, DeleteUser, ListUsers, SetUser};
 
+use crate::order::Stage;
 use crate::secret::SecretSource;
 use crate::{Change, Declaration, Target};
 
-const KIND: &str = "user";
+pub(crate) const KIND: &str = "user";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct User {
     /// An existing user keeps its password if there is none.
     password: Option<SecretSource>,
+    /// Only for a new user.
+    initial_password: Option<SecretSource>,
 }
 
 pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
@@ -25,7 +28,9 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
     let (existing, mut changes) = (list(target).await?, Vec::new());
     for entry in declared.iter() {
         let (name, exists) = (&entry.name, existing.contains(&entry.name));
-        let Some(source) = &entry.value.password else {
+        let User { password, initial_password } = &entry.value;
+        let source = SecretSource::choose(password.as_ref(), initial_password.as_ref(), exists);
+        let Some(source) = source.map_err(|text| file.error(entry.line, text))? else {
             if exists {
                 continue;
             }
@@ -44,13 +49,18 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             let text = format!("you are logged in as {name}; change its password as another user");
             return Err(file.error(entry.line, text));
         }
-        changes.extend(change.if_needed());
+        changes
+            .extend(change.at(if exists { Stage::OldUsers } else { Stage::Additions }).if_needed());
     }
-    let is_omitted =
-        |name: &&String| !declared.has(name) && !is_of_tenant(name) && !is_own(target, name);
-    let omitted = existing.iter().filter(|_| target.prune).filter(is_omitted);
-    let deletion =
-        |name: &String| Change::delete(KIND, name, DeleteUser { name: name.clone(), acls: false });
+    let is_kept = |name: &String| {
+        is_of_tenant(name) || is_own(target, name) || target.caller.super_users.contains(name)
+    };
+    let omitted =
+        existing.iter().filter(|name| target.prune && !declared.has(name) && !is_kept(name));
+    let deletion = |name: &String| {
+        let request = DeleteUser { name: name.clone(), acls: false };
+        Change::delete(KIND, name, request).at(Stage::OldUsers)
+    };
     changes.extend(omitted.map(deletion));
     Ok(changes)
 }
@@ -83,7 +93,7 @@ fn is_of_tenant(name: &str) -> bool {
 
 /// Whether the requests are sent in the name of this user.
 pub(crate) fn is_own(target: Target<'_>, name: &str) -> bool {
-    target.login.is_some_and(|login| login.rsplit('/').next() == Some(name))
+    target.caller.user == name
 }
 
 async fn list(target: Target<'_>) -> Result<BTreeSet<String>> {

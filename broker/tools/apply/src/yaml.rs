@@ -3,9 +3,10 @@
 use std::fmt;
 use std::marker::PhantomData;
 use std::ops::Deref;
+use std::str::FromStr;
 
 use anyhow::Result;
-use serde::de::{DeserializeOwned, MapAccess, Visitor};
+use serde::de::{DeserializeOwned, Error as _, IntoDeserializer as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_saphyr::{Options, Spanned};
@@ -28,6 +29,29 @@ pub(crate) struct Entry<T> {
 /// A mapping, sorted by name. An entry without a value has the default.
 #[derive(Debug)]
 pub(crate) struct Entries<T>(Vec<Entry<T>>);
+
+/// A choice, also in Kafka's spelling, such as `TRANSACTIONAL_ID`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Word<T>(pub(crate) T);
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Word<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let word = String::deserialize(deserializer)?.to_lowercase().replace('_', "-");
+        T::deserialize(word.into_deserializer()).map(Self)
+    }
+}
+
+/// A number, with or without quotes, which templates tend to add.
+pub(crate) fn number<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
+where
+    D: Deserializer<'de>,
+    T: FromStr<Err: fmt::Display>,
+{
+    let parse = |text: String| {
+        text.parse().map_err(|error| D::Error::custom(format!("invalid number `{text}`: {error}")))
+    };
+    Option::deserialize(deserializer)?.map(parse).transpose()
+}
 
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, serde_saphyr::Error> {
     let mut options = Options::default();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use strandline_apply::{Action, Change, Declaration, Target};
+use strandline_apply::{Action, Change, Declaration, Target, identify};
 
 use super::admin::AdminPort;
 use super::arguments::{Apply, DataFormat, Export};
@@ -22,8 +22,8 @@ pub(super) enum Mode {
 
 pub(super) async fn run(arguments: Apply) -> Result<()> {
     let admin = AdminPort::find(arguments.admin, &arguments.config).await?;
-    let target =
-        Target { admin: &admin, login: admin.login(), exempt: None, prune: arguments.prune };
+    let caller = &identify(&admin, admin.login()).await?;
+    let target = Target { admin: &admin, caller, exempt: None, prune: arguments.prune };
     let mode = match (arguments.dry_run, arguments.yes) {
         (true, _) => Mode::DryRun,
         (false, true) => Mode::Unconfirmed,
@@ -67,7 +67,8 @@ pub(super) async fn apply(
 
 pub(super) async fn export(arguments: Export) -> Result<()> {
     let admin = AdminPort::find(arguments.admin, &arguments.config).await?;
-    let target = Target { admin: &admin, login: admin.login(), exempt: None, prune: false };
+    let caller = &identify(&admin, admin.login()).await?;
+    let target = Target { admin: &admin, caller, exempt: None, prune: false };
     let exported = strandline_apply::export(target).await?;
     match arguments.output.output {
         DataFormat::Text => Ok(output::text(&exported.yaml()?)?),

@@ -10,12 +10,15 @@ mod store;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use strandline_dev::{Minio, Stop};
+use strandline_dev::{Minio, OwnObjects, Stop};
 use strandline_resources::random_id;
 use strandline_settings::broker_settings::{ADVERTISED_LISTENERS, DATA_DIR, LISTENERS};
-use strandline_settings::own_settings::{ADMIN_LISTENER, JOURNAL_PREALLOC, TIER_URL};
+use strandline_settings::own_settings::{
+    ADMIN_LISTENER, JOURNAL_PREALLOC, TIER_READ_ONLY, TIER_URL,
+};
 use strandline_settings::{Loader, Machine, Place, Profile, Setting, Settings};
 use strandline_tiering::StoreLocation;
 use tokio::runtime::Runtime;
@@ -31,6 +34,9 @@ use super::serve::{Ended, ready_line, serve};
 const LISTENER: &str = "PLAINTEXT";
 
 const FREE_PORT: &str = "127.0.0.1:0";
+
+/// Brokers start without a store that does not respond.
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The flag that messages name for the default store.
 const DEFAULT: &str = "--data";
@@ -53,7 +59,8 @@ pub(super) fn run(arguments: &Dev) -> Result<ExitCode> {
     };
     run.open_minio()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut stop = runtime.block_on(async { Stop::listen(arguments.with_parent) })?;
+    let mut stop =
+        runtime.block_on(async { Stop::listen(arguments.with_parent)?.with_hangup() })?;
     let interrupted = runtime.block_on(async {
         tokio::select! {
             prepared = run.prepare(reset) => prepared.map(|()| None),
@@ -81,6 +88,14 @@ impl<'a> Run<'a> {
         if arguments.minio {
             Minio::program()?;
         }
+        let names_data = |set: &String| {
+            DATA_DIR
+                .setting()
+                .names()
+                .any(|name| set.split('=').next().map(str::trim) == Some(name))
+        };
+        let has_data = arguments.set.iter().any(names_data);
+        ensure!(!arguments.ephemeral || !has_data, "--ephemeral cannot be used with data.dir");
         let temporary = Temporary::new(arguments.ephemeral)?;
         let given = temporary.path().or(arguments.data.as_deref());
         // Flags, `--set` and the environment can all name the data directory and the store.
@@ -98,7 +113,7 @@ impl<'a> Run<'a> {
         if arguments.nodes.is_some() {
             node_files::check(&settings)?;
         }
-        let url = match named {
+        let url = match named.as_deref().map(store::resolve).transpose()? {
             Some(url) if arguments.ephemeral => Some(store::below(&url)?.to_string()),
             url => url,
         };
@@ -132,18 +147,31 @@ impl<'a> Run<'a> {
             self.url = Some(minio.url());
         }
         if let Some(reset) = reset {
-            self.delete_objects().await.context("the data directory was not reset")?;
+            let url = self.url.clone().or_else(|| store::noted_url(&self.data));
+            self.delete_objects(url.as_deref())
+                .await
+                .context("the data directory was not reset")?;
             reset.delete()?;
         }
-        match self.session.arguments.node {
-            Some(_) => Ok(()),
-            None => store::note_founding(&self.data),
+        if self.session.arguments.node.is_some() {
+            return Ok(());
         }
+        let named = self.url.as_deref().filter(|_| self.minio.is_none());
+        // A single broker checks this itself.
+        let is_new_cluster = self.session.arguments.nodes.is_some() && store::is_new(&self.data);
+        if let Some(url) = named.filter(|_| is_new_cluster) {
+            let is_taken = tokio::time::timeout(STORE_TIMEOUT, OwnObjects::is_taken(url)).await;
+            ensure!(
+                is_taken != Ok(true) || self.settings()?.get(&TIER_READ_ONLY),
+                "{url} belongs to another cluster; choose another prefix with --tier"
+            );
+        }
+        store::note_founding(&self.data, named)
     }
 
-    async fn delete_objects(&self) -> Result<()> {
-        let default = self.data.join(TIER);
-        let Some(url) = self.url.as_ref().filter(|url| default != Path::new(url)) else {
+    async fn delete_objects(&self, url: Option<&str>) -> Result<()> {
+        let default = std::path::absolute(self.data.join(TIER))?;
+        let Some(url) = url.filter(|url| default != Path::new(url)) else {
             return Ok(());
         };
         match store::own_objects(url, &self.data).await? {
@@ -155,7 +183,7 @@ impl<'a> Run<'a> {
     /// MinIO's objects go with the temporary directory.
     async fn clean_up(&self) -> Result<()> {
         if self.session.arguments.ephemeral && self.minio.is_none() {
-            self.delete_objects().await?;
+            self.delete_objects(self.url.as_deref()).await?;
             if let Some(Ok(StoreLocation::Directory(dir))) = self.url.as_deref().map(str::parse) {
                 // It was made for this run, and may not exist if the start has failed.
                 let _ = fs::remove_dir_all(dir);

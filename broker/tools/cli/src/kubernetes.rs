@@ -42,8 +42,8 @@ async fn finish(upgrade: &Upgrade, resources: Option<&Path>, prune: bool) -> Res
     rollout(upgrade, &api, &admin).finish().await?;
     allow_metrics(&admin).await?;
     if let Some(file) = resources {
-        let target =
-            Target { admin: &admin, login: admin.login(), exempt: Some(METRICS_USER), prune };
+        let caller = &strandline_apply::identify(&admin, admin.login()).await?;
+        let target = Target { admin: &admin, caller, exempt: Some(METRICS_USER), prune };
         apply(target, file, Mode::Confirm, DataFormat::Text).await?;
     }
     Ok(())

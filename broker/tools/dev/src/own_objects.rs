@@ -52,6 +52,20 @@ impl OwnObjects {
         Ok(Some(Self { store, prefix: cluster_id.to_string().into() }))
     }
 
+    /// Whether the location is known to belong to a cluster. A store that fails counts as free,
+    /// because brokers start without it.
+    pub async fn is_taken(url: &str) -> bool {
+        let Ok(location) = url.parse() else { return false };
+        if matches!(&location, StoreLocation::Directory(dir) if !dir.exists()) {
+            return false;
+        }
+        let clock = Arc::new(SystemClock::default());
+        match open_store(&location, &StoreOptions::default(), clock).await {
+            Ok(store) => writer_of(store.as_ref()).await.is_ok(),
+            Err(_) => false,
+        }
+    }
+
     /// The owner object goes last, so that an interrupted deletion can be repeated.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 pub struct Stop {
     interrupt: unix::Signal,
     terminate: unix::Signal,
+    hangup: Option<unix::Signal>,
     /// Its sender is dropped when standard input is closed.
     parent: Option<watch::Receiver<()>>,
 }
@@ -33,7 +34,24 @@ impl Stop {
             parent
         });
         let interrupt = unix::signal(SignalKind::interrupt())?;
-        Ok(Self { interrupt, terminate: unix::signal(SignalKind::terminate())?, parent })
+        Ok(Self {
+            interrupt,
+            terminate: unix::signal(SignalKind::terminate())?,
+            hangup: None,
+            parent,
+        })
+    }
+
+    /// Lets a closed terminal count as SIGTERM, unless the process was started with `nohup`.
+    ///
+    /// # Errors
+    /// If the signal handler cannot be installed.
+    pub fn with_hangup(self) -> io::Result<Self> {
+        #[expect(unsafe_code, reason = "no safe function tells whether a signal is ignored")]
+        // SAFETY: this installs no handler, and nothing else in the process has one for SIGHUP.
+        let former = unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
+        let hangup = (former != libc::SIG_IGN).then(|| unix::signal(SignalKind::hangup()));
+        Ok(Self { hangup: hangup.transpose()?, ..self })
     }
 
     /// Waits for the next request. Cancel safe.
@@ -48,6 +66,7 @@ impl Stop {
         tokio::select! {
             _ = self.interrupt.recv() => Signal::INT,
             _ = self.terminate.recv() => Signal::TERM,
+            Some(()) = async { self.hangup.as_mut()?.recv().await } => Signal::TERM,
             () = orphaned => Signal::TERM,
         }
     }

@@ -48,6 +48,18 @@ pub async fn create(
     replication_factor: Option<i16>,
     set: &[String],
 ) -> Result<i32> {
+    create_or_check(client, name, partitions, replication_factor, set, false).await
+}
+
+/// The same as [`create`], but with `validate_only` the broker only checks the request.
+pub async fn create_or_check(
+    client: &Client,
+    name: &str,
+    partitions: Option<i32>,
+    replication_factor: Option<i16>,
+    set: &[String],
+    validate_only: bool,
+) -> Result<i32> {
     let configs = set
         .iter()
         .map(|text| {
@@ -64,7 +76,7 @@ pub async fn create(
             ..Default::default()
         }],
         timeout_ms: TIMEOUT_MS,
-        ..Default::default()
+        validate_only,
     };
     let answer = client.request(&request).await?;
     let topic =

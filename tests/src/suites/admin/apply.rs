@@ -26,6 +26,9 @@ pub(crate) const SUITE: Suite = Suite {
 
 const MANUAL: &str = "docs/operations/apply.md";
 
+const AUDIT: &str = "audit__log";
+const SUPER_USERS: &str = "User:admin;User:root;User:acme/admin";
+
 const FILE: &str = "\
 plans:
   tiny: {limits: {partitions: 20}}
@@ -46,13 +49,16 @@ links:
 ";
 
 /// Files that are refused before anything changes, and a part of the message.
-const MISTAKES: [(&str, &str); 7] = [
+const MISTAKES: [(&str, &str); 10] = [
     ("topics:\n  new: {}\n  orders: {partitions: 1}\n", "file.yaml:3: "),
     ("topics:\n  new:\n    configs: {retention.sm: 1}\n", "retention.ms"),
     ("topics:\n  new: {}\nusers:\n  bob: {}\n", "file.yaml:4: "),
     ("topics:\n  new: {}\nusers:\n  bob: {password: {env: UNSET}}\n", "UNSET"),
     ("topics:\n  new: {}\n  'a b': {}\n", "file.yaml:3: "),
     ("topics:\n  new: {}\ntenants: {}\n", "--yes"),
+    ("topics:\n  new: {}\n  wide: {replication_factor: 9}\n", "file.yaml:3: cannot create"),
+    ("topics:\n  new: {}\nplans: {}\n", "omits the plan `tiny`"),
+    ("topics:\n  new: {}\ntenants:\n  acme: {plan: tniy}\n", "file.yaml:4: "),
     ("topics:\n  new: {}\nlinks:\n  a: {bootstrap: 'a:1', topics: [new]}\n", "file.yaml:2: link a"),
 ];
 
@@ -64,20 +70,27 @@ struct Site {
 
 type Check = fn(&Site) -> Result<()>;
 
-const CHECKS: [(&str, Check); 6] = [
+const CHECKS: [(&str, Check); 9] = [
     ("a file is applied once", create),
     ("an export matches its cluster", round_trip),
     ("a mistake changes nothing", mistakes),
     ("only differences are changed", change),
     ("a tenant prunes only what is its own", tenant),
+    ("a password goes to the administrator, and an initial one only once", passwords),
+    ("a tenant's limits are checked first, and pruning ends under them", limits),
     ("only --prune deletes", prune),
+    ("--prune keeps the audit topic and super users", kept),
 ];
 
 fn run(run: &mut Run) -> Result<()> {
     let dir = run.dir().to_owned();
     let source = BrokerOptions::new(dir.join("source")).start()?;
     let file = FILE.replace("{source}", source.bootstrap());
-    let mut site = Site { broker: secured(&dir).start()?, dir, file };
+    let mut site = Site {
+        broker: secured(&dir).set("audit.topic", AUDIT).set("super.users", SUPER_USERS).start()?,
+        dir,
+        file,
+    };
     let _ = CHECKS.iter().all(|(name, check)| run.check(name, check(&site)));
     run.check("the example of the manual", manual(&site));
     run.check("the broker stops", site.broker.stop());
@@ -144,6 +157,8 @@ fn create(site: &Site) -> Result<()> {
 fn round_trip(site: &Site) -> Result<()> {
     let exported = site.export()?;
     ensure!(!exported.contains(PASSWORD), "the export has a password");
+    site.expect(&exported, "--prune", &[]).context(exported)?;
+    let exported = site.command("admin", "export --output json")?.output()?;
     site.expect(&exported, "--prune", &[]).context(exported)
 }
 
@@ -176,6 +191,34 @@ fn tenant(site: &Site) -> Result<()> {
     let exported = site.command("acme/admin", "export")?.output()?;
     ensure!(exported.contains("own:") && !exported.contains("orders"), "{exported}");
     expect_plan(site.apply("acme/admin", &exported, "--prune")?, &[])
+}
+
+fn passwords(site: &Site) -> Result<()> {
+    let initial = "tenants: {beta: {administrators: [owner], initial_password: {env: SECRET}}}";
+    site.expect(initial, "", &["create tenant"])?;
+    let rotate = site.apply("admin", "tenants: {beta: {password: {env: NEW}}}", "")?;
+    expect_plan(rotate.env("NEW", "another"), &["change tenant"])?;
+    site.expect(initial, "", &[])?;
+    let users = site.api().login("beta/owner", "another").column("/v1/users", "name")?;
+    ensure!(users == ["owner"], "the tenant has the users {users:?}");
+    Ok(())
+}
+
+fn limits(site: &Site) -> Result<()> {
+    let tenant = "tenants: {gamma: {limits: {acls: 1, retention.ms: 1d}, password: {env: SECRET}}}";
+    site.expect(tenant, "", &["create tenant"])?;
+    let acls = "acls: [{user: bob, allow: [read], deny: [write], resource: topic, name: a}]";
+    let refused = site.apply("gamma/admin", acls, "--dry-run")?.finish()?;
+    ensure!(!refused.is_success() && refused.stderr.contains("`acls` is 1"), "{}", refused.stderr);
+    let topic = "topics: {own: {configs: {compression.type: zstd}}}";
+    expect_plan(site.apply("gamma/admin", topic, "--prune")?, &["create topic"])?;
+    expect_plan(site.apply("gamma/admin", topic, "--prune")?, &[])
+}
+
+fn kept(site: &Site) -> Result<()> {
+    let file = format!("topics: {{{AUDIT}: {{}}}}\nusers: {{root: {{password: {{env: SECRET}}}}}}");
+    site.apply("admin", &file, "")?.output()?;
+    site.expect("topics: {orders: {}}\nusers: {}", "--prune", &[])
 }
 
 fn prune(site: &Site) -> Result<()> {

@@ -3,6 +3,7 @@
 mod api;
 mod apply;
 mod bench;
+mod crowd;
 mod forms;
 mod guard;
 mod logins;
@@ -36,6 +37,7 @@ fn run(run: &mut Run) -> Result<()> {
     guard::run(run, &site)?;
     forms::run(run, &site)?;
     run.check("refused requests have no effect", site.check_unchanged(&before));
+    run.check("idle connections block nobody", crowd::idle_connections(&site));
     logins::run(run, &mut site);
     run.check("the secured broker stops", site.broker.stop());
     usage::run(run)?;

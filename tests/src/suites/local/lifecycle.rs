@@ -63,10 +63,12 @@ pub(super) fn minio_restarts(laptop: &Laptop) -> Result<()> {
 }
 
 pub(super) fn signals(laptop: &Laptop) -> Result<()> {
-    for (options, signal, code) in
-        [("--ephemeral", Signal::TERM, 143), ("--ephemeral --nodes 2 --minio", Signal::INT, 130)]
-    {
-        let started = laptop.dir.join(format!("started-{code}"));
+    for (options, signal, code) in [
+        ("--ephemeral", Signal::TERM, 143),
+        ("--ephemeral", Signal::HUP, 143),
+        ("--ephemeral --nodes 2 --minio", Signal::INT, 130),
+    ] {
+        let started = laptop.dir.join(format!("started-{}", signal.as_raw()));
         let script =
             format!("(trap '' TERM INT; sleep 600) & touch {}; sleep 600", started.display());
         let mut dev = Laptop::start(laptop.exec(options, &script))?;
@@ -101,4 +103,18 @@ pub(super) fn cluster_options(laptop: &Laptop) -> Result<()> {
     let mixed = laptop.client(&one, "status").env("STRANDLINE_ADMIN", other.first("admin"));
     refuses(mixed, "another cluster").context("status")?;
     one.stop().and_then(|()| other.stop())
+}
+
+pub(super) fn named_directory(laptop: &Laptop) -> Result<()> {
+    let write =
+        "strandline topic create t; echo one | strandline produce t; strandline tier offload t";
+    laptop.exec("--data a --nodes 2 --tier store", write).output()?;
+    let elsewhere = laptop.exec("--data ../a --nodes 2", "strandline consume t");
+    let read = elsewhere.dir(&laptop.dir.join("bin")).output()?;
+    ensure!(read.lines().any(|line| line == "one"), "another directory has read: {read}");
+    refuses(laptop.exec("--data b --nodes 2 --tier store", "true"), "another cluster")?;
+    laptop.exec("--data a --nodes 2 --reset --yes", "true").output()?;
+    ensure!(!laptop.dir.join("store/owner").exists(), "the reset has left the objects");
+    refuses(laptop.exec("--ephemeral --tier s3:/bucket", "true"), "is no URL")?;
+    refuses(laptop.exec("--ephemeral --set data.dir=c", "true"), "cannot be used with data.dir")
 }

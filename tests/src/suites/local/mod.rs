@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 type Check = fn(&Laptop) -> Result<()>;
 
-const CHECKS: [(&str, Check); 11] = [
+const CHECKS: [(&str, Check); 12] = [
     ("the command with MinIO, in a row and in parallel", manual::with_minio),
     ("the fixtures", manual::fixtures),
     ("the program of an archive", manual::archive),
@@ -40,6 +40,7 @@ const CHECKS: [(&str, Check); 11] = [
     ("MinIO keeps its objects until a reset", lifecycle::minio_restarts),
     ("a signal fails the command, and ends its children", lifecycle::signals),
     ("options of a cluster take effect or are refused", lifecycle::cluster_options),
+    ("a store in a directory is found again, and reset", lifecycle::named_directory),
     ("an offload leaves nothing on three disks", offload::cluster),
     ("faults of the store", offload::faults),
     ("the demo", offload::demo),

@@ -74,6 +74,7 @@ pub(super) fn faults(laptop: &Laptop) -> Result<()> {
     refuses(laptop.client(&dev, "tier offload t"), "not offloaded")?;
     ensure!(!consumer.has_ended()?, "it has read without the store: {:?}", consumer.lines());
     run("dev fault clear")?;
+    run("tier offload t")?;
     consumer.wait_for("it has the record", TIMEOUT, |line| (line == "old").then_some(()))?;
     dev.stop()?;
     let options = "--set listeners=PLAINTEXT://127.0.0.1:0 --set admin.listener=127.0.0.1:0";

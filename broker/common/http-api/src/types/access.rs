@@ -147,6 +147,21 @@ objects! {
         acls: bool = default,
     }
 
+    /// Tells who sends the request.
+    struct GetIdentity {}
+
+    /// A user, and the names that the broker's settings rely on.
+    struct Identity {
+        /// Its name within its tenant.
+        user: String,
+        /// Its tenant, if it has one.
+        tenant: Option<String>,
+        /// The names in `super.users`, for an operator who may describe the cluster.
+        super_users: Vec<String>,
+        /// The value of `audit.topic`, for an operator who may describe that topic.
+        audit_topic: Option<String>,
+    }
+
     /// A user that has a password.
     struct User {
         /// Its name.

@@ -36,6 +36,18 @@ objects! {
         configs: BTreeMap<String, String> = default,
     }
 
+    /// Fails as the creation of this topic would, but creates nothing.
+    struct CheckTopic {
+        /// Its name.
+        name: String,
+        /// The number of partitions.
+        partitions: Option<i32>,
+        /// The number of replicas.
+        replication_factor: Option<i16>,
+        /// Topic configs.
+        configs: BTreeMap<String, String> = default,
+    }
+
     /// Describes a topic.
     struct GetTopic {
         /// The topic.
@@ -158,6 +170,8 @@ objects! {
         value: Option<String>,
         /// Whether it is set on the topic, and not a default.
         is_set: bool,
+        /// The value that the topic policy sets again if the config is deleted.
+        policy_default: Option<String>,
     }
 
     /// A topic that was created from the object store.

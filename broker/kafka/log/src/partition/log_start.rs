@@ -3,6 +3,7 @@
 use super::log::{Inner, PartitionLog};
 use super::pending::PendingChange;
 use super::producer_snapshot::ProducerSnapshot;
+use super::producers::Idle;
 use super::truncate::cut_extents;
 use crate::error::LogError;
 
@@ -100,7 +101,7 @@ impl PartitionLog {
             table
         });
         table.retain_known_to(current);
-        let _ = table.evict(self.core.producers.of_log(&inner), i64::MAX);
+        let _ = table.evict(self.core.producers.of_log(&inner), Idle::OrNot);
         (!table.is_empty()).then(|| Box::new(ProducerSnapshot { offset, table }))
     }
 

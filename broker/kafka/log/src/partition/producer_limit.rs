@@ -8,6 +8,7 @@
 //! |---|---|
 //! | above 75% | Those that have been idle for 15 minutes are forgotten, oldest first. |
 //! | above 90% | Clients' batches with a new producer id are refused with a retriable error. |
+//! | after such a refusal | Those from before a restart whose timestamps are older than 15 minutes are forgotten, down to 85%. |
 //! | above 100% of a log's limit, or 200% of the journal's | The oldest are forgotten. |
 
 use std::collections::VecDeque;
@@ -17,6 +18,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use strandline_protocol::record_batch::BatchHeader;
 
 use super::log::{Inner, PartitionLog};
+use super::producers::Idle;
 use crate::error::AppendError;
 
 /// The memory of one producer in one log, with five batches and the free slots of its table.
@@ -128,12 +130,19 @@ impl ProducerLimit {
         counts.sort_unstable();
         let idle_level = fair_level(&counts, percent(self.total_max, 75));
         let hard_level = fair_level(&counts, self.total_max.saturating_mul(2));
-        let (mut total, mut evicted) = (0, 0);
+        let room_level = fair_level(&counts, percent(self.total_max, 85));
+        let has_refused = logs.iter().any(|log| log.refuses_new_producers());
+        let (idle_ms, mut total, mut evicted) = (now_ms - RETRY_WINDOW_MS, 0, 0);
         for log in logs {
             let mut inner = log.inner.lock();
             let own_max = self.of_log(&inner);
-            evicted += inner.evict(percent(own_max, 75), idle_level, now_ms - RETRY_WINDOW_MS);
-            let recent = inner.evict(own_max, hard_level, i64::MAX);
+            evicted += inner.evict(percent(own_max, 75), idle_level, Idle::Since(idle_ms));
+            let mut recent = inner.evict(own_max, hard_level, Idle::OrNot);
+            if has_refused {
+                // Otherwise, a restart could keep all new producers out for 15 minutes.
+                recent +=
+                    inner.evict(percent(own_max, 85), room_level, Idle::ProbablySince(idle_ms));
+            }
             if recent > 0 {
                 tracing::warn!(tp = %log.topic_partition, producers = recent,
                     "the partition has too many producers, and has forgotten some that may still \
@@ -195,13 +204,13 @@ impl Inner {
     }
 
     /// Evicts down to `own_max` producers and a [count](Self::producer_count) of about `count_max`.
-    fn evict(&mut self, own_max: usize, count_max: usize, recent_ms: i64) -> usize {
+    fn evict(&mut self, own_max: usize, count_max: usize, idle: Idle) -> usize {
         let count = self.producer_count().max(1);
         let Some(table) = &mut self.producers else {
             return 0;
         };
         let in_proportion = table.len().saturating_mul(count_max) / count;
-        let evicted = table.evict(own_max.min(in_proportion), recent_ms);
+        let evicted = table.evict(own_max.min(in_proportion), idle);
         if evicted > 0 {
             self.trim_snapshot();
         }

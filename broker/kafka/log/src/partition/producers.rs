@@ -64,6 +64,15 @@ pub struct ProducerState {
     active_ms: i64,
 }
 
+/// Which producers may be forgotten.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Idle {
+    Since(i64),
+    /// Also those from before a restart whose timestamps are older. A backfill looks the same.
+    ProbablySince(i64),
+    OrNot,
+}
+
 impl ProducerState {
     /// A producer of which nothing else is known.
     #[must_use]
@@ -466,15 +475,21 @@ impl ProducerTable {
         self.retain(|state| !state.is_expired(oldest_ms));
     }
 
-    /// Forgets producers until `wanted` are left, in the order of their last writes, but none that
-    /// has written since `recent_ms`. Returns how many it has forgotten.
-    pub(crate) fn evict(&mut self, wanted: usize, recent_ms: i64) -> usize {
+    /// Forgets idle producers until `wanted` are left, in the order of their last writes. Returns how
+    /// many it has forgotten.
+    pub(crate) fn evict(&mut self, wanted: usize, idle: Idle) -> usize {
         let (before, surplus) = (self.len(), self.len().saturating_sub(wanted));
         if surplus == 0 {
             return 0;
         }
-        let is_idle =
-            |s: &ProducerState| s.transaction_first_offset.is_none() && s.active_ms < recent_ms;
+        let is_idle = |state: &ProducerState| {
+            state.transaction_first_offset.is_none()
+                && match idle {
+                    Idle::Since(time_ms) => state.seen_ms < time_ms,
+                    Idle::ProbablySince(time_ms) => state.active_ms < time_ms,
+                    Idle::OrNot => true,
+                }
+        };
         let idle = self.producers.values().filter(|state| is_idle(state));
         let mut offsets: Vec<i64> = idle.map(ProducerState::last_offset).collect();
         let kept_from = match surplus < offsets.len() {

@@ -100,3 +100,21 @@ fn a_follower_takes_every_producer_and_keeps_the_newest() {
     world.pass(1);
     assert!(world.log.producers().iter().map(|it| it.producer_id).eq(201..300));
 }
+
+#[test]
+fn after_a_restart_old_timestamps_count_only_once_new_producers_wait() {
+    let backfill = |world: &World, id| {
+        let spec = Spec { producer: (id, 0, 0), timestamp: 1_000, ..Spec::default() };
+        world.log.append(batch(spec), 1, AppendOrigin::Client, None)
+    };
+    let world = World::new();
+    (0..ADMITTED).for_each(|id| assert!(backfill(&world, id).is_ok()));
+    let world = world.crash();
+    world.pass(1);
+    (0..ADMITTED).for_each(|id| assert!(backfill(&world, id).unwrap().duplicate));
+    let world = world.crash();
+    assert_eq!(world.write(100, 0), Err(AppendError::TooManyProducers));
+    world.pass(1);
+    world.write(100, 0).unwrap();
+    (5..ADMITTED).for_each(|id| assert!(backfill(&world, id).unwrap().duplicate));
+}

@@ -58,6 +58,12 @@ pub async fn offload(
     let own = partitions.all().into_iter().filter(|partition| partition.topic().id == topic_id);
     let goals = own.map(|partition| Goal::begin(partition, tier)).collect::<Result<Vec<_>, _>>()?;
     let _running = goals.first().map(|goal| Arc::clone(&goal.partition.topic().offloads));
+    // After an outage, the driver's next attempt can be a minute away.
+    if tier.problem().is_some()
+        && let Ok(Ok(())) = tokio::time::timeout(OBSTACLE_TIMEOUT, tier.backup().probe()).await
+    {
+        tier.report_success();
+    }
     let began = Instant::now();
     let mut unobstructed = began;
     loop {

@@ -20,6 +20,7 @@ use strandline_tenancy::{Account, Rate, Work};
 
 use super::broker::Broker;
 use super::context::RequestContext;
+use super::forwarding::NO_CONNECTION;
 use super::metadata_freshness::is_administrative;
 use super::request::{Incoming, RequestError};
 use super::{answer, api_versions, fetch, produce, sasl_authenticate};
@@ -255,7 +256,7 @@ impl ResponseTo {
     fn new(broker: &Arc<Broker>, context: &mut RequestContext, incoming: &Incoming) -> Self {
         if context.usage.is_none() && !context.tenant.is_none() {
             let usage = context.usage.insert(broker.metrics.tenant(context.tenant.name()));
-            if !context.is_broker {
+            if context.connection_id != NO_CONNECTION {
                 usage.connected();
             }
         }

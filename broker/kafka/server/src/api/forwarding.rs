@@ -21,6 +21,9 @@ use super::{Broker, Listener, RequestContext};
 
 const FORWARDED: Service = Service(20);
 
+/// The connection id of forwarded requests, which no connection has.
+pub(super) const NO_CONNECTION: u64 = u64::MAX;
+
 /// In whose name requests are made.
 #[derive(Debug, Clone)]
 pub enum Identity {
@@ -136,8 +139,8 @@ impl Forwarding {
     fn context(&self, envelope: &EnvelopeRequest) -> Option<RequestContext> {
         let host = str::from_utf8(&envelope.client_host_address).ok()?.parse().ok()?;
         let (listener, local) = (Arc::clone(&self.listener), self.listener.bound);
-        // No connection has this id.
-        let mut context = RequestContext::new(u64::MAX, listener, SocketAddr::new(host, 0), local);
+        let mut context =
+            RequestContext::new(NO_CONNECTION, listener, SocketAddr::new(host, 0), local);
         context.sasl = None;
         let user = str::from_utf8(envelope.request_principal.as_ref()?).ok()?;
         match user.split_once('/') {

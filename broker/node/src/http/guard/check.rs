@@ -71,7 +71,7 @@ impl Guard {
     ) -> Response {
         let asked = format!("{} {}", request.method(), request.uri().path());
         let served = match self.admit(peer, request.headers(), asked).await {
-            Ok(visitor) => serve(Session { process, visitor }, request, next).await,
+            Ok(visitor) => serve(Session { process, visitor }, peer, request, next).await,
             Err(problem) => Err(problem),
         };
         let mut response = served.unwrap_or_else(|problem| failure(&problem));
@@ -88,8 +88,12 @@ impl Guard {
 
 /// A visitor that is not admitted gets as far as its session, which refuses it with an audit line
 /// that names the resource. If its request ends before that, it is refused here.
-async fn serve(session: Session, request: Request, next: Next) -> Result<Response> {
+async fn serve(session: Session, peer: &Peer, request: Request, next: Next) -> Result<Response> {
     let visitor = session.visitor.clone();
+    let connection = peer.connection.as_ref().filter(|_| visitor.is_admitted());
+    let crowded = || Code::Unavailable.because("too many concurrent HTTP requests; try again");
+    let _busy =
+        connection.map(|it| it.serve(visitor.tenant().name()).ok_or_else(crowded)).transpose()?;
     let (mut head, body) = request.into_parts();
     match head.uri.path() {
         "/metrics" => require(&visitor, Operation::Describe)?,

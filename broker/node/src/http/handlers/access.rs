@@ -6,16 +6,31 @@ use strandline_admin::acls::{self, ALLOW, DENY, LITERAL, OPERATIONS, PREFIXED, R
 use strandline_admin::{quotas, users};
 use strandline_admin_api::types::{
     Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CheckPassword, CreateAcl, DeleteAcl,
-    DeleteUser, ListAcls, ListQuotas, ListUsers, PasswordCheck, Quota, QuotaKind, RotatePassword,
-    RotatedPassword, SetUser, User,
+    DeleteUser, GetIdentity, Identity, ListAcls, ListQuotas, ListUsers, PasswordCheck, Quota,
+    QuotaKind, RotatePassword, RotatedPassword, SetUser, User,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 use strandline_auth::Secret;
 use strandline_protocol::messages::alter_client_quotas_request::OpData;
-use strandline_security::{ANY_HOST, RotationError, login_name};
+use strandline_security::{ANY_HOST, Operation, Resource, RotationError, login_name, super_users};
+use strandline_settings::own_settings::AUDIT_TOPIC;
 
 use super::{failed, not_committed};
 use crate::http::session::Session;
+
+pub(super) async fn identity(cx: &Session, _: GetIdentity) -> Result<Identity> {
+    let (visitor, settings) = (&cx.visitor, &cx.process.settings);
+    let is_operator = visitor.tenant().is_none();
+    let sees_users = is_operator && visitor.may(Operation::Describe, Resource::CLUSTER);
+    let super_users = super_users(settings).unwrap_or_default().into_iter();
+    let super_users = super_users.filter(|(tenant, _)| sees_users && tenant.is_none());
+    Ok(Identity {
+        user: visitor.principal().name().to_owned(),
+        tenant: (!is_operator).then(|| visitor.tenant().name().to_owned()),
+        super_users: super_users.map(|(_, principal)| principal.name().to_owned()).collect(),
+        audit_topic: settings.get(&AUDIT_TOPIC).filter(|topic| is_operator && visitor.sees(topic)),
+    })
+}
 
 pub(super) async fn users(cx: &Session, request: ListUsers) -> Result<Page<User>> {
     let users = users::list(&cx.kafka().await?).await.map_err(failed)?.into_iter();

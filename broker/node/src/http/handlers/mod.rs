@@ -56,6 +56,7 @@ macro_rules! handlers {
 handlers! {
     ListTopics => topics::list,
     CreateTopic => topics::create,
+    CheckTopic => topics::check,
     GetTopic => topics::get,
     DeleteTopic => topics::delete,
     ListPartitions => topics::partitions,
@@ -78,6 +79,7 @@ handlers! {
     GetTable => tables::get,
     DropTable => tables::drop,
     GetTableCatalog => tables::catalog,
+    GetIdentity => access::identity,
     ListUsers => access::users,
     SetUser => access::set_user,
     RotatePassword => access::rotate_password,

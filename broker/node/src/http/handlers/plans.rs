@@ -1,5 +1,7 @@
 //! Plans.
 
+use std::collections::BTreeSet;
+
 use strandline_admin::plans;
 use strandline_admin_api::types::{self, DeletePlan, GetPlan, ListPlans, SetPlan};
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
@@ -8,18 +10,19 @@ use strandline_metadata::{Plan, Topology};
 use strandline_security::Tenant;
 
 use super::not_committed;
-use super::tenants::{NAME_RULE, current};
+use super::tenants::{NAME_RULE, current, names};
 use crate::http::session::Session;
 
 pub(super) async fn list(cx: &Session, request: ListPlans) -> Result<Page<types::Plan>> {
     let topology = current(cx).await?;
-    let plans = topology.plans().map(|plan| describe(&topology, plan));
+    let tenants = names(cx.metadata()?, &topology);
+    let plans = topology.plans().map(|plan| describe(&topology, &tenants, plan));
     Ok(request.page(plans, |plan| plan.name.clone()))
 }
 
 pub(super) async fn get(cx: &Session, GetPlan { name }: GetPlan) -> Result<types::Plan> {
     let topology = current(cx).await?;
-    Ok(describe(&topology, find(&topology, &name)?))
+    Ok(describe(&topology, &names(cx.metadata()?, &topology), find(&topology, &name)?))
 }
 
 pub(super) async fn set(cx: &Session, request: SetPlan) -> Result<types::Plan> {
@@ -54,13 +57,14 @@ pub(super) async fn set(cx: &Session, request: SetPlan) -> Result<types::Plan> {
     }
     plan.version += 1;
     cx.metadata()?.propose(plan.record()).await.map_err(|error| not_committed(&error))?;
-    Ok(describe(&topology, &plan))
+    Ok(describe(&topology, &names(cx.metadata()?, &topology), &plan))
 }
 
 pub(super) async fn delete(cx: &Session, DeletePlan { name }: DeletePlan) -> Result<()> {
     let topology = current(cx).await?;
     let plan = find(&topology, &name)?;
-    let user = tenants_of(&topology, plan).next();
+    let tenants = names(cx.metadata()?, &topology);
+    let user = tenants_of(&topology, &tenants, plan).next();
     let conflict = match user {
         _ if plan.version == 0 => Some(format!("the plan `{name}` is built in, and unchanged")),
         Some(user) if !Plan::is_built_in(&name) => Some(format!(
@@ -84,17 +88,22 @@ pub(super) fn invalid(why: String) -> Problem {
     Code::Invalid.because(why)
 }
 
-fn describe(topology: &Topology, plan: &Plan) -> types::Plan {
+fn describe(topology: &Topology, tenants: &BTreeSet<String>, plan: &Plan) -> types::Plan {
     types::Plan {
         name: plan.name.clone(),
         limits: plan.limits.iter().map(|(limit, value)| (limit.to_string(), *value)).collect(),
         policy: plans::policy_texts(&plan.policy),
-        tenants: tenants_of(topology, plan).count(),
+        tenants: tenants_of(topology, tenants, plan).count(),
     }
 }
 
 /// The names of the tenants with this plan, also those that have it by default.
-fn tenants_of<'a>(topology: &'a Topology, plan: &'a Plan) -> impl Iterator<Item = &'a str> {
-    let has_it = |tenant: &&str| topology.plan_of(tenant).is_some_and(|own| own.name == plan.name);
-    topology.tenants().map(|tenant| tenant.name.as_str()).filter(has_it)
+fn tenants_of<'a>(
+    topology: &'a Topology,
+    tenants: &'a BTreeSet<String>,
+    plan: &'a Plan,
+) -> impl Iterator<Item = &'a String> {
+    tenants
+        .iter()
+        .filter(|tenant| topology.plan_of(tenant).is_some_and(|own| own.name == plan.name))
 }

@@ -1,17 +1,20 @@
 //! Topics, through Kafka's requests.
 
+use std::collections::BTreeMap;
+
 use strandline_admin::configs::{self, Owner};
 use strandline_admin::{repair, topics};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{
-    AddPartitions, AlterTopicConfigs, Config, CreateTopic, CreatedTopic, DeleteTopic, GetTopic,
-    ListPartitions, ListTopicConfigs, ListTopics, OffsetRange, Operation, OperationKind, Partition,
-    PartitionOffsets, Repair, RepairPartition, Topic,
+    AddPartitions, AlterTopicConfigs, CheckTopic, Config, CreateTopic, CreatedTopic, DeleteTopic,
+    GetTopic, ListPartitions, ListTopicConfigs, ListTopics, OffsetRange, Operation, OperationKind,
+    Partition, PartitionOffsets, Repair, RepairPartition, Topic,
 };
 use strandline_admin_api::{Page, Paged as _, Result};
 use strandline_client::Client;
 use strandline_metadata::Topology;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
+use strandline_security::TopicPolicy;
 
 use super::{failed, key};
 use crate::http::session::Session;
@@ -42,10 +45,21 @@ fn topic(topology: &Topology, described: &MetadataResponseTopic) -> Topic {
 
 pub(super) async fn create(cx: &Session, request: CreateTopic) -> Result<CreatedTopic> {
     let CreateTopic { name, partitions, replication_factor, configs } = request;
-    let set: Vec<String> = configs.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    let client = cx.kafka().await?;
+    let (client, set) = (cx.kafka().await?, assignments(&configs));
     let created = topics::create(&client, &name, partitions, replication_factor, &set).await;
     Ok(CreatedTopic { name, partitions: Some(created.map_err(failed)?).filter(|of| *of >= 0) })
+}
+
+pub(super) async fn check(cx: &Session, request: CheckTopic) -> Result<()> {
+    let CheckTopic { name, partitions, replication_factor, configs } = request;
+    let (client, set) = (cx.kafka().await?, assignments(&configs));
+    let checked =
+        topics::create_or_check(&client, &name, partitions, replication_factor, &set, true);
+    checked.await.map(drop).map_err(failed)
+}
+
+fn assignments(configs: &BTreeMap<String, String>) -> Vec<String> {
+    configs.iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
 pub(super) async fn delete(cx: &Session, request: DeleteTopic) -> Result<()> {
@@ -88,7 +102,17 @@ pub(super) async fn add_partitions(cx: &Session, request: AddPartitions) -> Resu
 
 pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<Page<Config>> {
     let configs = topics::configs(&cx.kafka().await?, &request.name).await.map_err(failed)?;
+    let (topology, tenant) = (cx.metadata()?.topology(), cx.visitor.tenant().name());
+    let policy = TopicPolicy::of(&topology, &cx.process.settings, tenant);
+    let set = topology.topic_by_name(tenant, &request.name).map(|topic| &topic.configs);
+    let policy_default = |name: &str| {
+        let mut left = BTreeMap::clone(set.filter(|set| set.contains_key(name))?);
+        left.remove(name);
+        policy.conform(&mut left);
+        left.remove(name)
+    };
     let configs = configs.iter().map(|of| Config {
+        policy_default: policy_default(&of.name),
         name: of.name.to_string(),
         value: of.value.as_deref().map(str::to_owned),
         is_set: of.config_source == topics::SET_ON_TOPIC,

@@ -19,13 +19,38 @@ pub(super) const MINIO: &str = "minio";
 /// or one of `server`, has objects that somebody else has created.
 pub(super) const FOUNDED: &str = "founded-by-dev";
 
-/// Marks a data directory that has no cluster yet.
-pub(super) fn note_founding(data: &Path) -> Result<()> {
-    if directories(data).iter().all(|dir| !dir.join("metadata").exists()) {
-        let written = fs::create_dir_all(data).and_then(|()| fs::write(data.join(FOUNDED), ""));
+pub(super) fn is_new(data: &Path) -> bool {
+    directories(data).iter().all(|dir| !dir.join("metadata").exists())
+}
+
+/// Marks a data directory that has no cluster yet, and notes the store that the user has named.
+pub(super) fn note_founding(data: &Path, url: Option<&str>) -> Result<()> {
+    if is_new(data) || url.is_some() && data.join(FOUNDED).exists() {
+        let write = |()| fs::write(data.join(FOUNDED), url.unwrap_or_default());
+        let written = fs::create_dir_all(data).and_then(write);
         written.with_context(|| format!("cannot write to {}", data.display()))?;
     }
     Ok(())
+}
+
+/// The store that the user has last named for the cluster in `data`.
+pub(super) fn noted_url(data: &Path) -> Option<String> {
+    fs::read_to_string(data.join(FOUNDED)).ok().filter(|url| !url.is_empty())
+}
+
+/// Makes a directory absolute, because the URL is saved.
+pub(super) fn resolve(url: &str) -> Result<String> {
+    let StoreLocation::Directory(dir) = url.parse()? else { return Ok(url.to_owned()) };
+    let first = dir.iter().next().unwrap_or_default().to_string_lossy();
+    ensure!(
+        !first.ends_with(':') || dir.exists(),
+        "`{url}` is no URL; write `{first}//BUCKET/PREFIX`"
+    );
+    Ok(if dir.is_absolute() {
+        url.to_owned()
+    } else {
+        std::path::absolute(dir)?.display().to_string()
+    })
 }
 
 /// The objects of the cluster in `data`.
@@ -51,7 +76,7 @@ pub(super) fn below(url: &str) -> Result<StoreLocation> {
 pub(super) fn check_switch_to_minio(data: &Path) -> Result<()> {
     ensure!(
         !data.join(TIER).join("owner").exists(),
-        "the cluster in {} has its objects in a directory; add --reset to start anew with MinIO, \
+        "the cluster in {} has its objects in a directory; add --reset to start again with MinIO, \
          or choose another directory with --data",
         data.display()
     );

@@ -1,0 +1,63 @@
+//! Finds out before the first change whether the broker would refuse a later one.
+
+use anyhow::{Context as _, Result, bail};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use strandline_admin_api::Code;
+use strandline_admin_api::types::GetTenant;
+use strandline_metadata::{Limit, Plan};
+
+use crate::order::Stage;
+use crate::{Action, CONCURRENT_READS, Change, Declaration, Target, acls, plans, topics, users};
+
+const COUNTED: [(&str, Limit); 3] =
+    [(acls::KIND, Limit::Acls), (users::KIND, Limit::Users), (topics::KIND, Limit::Topics)];
+
+pub(crate) async fn validate(
+    target: Target<'_>,
+    file: &Declaration,
+    changes: &[Change],
+) -> Result<()> {
+    check_counts(target, file, changes).await?;
+    // The broker would judge by rules that are about to change.
+    if changes.iter().any(|it| it.kind == plans::KIND && it.name == Plan::CLUSTER) {
+        return Ok(());
+    }
+    let changes_rights = changes.iter().any(|it| it.kind == acls::KIND);
+    let checks = stream::iter(changes).map(async |change| match change.check(target.admin).await {
+        // An older broker cannot check a new topic.
+        Err(problem) if problem.code == Code::NotFound && change.action == Action::Create => Ok(()),
+        Err(problem) if problem.code == Code::Forbidden && changes_rights => Ok(()),
+        checked => checked.with_context(|| {
+            let Change { action, kind, name, line, .. } = change;
+            format!("{}: cannot {action} {kind} {name}; nothing was changed", file.place(*line))
+        }),
+    });
+    checks.buffered(CONCURRENT_READS).try_collect().await
+}
+
+/// Compares a tenant's limits with the most that it would have between two changes.
+async fn check_counts(target: Target<'_>, file: &Declaration, changes: &[Change]) -> Result<()> {
+    let added = |kind: &str| {
+        let of_kind = || changes.iter().filter(move |it| it.kind == kind);
+        let freed = of_kind().filter(|it| it.is_deletion() && it.stage == Stage::OldUsers).count();
+        of_kind().filter(|it| it.action == Action::Create).count().saturating_sub(freed) as u64
+    };
+    let adds = COUNTED.iter().any(|(kind, _)| added(kind) > 0);
+    let Some(tenant) = target.caller.tenant.clone().filter(|_| adds) else { return Ok(()) };
+    let limits = match target.admin.call(GetTenant { tenant }).await {
+        Err(problem) if problem.code == Code::Forbidden => return Ok(()),
+        tenant => tenant.context("cannot read the limits of the tenant")?.limits,
+    };
+    for (kind, limit) in COUNTED {
+        let (name, added) = (limit.to_string(), added(kind));
+        let known = limits.iter().find(|it| it.name == name).and_then(|it| it.used.zip(it.limit));
+        if let Some((used, most)) = known.filter(|(used, most)| added > 0 && used + added > *most) {
+            bail!(
+                "{}: the limit `{name}` is {most}, but the tenant has {used} and the file adds \
+                 {added} before it deletes any; nothing was changed",
+                file.place(None)
+            );
+        }
+    }
+    Ok(())
+}
