@@ -131,7 +131,9 @@ impl Site {
     /// Waits until an object contains `text`.
     pub(super) fn wait_for_text(&self, text: &str) -> Result<()> {
         eventually(|| {
-            ensure!(!self.find(text)?.is_empty(), "the store lacks `{text}`");
+            // An object that is still being written has `#` and a number after its name.
+            let is_whole = |(path, _): &(PathBuf, usize)| !path.to_string_lossy().contains('#');
+            ensure!(self.find(text)?.iter().any(is_whole), "the store lacks `{text}`");
             Ok(())
         })
     }
