@@ -114,7 +114,9 @@ fn check_reset(data: &Path) -> Result<()> {
     let reset = reset.arg(data).args(["--listen", &listen]).finish()?;
     ensure!(!reset.is_success(), "it listens on a port that is taken");
     let left = std::fs::read_dir(data)?.map(|entry| Ok(entry?.file_name()));
-    let left = left.collect::<Result<Vec<_>>>()?;
+    let mut left = left.collect::<Result<Vec<_>>>()?;
+    // The start after the reset writes this before it listens.
+    left.retain(|name| name != "founded-by-dev");
     ensure!(left == ["notes"], "left: {left:?}");
     Ok(())
 }
