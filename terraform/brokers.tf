@@ -44,6 +44,7 @@ locals {
     "default.replication.factor" = tostring(local.replicas)
     "min.insync.replicas"        = tostring(local.replicas > 1 ? 2 : 1)
     "admin.listener"             = "0.0.0.0:9644"
+    "schema.registry.listener"   = "0.0.0.0:8081"
   }, var.settings)
 }
 

@@ -16,6 +16,26 @@ resource "aws_vpc_security_group_ingress_rule" "clients" {
   to_port                      = 9092
 }
 
+resource "aws_vpc_security_group_ingress_rule" "registry" {
+  for_each = var.client_security_groups
+
+  security_group_id            = aws_security_group.broker.id
+  description                  = "Schema registry and table catalog"
+  referenced_security_group_id = each.value
+  ip_protocol                  = "tcp"
+  from_port                    = 8081
+  to_port                      = 8081
+}
+
+resource "aws_vpc_security_group_ingress_rule" "commands" {
+  security_group_id            = aws_security_group.broker.id
+  description                  = "Commands on other brokers, such as those of a broker that leaves"
+  referenced_security_group_id = aws_security_group.broker.id
+  ip_protocol                  = "tcp"
+  from_port                    = 9092
+  to_port                      = 9092
+}
+
 resource "aws_vpc_security_group_ingress_rule" "brokers" {
   security_group_id            = aws_security_group.broker.id
   description                  = "Other brokers, QUIC"

@@ -3,6 +3,11 @@ output "bootstrap" {
   value       = "${aws_route53_record.bootstrap.name}.${aws_route53_zone.cluster.name}:9092"
 }
 
+output "schema_registry" {
+  description = "The URL of the schema registry. The table catalog is under /iceberg."
+  value       = "http://${aws_route53_record.bootstrap.name}.${aws_route53_zone.cluster.name}:8081"
+}
+
 output "brokers" {
   description = "Private address of each broker."
   value       = { for name, broker in aws_instance.broker : name => broker.private_ip }

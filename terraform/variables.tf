@@ -57,7 +57,7 @@ variable "settings" {
 }
 
 variable "client_security_groups" {
-  description = "Security groups whose members may connect as clients, keyed by a name of your choice."
+  description = "Security groups whose members may connect as clients and use the schema registry, keyed by a name of your choice."
   type        = map(string)
   default     = {}
 }

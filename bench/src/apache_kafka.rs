@@ -53,7 +53,8 @@ impl ApacheKafka {
         command
     }
 
-    fn java(&self, dir: &Path, options: &[&str]) -> Command {
+    /// Java with all of Kafka on its class path.
+    pub(crate) fn java(&self, dir: &Path, options: &[&str]) -> Command {
         let mut command = Command::new(&self.java);
         command
             .args(options)

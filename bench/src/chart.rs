@@ -1,26 +1,42 @@
-//! Renders the results as SVG: the ratio to the other system for each row, and the scaling curves.
+//! Renders the results as SVG: the ratio to the other system for each row, the scaling curves,
+//! and latency against load.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Result;
 
-use crate::metrics::grouped;
+use crate::metrics::{grouped, latency};
 use crate::row::{Row, number};
 
 const WIDTH: f64 = 900.0;
 const OURS: &str = "#0b7a75";
 const THEIRS: &str = "#b45309";
+const FLUSHED: &str = "#6d28d9";
 const GRID: &str = "#d4d4d8";
 
 /// The scale of the bars, which is logarithmic.
 const FACTORS: [f64; 7] = [0.25, 1.0, 4.0, 16.0, 64.0, 256.0, 1024.0];
 
-/// Writes `ratios.svg` and `growth.svg`.
+/// Rows by the name of their curve, each with its place on the horizontal axis.
+type Curves<'a> = BTreeMap<&'a str, Vec<(usize, &'a Row)>>;
+
+/// Writes `ratios.svg`, and `growth.svg` and `latency.svg` if there are rows for them.
 pub(crate) fn write_all(dir: &Path, rows: &[Row], other: &str) -> Result<()> {
     std::fs::create_dir_all(dir)?;
-    std::fs::write(dir.join("ratios.svg"), ratios(rows, other))?;
-    Ok(std::fs::write(dir.join("growth.svg"), curves(rows, other))?)
+    let (mut of_growth, mut of_latency) = (Curves::new(), Curves::new());
+    for (row, (name, x)) in rows.iter().filter_map(|row| Some((row, row.curve.as_ref()?))) {
+        let curves =
+            if name.starts_with(latency::CURVE) { &mut of_latency } else { &mut of_growth };
+        curves.entry(name).or_default().push((*x, row));
+    }
+    if !of_growth.is_empty() {
+        std::fs::write(dir.join("growth.svg"), growth(&of_growth, other))?;
+    }
+    if !of_latency.is_empty() {
+        std::fs::write(dir.join("latency.svg"), latencies(&of_latency, other))?;
+    }
+    Ok(std::fs::write(dir.join("ratios.svg"), ratios(rows, other))?)
 }
 
 #[derive(Default)]
@@ -73,11 +89,46 @@ fn ratios(rows: &[Row], other: &str) -> String {
     canvas.finish(bottom + 10.0)
 }
 
-fn curves(rows: &[Row], other: &str) -> String {
-    let mut curves: BTreeMap<&str, Vec<(usize, &Row)>> = BTreeMap::new();
-    for (row, (name, x)) in rows.iter().filter_map(|row| Some((row, row.curve.as_ref()?))) {
-        curves.entry(name).or_default().push((*x, row));
+/// One chart per percentile, with a logarithmic scale of time.
+fn latencies(curves: &Curves<'_>, other: &str) -> String {
+    type Series<'a> = (&'a str, &'a str, fn(&Row) -> Option<f64>);
+    let series: [Series<'_>; 3] = [
+        ("Strandline", OURS, |row| Some(row.strandline)),
+        (other, THEIRS, |row| row.kafka),
+        ("Kafka, flush.messages=1", FLUSHED, |row| Some(row.flushed.as_ref()?.kafka)),
+    ];
+    let rows = curves.values().flatten().map(|(_, row)| row);
+    let values = rows.flat_map(|row| series.iter().filter_map(|(.., of)| of(row)));
+    let (lowest, highest) = values.fold((1.0_f64, 10.0_f64), |(a, b), ms| (a.min(ms), b.max(ms)));
+    let (bottom, top) = (lowest.log10().floor(), highest.log10().ceil());
+    let y = |ms: f64| 320.0 - 250.0 * (ms.log10() - bottom) / (top - bottom);
+    let mut canvas = Canvas::default();
+    for (x, (name, color, _)) in [280.0, 430.0, 610.0].into_iter().zip(series) {
+        canvas.line(&[(x - 24.0, 16.0), (x - 6.0, 16.0)], color, 2);
+        canvas.text((x, 20.0), "start", color, name);
     }
+    for (left, (name, points)) in [60.0, 510.0].into_iter().zip(curves) {
+        let most = points.iter().map(|(load, _)| *load).max().unwrap_or(1);
+        let x = |load: usize| left + 360.0 * load as f64 / most as f64;
+        canvas.text((left + 180.0, 55.0), "middle", "black", &format!("{name}, ms"));
+        canvas.text((left + 180.0, 360.0), "middle", "black", "offered load, MB/s");
+        let decades = (0..).map(|step| bottom + f64::from(step)).take_while(|at| *at <= top);
+        for ms in decades.map(|decade| 10_f64.powf(decade)) {
+            canvas.line(&[(left, y(ms)), (x(most), y(ms))], GRID, 1);
+            canvas.text((left - 6.0, y(ms) + 4.0), "end", "black", &ms.to_string());
+        }
+        for (load, _) in points {
+            canvas.text((x(*load), 340.0), "middle", "black", &load.to_string());
+        }
+        for (_, color, of) in series {
+            let line = points.iter().filter_map(|(load, row)| Some((x(*load), y(of(row)?))));
+            canvas.line(&line.collect::<Vec<_>>(), color, 2);
+        }
+    }
+    canvas.finish(375.0)
+}
+
+fn growth(curves: &Curves<'_>, other: &str) -> String {
     let mut canvas = Canvas::default();
     canvas.text((WIDTH / 2.0 - 10.0, 20.0), "end", OURS, "Strandline");
     canvas.text((WIDTH / 2.0 + 10.0, 20.0), "start", THEIRS, other);

@@ -8,9 +8,9 @@ use anyhow::{Context, Result, ensure};
 use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
-    backlog, cloud, cluster, connections, consume, failover, growth, headline, history, idle, link,
-    partitions, produce, rebalance, recovery, replay, replication, schemas, soak, start, tables,
-    tenants, tls, transactions,
+    backlog, cloud, cluster, connections, consume, counts, failover, growth, headline, history,
+    idle, latency, link, partitions, perf_test, produce, rebalance, recovery, replay, replication,
+    schemas, soak, start, tables, tenants, tls, transactions, upsert,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -131,6 +131,9 @@ type Metric = fn(&Run) -> Result<Vec<Row>>;
 const METRICS: &[(&str, Metric)] = &[
     ("headline", headline::rows),
     ("cloud", cloud::rows),
+    ("counts", counts::rows),
+    ("latency", latency::rows),
+    ("perf-test", perf_test::rows),
     ("produce", produce::rows),
     ("consume", consume::rows),
     ("backlog", backlog::rows),
@@ -140,6 +143,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("tls", tls::rows),
     ("schemas", schemas::rows),
     ("tables", tables::rows),
+    ("upsert", upsert::rows),
     ("connections", connections::rows),
     ("start", start::rows),
     ("idle", idle::rows),

@@ -1,6 +1,8 @@
 //! Resource usage of a running process, as reported by the kernel.
 
 use std::fs;
+use std::io::Read as _;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -13,8 +15,8 @@ pub(crate) struct Usage {
     pub(crate) cpu: Duration,
     /// Resident memory in bytes.
     pub(crate) resident_bytes: u64,
-    /// Resident memory that no file backs, in bytes.
     pub(crate) highest_resident_bytes: u64,
+    /// Resident memory that no file backs, in bytes.
     pub(crate) anonymous_bytes: u64,
     /// Voluntary and involuntary context switches of the threads that live now.
     pub(crate) context_switches: u64,
@@ -63,6 +65,28 @@ pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {
     Ok(Duration::from_millis(ticks * 10))
 }
 
+/// The system calls that `pid` makes while `work` runs, counted by `perf`.
+///
+/// # Errors
+/// If `perf` is missing or may not use tracepoints, or if `work` fails.
+pub(crate) fn system_calls<T>(pid: u32, work: impl FnOnce() -> Result<T>) -> Result<(u64, T)> {
+    let mut perf = Command::new("perf")
+        .args(["stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "-p", &pid.to_string()])
+        // `perf` counts from the start of this command until its input is closed.
+        .args(["--", "sh", "-c", "echo; cat"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .context("cannot run `perf`")?;
+    // If it has failed instead, its output below says why.
+    let _ = perf.stdout.as_mut().context("no pipe")?.read(&mut [0]);
+    let done = work();
+    let output = String::from_utf8(perf.wait_with_output()?.stderr)?;
+    let count = output.lines().find_map(|line| line.split(',').next()?.parse().ok());
+    Ok((count.with_context(|| format!("`perf` has counted nothing: {output}"))?, done?))
+}
+
 fn field(status: &str, name: &str) -> u64 {
     status
         .lines()
@@ -89,4 +113,12 @@ pub(crate) fn machine_cpu_time() -> Result<Duration> {
     let idle = numbers[3] + numbers[4];
     let all: u64 = numbers.iter().take(8).sum();
     Ok(Duration::from_millis((all - idle) * 10))
+}
+
+/// The id of the process that `pid` has started.
+pub(crate) fn only_child(pid: u32) -> Result<u32> {
+    let tasks = fs::read_dir(format!("/proc/{pid}/task"))?.flatten();
+    let mut children =
+        tasks.filter_map(|task| fs::read_to_string(task.path().join("children")).ok());
+    children.find_map(|text| text.trim().parse().ok()).context("the process has no child")
 }

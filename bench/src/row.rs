@@ -114,7 +114,7 @@ pub(crate) struct Row {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Flushed {
     /// Median over the rounds.
-    kafka: f64,
+    pub(crate) kafka: f64,
     /// The factor by which Strandline is better, as the median over the rounds.
     advantage: f64,
     advantage_range: (f64, f64),

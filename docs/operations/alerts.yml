@@ -198,6 +198,15 @@ groups:
           summary: "The Iceberg table of {{ $labels.topic }} is more than an hour behind"
           description: "After table.retention.wait, retention deletes records that the table lacks."
           runbook: docs/operations/runbook.md#strandlinetablebehind
+      - alert: StrandlineTenantCloseToLimit
+        expr: max by (tenant) (strandline_tenant_limit_used_ratio) >= 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Tenant {{ $labels.tenant }} uses {{ $value | humanizePercentage }} of a limit"
+          description: "Whatever exceeds the limit is refused."
+          runbook: docs/operations/runbook.md#strandlinetenantclosetolimit
       - alert: StrandlineErasureBlocked
         expr: max(strandline_erasures_blocked) > 0
         for: 10m

@@ -149,3 +149,17 @@ impl ProposeError {
         }
     }
 }
+
+/// Why the log still has its former entries.
+#[derive(Debug, thiserror::Error)]
+pub enum LogErasureError {
+    /// The open chunk cannot be filled.
+    #[error("the disk is too full")]
+    NoSpace,
+    /// The directory cannot be read or changed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The node has stopped.
+    #[error("the metadata has stopped")]
+    Stopped,
+}

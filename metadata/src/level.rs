@@ -25,8 +25,8 @@ const THIRD: i32 = 3;
 pub const FOURTH: i32 = 4;
 
 /// Since this level partitions have eligible leader replicas and are recovered from their best copy,
-/// deleted topics keep the states of their tables, links remember the topics that have left them, and
-/// operations are in the metadata.
+/// deleted topics keep the states of their tables, links remember the topics that have left them,
+/// operations are in the metadata, and the operator can inspect tenants.
 pub const FIFTH: i32 = 5;
 
 /// The level of a cluster that this build cannot serve.
@@ -48,9 +48,9 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 /// place here, and so does a new value in an existing one.
 pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
+        _ if has_value_of_fifth(command) => FIFTH,
         // An older broker would accept every record, or delete records that a table has not read.
         _ if sets_config(command, validates) || sets_config(command, makes_table) => FOURTH,
-        Command::AlterPartition(c) if c.min_isr > 0 => FIFTH,
         Command::RecoverPartition(_) | Command::PutOperation(_) | Command::FencedCommand(_) => {
             FIFTH
         }
@@ -127,6 +127,19 @@ fn validates(name: &str, value: &str) -> bool {
     name.contains("schema.")
         && name.ends_with(".validation")
         && !["none", "false", ""].iter().any(|off| value.trim().eq_ignore_ascii_case(off))
+}
+
+fn has_value_of_fifth(command: &Command) -> bool {
+    matches!(command, Command::AlterPartition(c) if c.min_isr > 0)
+        || sets_config(command, is_of_fifth)
+}
+
+/// An older broker would ignore these, and check records or write a table in another way.
+fn is_of_fifth(name: &str, value: &str) -> bool {
+    const OF_TABLES: [&str; 4] =
+        ["table.upsert.scope", "table.upsert.deletes", "table.envelope", "table.time.type"];
+    (OF_TABLES.contains(&name) && !value.is_empty())
+        || (validates(name, value) && value.trim().eq_ignore_ascii_case("strict"))
 }
 
 fn makes_table(name: &str, value: &str) -> bool {

@@ -49,7 +49,7 @@ pub use apply::schemas::SCHEMA_BYTES_MAX;
 pub use apply::tenant_links::TENANT_LINKS_MAX;
 pub use command::{Command, DecodeError};
 pub use deletion_clock::{ClockProblem, describe_clock_difference};
-pub use error::{MetadataError, ProposeError};
+pub use error::{LogErasureError, MetadataError, ProposeError};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::LINK_DELETED_PREFIX;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
@@ -65,8 +65,8 @@ pub use image::{
     DeletedTopic, DeletedTopics, DrillRecord, EPOCHS_PER_LIFE, FormerTopic, Listener,
     ManifestEntry, ManifestRoot, ModernGroup, MoveReason, NO_BROKER, PartitionRegistration,
     PartitionState, PatternType, Progress, QuotaEntity, QuotaLimits, Quotas, Reassignment,
-    ResourcePattern, RetiredBroker, ScramCredential, ShardKey, ShardOwner, ShardedMap, Tables,
-    Topic, Topology, TransactionState, WILDCARD, coordinator_shard,
+    ResourcePattern, RetiredBroker, SUBJECT_PREFIX, ScramCredential, ShardKey, ShardOwner,
+    ShardedMap, Tables, Topic, Topology, TransactionState, WILDCARD, coordinator_shard,
 };
 pub use image::{
     ERASURES_OPEN_MAX, Erasure, Limit, Plan, StoreErasure, TenantEntry, TenantState, TopicRule,

@@ -13,7 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Uuid;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use self::catch_up::CaughtUp;
 pub use self::registration::Registration;
@@ -22,7 +22,7 @@ use crate::command::batch::BATCH_BYTES_MAX;
 use crate::controller::missing_voters;
 use crate::deletion_clock::{ClockProblem, DeletionClock};
 use crate::directory_lock::DirectoryLock;
-use crate::error::{MetadataError, ProposeError};
+use crate::error::{LogErasureError, MetadataError, ProposeError};
 use crate::image::{NO_BROKER, Tables, Topology};
 use crate::level;
 use crate::options::MetadataOptions;
@@ -30,6 +30,7 @@ use crate::outcome::{Refusal, Reply};
 use crate::published::Published;
 use crate::raft::incarnations::Incarnations;
 use crate::raft::leadership::Leadership;
+use crate::raft::log_erasure::LogErasures;
 use crate::raft::log_store::LogGauge;
 use crate::raft::node::Space;
 use crate::raft::node::{Node, NodeOptions, SharedState, Stop, Storage};
@@ -64,6 +65,7 @@ struct Inner {
     stop: watch::Sender<Stop>,
     thread: Mutex<Option<JoinHandle<()>>>,
     log: LogGauge,
+    log_erasures: LogErasures,
     snapshots: Arc<SnapshotStore>,
     caught_up: CaughtUp,
     incarnations: Incarnations,
@@ -170,6 +172,7 @@ impl Metadata {
                 stop: node.stop,
                 thread: Mutex::new(Some(node.thread)),
                 log: node.log,
+                log_erasures: node.log_erasures,
                 snapshots,
                 caught_up: CaughtUp::default(),
                 incarnations,
@@ -406,6 +409,17 @@ impl Metadata {
             Some(answer) if answer.result == 0 => Ok(()),
             _ => Err(ProposeError::TimedOut),
         }
+    }
+
+    /// Removes all entries so far from this node's disk, and replaces its snapshot. Whatever the
+    /// image no longer has is then in none of its files.
+    ///
+    /// # Errors
+    /// If the disk is full or fails, or the node has stopped.
+    pub async fn erase_log(&self) -> Result<(), LogErasureError> {
+        let (sender, answer) = oneshot::channel();
+        self.inner.log_erasures.send(sender).await.map_err(|_| LogErasureError::Stopped)?;
+        answer.await.map_err(|_| LogErasureError::Stopped)?
     }
 
     /// Statistics for metrics and the admin port.

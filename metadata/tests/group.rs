@@ -461,6 +461,39 @@ async fn a_controller_with_a_full_disk_gives_way_until_it_has_space() {
     }
 }
 
+/// The leader's purge waits for a request to the follower, and meanwhile the erasure takes another snapshot.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_erases_its_log_while_a_follower_is_cut_off() {
+    let (dir, network) = (tempfile::tempdir().unwrap(), MemoryNetwork::new(1, Duration::ZERO));
+    let mut nodes = Vec::new();
+    for node in NODES {
+        let timers = RaftTimers { heartbeat: ms(200), election: ms(5_000), spread: ms(20) };
+        let started = start_with(&network, dir.path(), node, uuid(node), timers, SETTLE_TIMEOUT);
+        nodes.push(started.await.unwrap());
+    }
+    until("three nodes vote", || nodes.iter().all(sees_three_voters)).await;
+    let leader = &nodes[0];
+    let create = |number| leader.propose(create_topic(&format!("t{number}"), 100 + number, 1));
+    // More than the entries that a snapshot leaves in the log.
+    for number in 0..300 {
+        create(number).await.unwrap();
+    }
+    network.isolate(3);
+    let (cut_at, mut last) = (leader.applied_index(), 300);
+    while leader.stats().snapshot_index <= cut_at {
+        create(last).await.unwrap();
+        last += 1;
+    }
+    create(last).await.unwrap();
+    tokio::time::timeout(SETTLE_TIMEOUT, leader.erase_log()).await.unwrap().unwrap();
+    network.heal();
+    let has_last = || nodes[2].topology().topic(&uuid(100 + last)).is_some();
+    until("the follower catches up", has_last).await;
+    for metadata in &nodes {
+        metadata.shutdown().await;
+    }
+}
+
 /// I13: nobody answers for a group after another broker may have taken over.
 #[tokio::test]
 async fn a_broker_that_is_cut_off_knows_it_before_others_take_over() {

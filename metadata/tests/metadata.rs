@@ -9,6 +9,7 @@ mod group;
 mod kill;
 mod links;
 mod load;
+mod log_erasure;
 mod support;
 mod table_states;
 mod tables;

@@ -10,7 +10,9 @@ module.exports = {
     await person.sees("No tables");
     const list = await person.command();
     strandline("topic create receipts --partitions 1 --set table.mode=schema --set table.commit.interval=1s");
-    for (const [Value, subject] of [["plain", ""], ['{"item": "tea", "count": 2}', "sales-value"]]) {
+    const [get, register] = ["get sales-value", "register receipts-value - --type avro"];
+    paste([get, register].map((words) => list.replace("table list", `schema ${words}`)).join(" | "));
+    for (const [Value, subject] of [["plain", ""], ['{"item": "tea", "count": 2}', "receipts-value"]]) {
       await person.open("/console/topic/produce?topic=receipts");
       await person.submit("Produce", { Value, "Schema of the value": subject });
     }

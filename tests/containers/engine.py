@@ -15,6 +15,7 @@ from pathlib import Path
 
 BRIDGE = "bridge"
 GATEWAY = "10.77.0.1"
+GATEWAY_V6 = "fd77::1"
 
 
 def run(*words):
@@ -36,9 +37,9 @@ class Sandbox:
         run("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", str(self.holder.pid))
         run("ip", "link", "set", port, "master", BRIDGE, "up")
         self.ip("link set lo up")
-        self.ip(f"addr add {address}/24 dev eth0")
         self.ip("link set eth0 up")
-        self.ip(f"route add default via {GATEWAY}")
+        self.ip(f"addr add {address}/64 dev eth0 nodad" if ":" in address else f"addr add {address}/24 dev eth0")
+        self.ip(f"route add default via {GATEWAY_V6 if ':' in address else GATEWAY}")
 
     def ip(self, command):
         run("nsenter", f"--net={self.path}", "ip", *command.split())
@@ -82,6 +83,9 @@ class Container:
         (bundle / "config.json").write_text(json.dumps(spec))
         words = self.runc + ["run", "--no-new-keyring", "--bundle", str(bundle), name]
         self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def execute(self, command, log):
+        return subprocess.Popen(self.runc + ["exec", self.name, *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def terminate(self):
         """runc passes the signal on."""

@@ -1,14 +1,13 @@
 """Runs a pod with one container, as a kubelet would."""
 
 import base64
+import http.client
 import os
 import re
 import ssl
 import time
-import urllib.error
-import urllib.request
 
-from api import path_of
+from api import NotFound, path_of
 from engine import Container, Sandbox
 
 RESTART_DELAY_SECONDS = 2
@@ -16,7 +15,6 @@ RESTART_DELAY_SECONDS = 2
 # A kubelet does not verify the certificate of a probe.
 UNVERIFIED = ssl.create_default_context()
 UNVERIFIED.check_hostname, UNVERIFIED.verify_mode = False, ssl.CERT_NONE
-PROBER = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=UNVERIFIED))
 
 
 class Pod:
@@ -32,7 +30,7 @@ class Pod:
         self.env = self.variables()
         self.sandbox = Sandbox(kubelet.next_address())
         self.log = open(kubelet.dir / "logs" / f"{self.meta['name']}.log", "a", buffering=1)
-        self.container = self.reported = self.kill_at = None
+        self.container = self.reported = self.kill_at = self.pre_stop = None
         self.restarts, self.start_at, self.probe_at, self.failures, self.is_ready = -1, 0, 0, 0, False
 
     def read(self, kind, name):
@@ -57,7 +55,11 @@ class Pod:
         if "configMap" in volume:
             return self.read("configmaps", volume["configMap"]["name"])
         if "secret" in volume:
-            return self.read("secrets", volume["secret"]["secretName"])
+            try:
+                return self.read("secrets", volume["secret"]["secretName"])
+            except NotFound:
+                if not volume["secret"].get("optional"):
+                    raise
         if "projected" not in volume:
             return {}
         account = path_of("serviceaccounts", self.item, self.spec["serviceAccountName"])
@@ -65,8 +67,8 @@ class Pod:
         return self.read("configmaps", "kube-root-ca.crt") | {"token": token, "namespace": self.meta["namespace"]}
 
     def variables(self):
-        host, port = self.api.address.split(":")
-        env = {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": port}
+        host, port = self.api.address.rsplit(":", 1)
+        env = {"KUBERNETES_SERVICE_HOST": host.strip("[]"), "KUBERNETES_SERVICE_PORT": port}
         for source in self.wanted.get("envFrom", []):
             env |= self.read("secrets", source["secretRef"]["name"])
         for variable in self.wanted.get("env", []):
@@ -119,10 +121,16 @@ class Pod:
         if self.container and self.container.process.poll() is None:
             if self.kill_at is None:
                 self.kill_at = time.monotonic() + grace_seconds
-                self.container.terminate()
+                if hook := self.wanted.get("lifecycle", {}).get("preStop"):
+                    self.pre_stop = self.container.execute(hook["exec"]["command"], self.log)
+                else:
+                    self.container.terminate()
             elif time.monotonic() >= self.kill_at:
                 self.log.write("-- killed at the end of its grace period\n")
                 self.container.kill()
+            elif self.pre_stop and self.pre_stop.poll() is not None:
+                self.pre_stop = None
+                self.container.terminate()
             return False
         self.finish()
         return True
@@ -146,13 +154,22 @@ class Pod:
             self.probe_at = time.monotonic() + probe["periodSeconds"]
             get = probe["httpGet"]
             [port] = [it["containerPort"] for it in self.wanted["ports"] if it["name"] == get["port"]]
-            url = f"{get['scheme'].lower()}://{self.sandbox.address}:{port}{get['path']}"
+            connection = http.client.HTTPSConnection(
+                self.sandbox.address, port, timeout=probe["timeoutSeconds"], context=UNVERIFIED,
+                source_address=(self.kubelet.address, 0),
+            )
             try:
-                PROBER.open(url, timeout=probe["timeoutSeconds"]).close()
-                self.failures, self.is_ready = 0, True
-            except (urllib.error.URLError, OSError):
-                self.failures += 1
-                self.is_ready &= self.failures < probe["failureThreshold"]
+                connection.request("GET", get["path"])
+                status = connection.getresponse().status
+            except (http.client.HTTPException, OSError) as error:
+                status = error
+            finally:
+                connection.close()
+            is_good = status == 200
+            if self.is_ready and not is_good:
+                self.log.write(f"-- the probe has failed: {status}, {now()}\n")
+            self.failures = 0 if is_good else self.failures + 1
+            self.is_ready = is_good or (self.is_ready and self.failures < probe["failureThreshold"])
 
     def report(self, phase, state):
         if self.reported == (phase, state, self.is_ready, self.restarts):

@@ -86,6 +86,10 @@ pub struct Purge<'a> {
     last_tail_ms: i64,
     /// An object that may have records, and that this round has found soft-deleted.
     soft_deleted: Option<String>,
+    /// When the last of all such objects expires.
+    kept_until_ms: i64,
+    /// The last listing could not show them.
+    hides_soft_deleted: bool,
 }
 
 impl<'a> Purge<'a> {
@@ -120,6 +124,8 @@ impl<'a> Purge<'a> {
             clean: HashSet::new(),
             last_tail_ms,
             soft_deleted: None,
+            kept_until_ms: 0,
+            hides_soft_deleted: false,
         })
     }
 
@@ -127,7 +133,7 @@ impl<'a> Purge<'a> {
     ///
     /// # Errors
     /// See [`PurgeError`].
-    pub async fn deleted_points(&self) -> Result<Vec<BackupObject>, PurgeError> {
+    pub async fn deleted_points(&mut self) -> Result<Vec<BackupObject>, PurgeError> {
         let (mut points, mut next) = (Vec::new(), Some(Position::default()));
         while let Some(from) = next {
             let listed;
@@ -167,6 +173,25 @@ impl<'a> Purge<'a> {
                  no restore can use it"
             ))),
         }
+    }
+
+    /// Until when soft delete keeps the objects that the rounds have seen, in milliseconds since
+    /// 1970: 0 without any, and the maximum if the store does not tell.
+    #[must_use]
+    pub fn kept_until_ms(&self) -> i64 {
+        self.kept_until_ms
+    }
+
+    /// Whether the store refuses to list soft-deleted objects, so that the last round may have
+    /// missed some.
+    #[must_use]
+    pub fn hides_soft_deleted(&self) -> bool {
+        self.hides_soft_deleted
+    }
+
+    fn note_soft_deleted(&mut self, kept: Version) {
+        self.kept_until_ms = self.kept_until_ms.max(kept.kept_until_ms.unwrap_or(i64::MAX));
+        self.soft_deleted = Some(kept.key);
     }
 
     async fn delete_objects(&self, prefix: &Path) -> Result<usize, PurgeError> {
@@ -290,8 +315,8 @@ impl<'a> Purge<'a> {
             let (mut next, mut has_markers) = (Some(Position::default()), false);
             while let Some(from) = next {
                 let mut page = versions.list(&prefix, from).await?;
-                if let Some(kept) = page.versions.extract_if(.., |of| of.is_soft_deleted).last() {
-                    self.soft_deleted = Some(kept.key);
+                for kept in page.versions.extract_if(.., |of| of.is_soft_deleted) {
+                    self.note_soft_deleted(kept);
                 }
                 has_markers |= page.versions.iter().any(|version| version.is_marker);
                 page.versions.retain(|version| version.is_marker == are_markers);
@@ -313,7 +338,7 @@ impl<'a> Purge<'a> {
             (listed, next) = self.old_backup(from, BackupKind::Tail).await?;
             for (tail, kept) in listed.extract_if(.., |(_, of)| of.is_soft_deleted) {
                 if tail.created_ms <= self.last_tail_ms {
-                    self.soft_deleted = Some(kept.key);
+                    self.note_soft_deleted(kept);
                 }
             }
             let (tails, versions): (Vec<_>, Vec<_>) = listed.into_iter().unzip();
@@ -328,7 +353,7 @@ impl<'a> Purge<'a> {
 
     /// A page of the old versions of tails or of restore points.
     async fn old_backup(
-        &self,
+        &mut self,
         from: Position,
         kind: BackupKind,
     ) -> Result<(Vec<(BackupObject, Version)>, Option<Position>), PurgeError> {
@@ -337,6 +362,7 @@ impl<'a> Purge<'a> {
         };
         let prefix = format!("{}/", self.backup.prefix());
         let page = versions.list(&prefix, from).await?;
+        self.hides_soft_deleted = page.hides_soft_deleted;
         let old = page.versions.into_iter().filter(|of| !of.is_latest && !of.is_marker);
         let old = old.filter_map(|old| {
             let object = self.backup.version_of(&old)?;

@@ -39,3 +39,4 @@ pub use link::{
 };
 pub use memory::{MemoryLink, MemoryNetwork};
 pub use quic::{QuicLink, QuicOptions};
+pub use socket::listen;

@@ -50,6 +50,8 @@ const CONNECTIONS_MAX: usize = 1_024;
 /// Events that a slow reader may leave waiting.
 const EVENTS_MAX: usize = 256;
 
+const LISTEN_BACKLOG: i32 = 1024;
+
 /// Watches over the processes of the other nodes.
 #[derive(Debug)]
 pub(crate) struct ProcessWatch {
@@ -76,7 +78,7 @@ impl ProcessWatch {
         });
         let accepting = Arc::clone(&this);
         this.spawn(async move {
-            match TcpListener::bind(listen).await {
+            match crate::listen(listen, LISTEN_BACKLOG) {
                 Ok(listener) => accepting.accept(listener).await,
                 Err(error) => tracing::warn!(
                     %listen,

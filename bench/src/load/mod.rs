@@ -4,6 +4,7 @@ mod consumer;
 mod crowd;
 mod fetch;
 mod leader;
+mod paced;
 mod producer;
 mod sink;
 mod topic;
@@ -13,6 +14,7 @@ pub(crate) use consumer::{Consumed, consume};
 pub(crate) use crowd::{Answered, Crowd};
 pub(crate) use fetch::{FETCH_VERSION, FETCH_WAIT_MS, fetch_request};
 pub(crate) use leader::Leader;
+pub(crate) use paced::Paced;
 pub(crate) use producer::{ProduceLoad, Produced, batch, check, frame, produce, produce_one};
 pub(crate) use sink::generator_limit;
 pub(crate) use topic::{

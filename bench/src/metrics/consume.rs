@@ -79,7 +79,8 @@ pub(crate) fn read_tail(address: Address<'_>, topic: &str, records: u64) -> Resu
     Ok((median(&rates), reads.iter().map(|read| read.bytes).sum()))
 }
 
-fn read_all(address: Address<'_>, topic: &str, records: u64) -> Result<Consumed> {
+/// Reads a topic from its start, and checks that it has `records`.
+pub(crate) fn read_all(address: Address<'_>, topic: &str, records: u64) -> Result<Consumed> {
     let consumed = consume(address, topic, PARTITIONS)?;
     ensure!(consumed.records == records, "consumed {} of {records} records", consumed.records);
     Ok(consumed)

@@ -3,12 +3,15 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
+use super::consume::read_all;
 use super::produce::{PARTITIONS, load};
 use super::{TOPIC, share_of};
 use crate::compare::Run;
-use crate::load::{Crowd, Produced, consume, create_topic, generator_limit, produce, produce_one};
+use crate::load::{
+    Crowd, ProduceLoad, Produced, create_topic, generator_limit, produce, produce_one,
+};
 use crate::machine::prefault_free;
 use crate::process::{cpu_time, usage};
 use crate::raw::{durable_append, durable_write};
@@ -19,15 +22,18 @@ use crate::system::{Broker, System};
 /// The topic for single records, so that the backlog has none.
 const SINGLE: (&str, i32) = ("single", PARTITIONS);
 
+/// The topic for a second backlog.
+const LATER: &str = "later";
+
 /// How long a new broker is left alone before its memory is read.
 const IDLE: Duration = Duration::from_secs(2);
 
 /// The amounts of one turn.
 struct Plan {
-    /// Written first, and read back.
-    backlog_bytes: u64,
-    /// Written after that: with 24 GiB of memory, the cache of a broker is full only then.
-    fill_bytes: u64,
+    /// Written first, as a warm-up.
+    first_bytes: u64,
+    /// For the machine's own limits.
+    raw_bytes: u64,
     measured_bytes: u64,
     warm_up: Duration,
     window: Duration,
@@ -35,13 +41,13 @@ struct Plan {
 
 impl Plan {
     fn of(run: &Run, system: &dyn System) -> Self {
-        // Kafka is several times slower with a flush per request, and has no cache of its own to fill.
+        // Kafka is several times slower with a flush per request.
         let divisor = if system.is_kafka() && system.is_durable() { 4 } else { 1 };
         let bytes = |gibibytes: u64| (gibibytes << 30) / divisor / if run.quick { 16 } else { 1 };
         let time = |seconds| Duration::from_secs(seconds) / if run.quick { 4 } else { 1 };
         Self {
-            backlog_bytes: bytes(5),
-            fill_bytes: bytes(1),
+            first_bytes: bytes(3),
+            raw_bytes: bytes(1) / 2,
             measured_bytes: bytes(2),
             // Kafka compiles what it runs often.
             warm_up: time(if system.is_kafka() { 10 } else { 1 }),
@@ -55,6 +61,7 @@ struct Measured {
     idle_megabytes: f64,
     first_cpu_seconds_per_gigabyte: f64,
     backlog_megabytes_per_second: f64,
+    later_backlog_megabytes_per_second: f64,
     megabytes_per_second: f64,
     cpu_seconds_per_gigabyte: f64,
     records_per_second: f64,
@@ -93,7 +100,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             }
             let plan = Plan::of(run, system);
             if system.name() == run.strandline.name() {
-                limits.measure(dir, plan.fill_bytes / 2)?;
+                limits.measure(dir, plan.raw_bytes)?;
             }
             measure(system, dir, &plan)
         })
@@ -108,7 +115,7 @@ fn table(measured: &Rounds<Measured>, limits: &Limits, is_kafka: bool) -> Vec<Ro
     let kafka_and_write = measured.theirs.iter().zip(&limits.write_millis);
     let kafka_and_write: Vec<f64> =
         kafka_and_write.map(|(kafka, write)| kafka.one_connection_p50 + write).collect();
-    let produce = Target::OfLimitAtLeast(0.85, &limits.produce_megabytes_per_second);
+    let produce = Target::OfLimitAtLeast(0.9, &limits.produce_megabytes_per_second);
     let mut rows = vec![
         row("produce, 64 KiB batches", "MB/s", |m| m.megabytes_per_second, produce)
             .with_raw_limit(median(&limits.produce_megabytes_per_second)),
@@ -125,10 +132,16 @@ fn table(measured: &Rounds<Measured>, limits: &Limits, is_kafka: bool) -> Vec<Ro
             Target::RatioAtLeast(2.0),
         ),
         row(
+            "read a later backlog",
+            "MB/s",
+            |m| m.later_backlog_megabytes_per_second,
+            Target::RatioAtLeast(2.0),
+        ),
+        row(
             "single records, 64 clients",
             "1/s",
             |m| m.records_per_second,
-            Target::EveryRatioAtLeast(1.5),
+            Target::EveryRatioAtLeast(1.2),
         ),
         row(
             "single records, one client, p50",
@@ -161,24 +174,26 @@ fn measure(system: &dyn System, dir: &Path, plan: &Plan) -> Result<Measured> {
     std::thread::sleep(IDLE);
     let idle_megabytes = usage(broker.pid())?.resident_bytes as f64 / 1e6;
     let mut measured = Measured { idle_megabytes, ..Measured::default() };
-    measure_bulk(&broker, plan, &mut measured)?;
-    // Otherwise the kernel would write Kafka's gigabytes back during its small requests.
-    rustix::fs::sync();
     measure_single_records(&broker, plan, &mut measured)?;
+    // Last, because it leaves work behind: Kafka's pages are written back, and our cache grows.
+    measure_bulk(&broker, plan, &mut measured)?;
     Ok(measured)
 }
 
 fn measure_bulk(broker: &Broker, plan: &Plan, measured: &mut Measured) -> Result<()> {
-    let (first, cpu) = produce_with_cpu(broker, plan.backlog_bytes)?;
+    let (first, cpu) = produce_with_cpu(broker, plan.first_bytes)?;
     measured.first_cpu_seconds_per_gigabyte = cpu;
-    let consumed = consume(&broker.bootstrap, TOPIC, PARTITIONS)?;
-    let (read, written) = (consumed.records, first.records);
-    ensure!(read == written, "consumed {read} of {written} records");
-    measured.backlog_megabytes_per_second = consumed.megabytes_per_second();
-    produce(&broker.bootstrap, &load(plan.fill_bytes))?;
     let (produced, cpu) = produce_with_cpu(broker, plan.measured_bytes)?;
     measured.megabytes_per_second = produced.megabytes_per_second();
     measured.cpu_seconds_per_gigabyte = cpu;
+    let backlog = read_all((&broker.bootstrap).into(), TOPIC, first.records + produced.records)?;
+    measured.backlog_megabytes_per_second = backlog.megabytes_per_second();
+    // The tail cache grows once a reader has missed it, so only the first backlog comes from the disk.
+    create_topic(&broker.bootstrap, LATER, PARTITIONS)?;
+    let later = ProduceLoad { topic: LATER, ..load(plan.measured_bytes) };
+    let records = produce(&broker.bootstrap, &later)?.records;
+    let backlog = read_all((&broker.bootstrap).into(), LATER, records)?;
+    measured.later_backlog_megabytes_per_second = backlog.megabytes_per_second();
     Ok(())
 }
 

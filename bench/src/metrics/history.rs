@@ -41,7 +41,7 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A broker with a bucket of its own.
 pub(super) struct Tiered {
     pub(super) broker: Broker,
-    admin: String,
+    pub(super) admin: String,
 }
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {

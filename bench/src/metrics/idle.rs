@@ -34,7 +34,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     };
     Ok(vec![
         row("idle, anonymous memory", "MB", |measured| measured.anonymous_megabytes, 24.0),
-        row("idle, resident memory", "MB", |measured| measured.resident_megabytes, 40.0),
+        row("idle, resident memory", "MB", |measured| measured.resident_megabytes, 30.0),
         row("idle, CPU", "% of a core", |measured| measured.cpu_percent, 0.1),
         row("idle, context switches", "1/s", |measured| measured.switches_per_second, 20.0),
     ])

@@ -5,13 +5,16 @@ pub(crate) mod cloud;
 pub(crate) mod cluster;
 pub(crate) mod connections;
 pub(crate) mod consume;
+pub(crate) mod counts;
 pub(crate) mod failover;
 pub(crate) mod growth;
 pub(crate) mod headline;
 pub(crate) mod history;
 pub(crate) mod idle;
+pub(crate) mod latency;
 pub(crate) mod link;
 pub(crate) mod partitions;
+pub(crate) mod perf_test;
 pub(crate) mod produce;
 pub(crate) mod rebalance;
 pub(crate) mod recovery;
@@ -24,6 +27,7 @@ pub(crate) mod tables;
 pub(crate) mod tenants;
 pub(crate) mod tls;
 pub(crate) mod transactions;
+pub(crate) mod upsert;
 
 /// The topic that most metrics use.
 pub(crate) const TOPIC: &str = "bench";

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Map, Value, json};
@@ -20,7 +20,7 @@ use super::produce::{PARTITIONS, load};
 use crate::compare::Run;
 use crate::connection::Connection;
 use crate::load::{check, create_topic, frame, produce, set_topic_config};
-use crate::process::{cpu_time, usage};
+use crate::process::{cpu_time, only_child, usage};
 use crate::row::{Row, Target};
 use crate::system::{Broker, admin_address, free_port};
 
@@ -187,13 +187,7 @@ impl<'a> Site<'a> {
             TIMEOUT,
             || Ok(self.table_rows()? == self.records),
         )?;
-        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.broker.pid()))?.flatten();
-        let mut children =
-            tasks.filter_map(|task| std::fs::read_to_string(task.path().join("children")).ok());
-        let writer = children
-            .find_map(|text| text.trim().parse().ok())
-            .context("the broker has no writer")?;
-        self.cost(writer, before)
+        self.cost(only_child(self.broker.pid())?, before)
     }
 
     /// The time that the worker takes to start is left out.

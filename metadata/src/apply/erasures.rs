@@ -7,6 +7,7 @@ use strandline_protocol::codec::Uuid;
 
 use super::Image;
 use crate::image::{ERASURES_OPEN_MAX, Erasure, NO_BROKER, StoreErasure};
+use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{DeleteTopic, Erase, NoteErasure};
 
@@ -38,6 +39,16 @@ impl Image {
         topic_ids.extend(self.abandoned_origins(&topic_ids));
         if command.topic.is_none() {
             self.delete_tenant(&command.tenant);
+        }
+        if command.topic.is_none() && self.topology.level >= level::FIFTH {
+            // The notes stay for `tier.trash.retention`, and these two hold the tenant's text.
+            self.tables.change_deleted(|notes| {
+                for note in notes.values_mut().filter(|note| topic_ids.contains(&note.topic_id)) {
+                    if let Some(former) = &mut Arc::make_mut(note).former {
+                        (former.configs, former.table) = Default::default();
+                    }
+                }
+            });
         }
         let erasure = Erasure {
             id: command.id,

@@ -53,7 +53,9 @@ mod tests {
 
     use super::*;
     use crate::Command;
-    use crate::controller::{SchemaChanges, follow_schemas, restore_schemas, skip_schema_ids};
+    use crate::controller::{
+        SchemaChanges, clone_schemas, follow_schemas, restore_schemas, skip_schema_ids,
+    };
     use crate::image::schemas::{DEFAULT_CONTEXT, Schemas, SettingKind, Version};
     use crate::records::{RaftMembership, SchemaRecord, SchemaReference};
     use crate::snapshot::{Capture, encode, read_snapshot};
@@ -136,6 +138,52 @@ mod tests {
         let left =
             listed(image.tables.registries().of("")).into_iter().map(|(subject, ..)| subject);
         assert_eq!(left.collect::<Vec<_>>(), ["base", "common", "k-value"]);
+    }
+
+    /// Replaces all versions by a chain of three, each with number 1 and a new id.
+    fn register_chain(image: &mut Image, topic: &str) {
+        let registries = image.tables.registries();
+        let mut changes = SchemaChanges::new("", registries.of(""));
+        for (subject, versions) in registries.of("").subjects() {
+            versions.keys().for_each(|number| changes.remove(subject, *number));
+        }
+        let (first, mut references) =
+            (registries.next_id("", DEFAULT_CONTEXT).unwrap(), Vec::new());
+        for (id, subject) in (first..).zip(["base", "common", &format!("{topic}-value")]) {
+            let context = DEFAULT_CONTEXT.into();
+            let schema = SchemaRecord { context, id, references, ..Default::default() };
+            let version = Version { id, is_deleted: false, timestamp: 0 };
+            changes.put((subject, 1), version, &schema.with_text(""));
+            references =
+                vec![SchemaReference { subject: subject.into(), version: 1, ..Default::default() }];
+        }
+        apply(image, changes.finish().into_iter().map(Command::from).collect());
+    }
+
+    /// A schema's id, and those that its references lead to.
+    fn chain(schemas: &Schemas, id: i32) -> Vec<i32> {
+        let references = schemas.schema(DEFAULT_CONTEXT, id).unwrap().references.iter();
+        let inner =
+            references.flat_map(|of| chain(schemas, schemas.versions(&of.subject)[&of.version].id));
+        std::iter::once(id).chain(inner).collect()
+    }
+
+    #[test]
+    fn an_id_keeps_its_references_when_version_numbers_were_reused() {
+        for is_clone in [false, true] {
+            let mut image = Image::default();
+            register_chain(&mut image, "old");
+            let former = image.tables.registries();
+            register_chain(&mut image, "new");
+            let own = image.tables.registries();
+            let commands = match is_clone {
+                true => clone_schemas(("", own.of("")), former.of(""), ("old", "copy")),
+                false => restore_schemas("", own.of(""), former.of(""), &["new".to_owned()]),
+            };
+            apply(&mut image, commands);
+            let merged = image.tables.registries();
+            assert_eq!([3, 6].map(|id| chain(merged.of(""), id)), [[3, 2, 1], [6, 5, 4]]);
+        }
     }
 
     fn steps() -> impl Strategy<Value = Vec<Step>> {

@@ -4,13 +4,18 @@ use std::sync::Arc;
 
 use super::Image;
 use crate::image::sharded::SHARDS;
-use crate::image::{Acls, Plan, Quotas, TenantEntry, TenantState};
+use crate::image::{AclRule, Acls, Plan, Quotas, SUBJECT_PREFIX, TenantEntry, TenantState};
+use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{PutPlan, PutTenant, QuotaChange, ScramCredentialRecord};
 
 /// Tenants, including deleted ones. These limits belong to level 4 (I12).
 const TENANTS_MAX: usize = 100_000;
 const PLANS_MAX: usize = 1_000;
+
+/// Kafka's numbers of this resource type and this permission.
+const TOPIC: i8 = 2;
+const DENY: i8 = 2;
 
 impl Image {
     /// A compare-and-set: the proposer has read the entry that it replaces.
@@ -62,8 +67,8 @@ impl Image {
         Ok(Reply::Done)
     }
 
-    /// Removes all that a tenant has besides its topics, and the operator's ACLs and quotas for its
-    /// users, so that the next tenant of this name inherits nothing.
+    /// Removes all that a tenant has besides its topics, and the operator's ACLs and quotas that
+    /// name it, so that the next tenant of this name inherits nothing.
     pub(crate) fn delete_tenant(&mut self, name: &str) {
         let prefix = format!("{name}/");
         self.tables.change_metered(|usage| usage.forget_totals(name));
@@ -114,7 +119,16 @@ impl Image {
         };
         let mut kept = Acls::clone(&former);
         for (pattern, rules) in former.iter() {
-            for rule in rules.iter().filter(|rule| is_of_tenant(&rule.principal)) {
+            let name = pattern.name.strip_prefix(SUBJECT_PREFIX).unwrap_or(pattern.name);
+            let is_its_resource = self.topology.level >= level::FIFTH && name.starts_with(prefix);
+            // The operator's own groups and subjects may have a slash in their names. Removing a
+            // rule that denies one of them could open it.
+            let is_topic = pattern.resource_type == TOPIC && name == pattern.name;
+            let goes = |rule: &&AclRule| {
+                is_of_tenant(&rule.principal)
+                    || (is_its_resource && (is_topic || rule.permission != DENY))
+            };
+            for rule in rules.iter().filter(goes) {
                 kept.remove(pattern, rule);
             }
         }
@@ -207,13 +221,29 @@ mod tests {
             operation: 3,
             permission: 3,
         };
-        let of_operator = vec![acl("User:acme/bob"), acl("User:acme2/bob")];
+        let on = |resource_type, name: &str, permission| AclRecord {
+            resource_type,
+            resource_name: name.into(),
+            permission,
+            ..acl("User:support")
+        };
+        let (topic, group, allow) = (TOPIC, 3, 3);
+        let removed = [
+            acl("User:acme/bob"),
+            on(topic, "acme/orders", DENY),
+            on(topic, ":subject:acme/orders-value", allow),
+            on(group, "acme/shop", allow),
+        ];
+        let kept =
+            [acl("User:acme2/bob"), on(topic, "acme2/orders", allow), on(group, "acme/own", DENY)];
+        let of_operator = [&removed[..], &kept].concat();
+        image.topology.level = level::FIFTH;
         image.add_acls(&AddAcls { tenant: "".into(), acls: of_operator }).unwrap();
         image.add_acls(&AddAcls { tenant: "acme".into(), acls: vec![acl("User:bob")] }).unwrap();
         let id = Uuid([1; 16]);
         image.erase(1, &Erase { id, tenant: "acme".into(), ..Erase::default() }).unwrap();
         assert!(image.topology.acls("acme").is_none());
-        assert_eq!(image.topology.acls("").unwrap().len(), 1);
+        assert_eq!(image.topology.acls("").unwrap().len(), kept.len());
         assert_eq!(image.put_tenant(&tenant(2, "").record()), Err(Refusal::TenantDeleted));
         let erased = NoteErasure { id, broker_id: NO_BROKER, ..NoteErasure::default() };
         image.note_erasure(&erased).unwrap();

@@ -16,6 +16,7 @@ mod replacement;
 #[cfg(test)]
 mod replacement_test;
 mod schema_changes;
+mod schema_merge;
 mod voters;
 
 pub use balancer::{Disk, Load, Move, balance};
@@ -31,9 +32,8 @@ pub(crate) use reassignment::{reassign, settle};
 pub(crate) use replacement::next_replacement;
 pub use replacement::{Replacement, is_rebuilding, replacements};
 pub(crate) use schema_changes::schema_records;
-pub use schema_changes::{
-    SchemaChanges, clone_schemas, follow_schemas, restore_schemas, skip_schema_ids,
-};
+pub use schema_changes::{SchemaChanges, follow_schemas, skip_schema_ids};
+pub use schema_merge::{clone_schemas, restore_schemas};
 pub(crate) use voters::{exchange_voter, may_vote, missing_voters};
 
 /// A registered broker for tests.

@@ -1,15 +1,13 @@
-//! Builds the commands that change a schema registry, and those that restores, clones and
+//! Builds the commands that change a schema registry, and those that restored clusters and
 //! read-only replicas need.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
 use crate::command::Command;
-use crate::image::schemas::qualify_subject;
 use crate::image::schemas::{
-    ALL, Registries, Schemas, SettingKind, Version, row_bytes, schema_bytes, split_subject,
-    topic_of_subject,
+    ALL, Registries, Schemas, SettingKind, Version, row_bytes, schema_bytes,
 };
 use crate::records::{ChangeSchemas, SchemaRecord, SchemaSetting, SubjectVersion, UsedSchemaId};
 
@@ -96,7 +94,7 @@ impl SchemaChanges {
         self.commands
     }
 
-    fn into_commands(self) -> Vec<Command> {
+    pub(super) fn into_commands(self) -> Vec<Command> {
         self.commands.into_iter().map(Command::from).collect()
     }
 
@@ -117,7 +115,7 @@ impl SchemaChanges {
     }
 
     /// Adds what `wanted` has and `own` lacks, and removes the other settings.
-    fn add_missing(&mut self, own: &Schemas, wanted: &Schemas) {
+    pub(super) fn add_missing(&mut self, own: &Schemas, wanted: &Schemas) {
         for (subject, versions) in wanted.subjects() {
             for (number, version) in versions {
                 let (has, schema) =
@@ -136,18 +134,6 @@ impl SchemaChanges {
         for (context, id) in wanted.used_ids().filter(|(context, id)| own.used_id(context) < *id) {
             self.use_id(context, id);
         }
-    }
-
-    /// Keeps a schema readable by its id, as a soft-deleted version after the `last` one.
-    fn keep_readable(
-        &mut self,
-        subject: &str,
-        last: &mut i32,
-        version: Version,
-        schema: &SchemaRecord,
-    ) {
-        *last = last.saturating_add(1);
-        self.put((subject, *last), Version { is_deleted: true, ..version }, schema);
     }
 }
 
@@ -177,97 +163,6 @@ pub fn follow_schemas(own: &Registries, original: &Registries) -> Vec<Command> {
     commands
 }
 
-/// The commands after which a tenant has its `former` subjects again. Later versions are only
-/// soft-deleted, because other records can have their ids. Those of the `kept` topics stay,
-/// with what they reference.
-pub fn restore_schemas(
-    tenant: &str,
-    own: &Schemas,
-    former: &Schemas,
-    kept: &[String],
-) -> Vec<Command> {
-    let mut changes = SchemaChanges::new(tenant, own);
-    let kept = versions_of_topics(own, kept);
-    for (subject, versions) in own.subjects() {
-        let formers = former.versions(subject);
-        let mut last = last_number(own, subject).max(last_number(former, subject));
-        for (number, version) in versions {
-            match formers.get(number) {
-                None if !version.is_deleted && !kept.contains(&(subject.to_owned(), *number)) => {
-                    changes.set_deleted((subject, *number), *version, true)
-                }
-                Some(other) if other.id != version.id => {
-                    changes.keep_readable(
-                        subject,
-                        &mut last,
-                        *version,
-                        own.schema_of(subject, version),
-                    );
-                }
-                _ => {}
-            }
-        }
-    }
-    changes.add_missing(own, former);
-    changes.into_commands()
-}
-
-/// The live versions of the subjects of `topics`, and all versions that they reference.
-fn versions_of_topics(schemas: &Schemas, topics: &[String]) -> HashSet<(String, i32)> {
-    let (mut found, mut pending) = (HashSet::new(), Vec::new());
-    for (subject, versions) in schemas.subjects() {
-        if topic_of_subject(subject).is_some_and(|(topic, _)| topics.iter().any(|of| of == topic)) {
-            let live = versions.iter().filter(|(_, version)| !version.is_deleted);
-            pending.extend(live.map(|(number, _)| (subject.to_owned(), *number)));
-        }
-    }
-    while let Some((subject, number)) = pending.pop() {
-        let Some(version) = schemas.versions(&subject).get(&number) else { continue };
-        let context = split_subject(&subject).0;
-        if found.insert((subject.clone(), number)) {
-            let references = schemas.schema_of(&subject, version).references.iter();
-            pending
-                .extend(references.map(|it| (qualify_subject(context, &it.subject), it.version)));
-        }
-    }
-    found
-}
-
-/// The commands that give the clone of a topic the subjects that its source had in `former`. A
-/// subject that exists keeps its latest version.
-pub fn clone_schemas(
-    (tenant, own): (&str, &Schemas),
-    former: &Schemas,
-    (source, clone): (&str, &str),
-) -> Vec<Command> {
-    let mut changes = SchemaChanges::new(tenant, own);
-    let parts = former.subjects().filter_map(|(of, _)| of.strip_prefix(source)?.strip_prefix('-'));
-    for part in parts.filter(|part| !part.contains('-')) {
-        let (from, to) = (format!("{source}-{part}"), format!("{clone}-{part}"));
-        let mut last = last_number(own, &to);
-        let is_new = own.versions(&to).values().all(|version| version.is_deleted);
-        let mut ids: HashSet<_> = own.versions(&to).values().map(|version| version.id).collect();
-        for (number, version) in former.versions(&from) {
-            let schema = former.schema_of(&from, version);
-            // An import can have given a deleted id to another schema.
-            let schema = own.schema(split_subject(&to).0, version.id).unwrap_or(schema);
-            if is_new {
-                last = last.saturating_add(1).max(*number);
-                changes.put((&to, last), *version, schema);
-            } else if ids.insert(version.id) {
-                changes.keep_readable(&to, &mut last, *version, schema);
-            }
-        }
-        let config = former.setting(SettingKind::Config, &from);
-        if let Some(config) =
-            config.filter(|_| is_new && own.setting(SettingKind::Config, &to).is_none())
-        {
-            changes.set(SettingKind::Config, &to, config.clone());
-        }
-    }
-    changes.into_commands()
-}
-
 /// The commands after which a cluster that has returned to the earlier state `own` uses no id
 /// again. `newest` is the last known state of the cluster, and `lives` have begun since that one.
 pub fn skip_schema_ids(own: &Registries, newest: &Registries, lives: i32) -> Vec<ChangeSchemas> {
@@ -284,8 +179,4 @@ pub fn skip_schema_ids(own: &Registries, newest: &Registries, lives: i32) -> Vec
 fn row(subject: &str, number: i32, version: Version) -> SubjectVersion {
     let Version { id, is_deleted: deleted, timestamp } = version;
     SubjectVersion { subject: subject.into(), version: number, id, deleted, timestamp }
-}
-
-fn last_number(schemas: &Schemas, subject: &str) -> i32 {
-    schemas.versions(subject).last_key_value().map_or(0, |(number, _)| *number)
 }

@@ -11,6 +11,10 @@ use crate::records::AclRecord;
 /// The name of a literal pattern that covers all resources of its type.
 pub const WILDCARD: &str = "*";
 
+/// An ACL for a subject is stored as one for a topic whose name has this prefix. No real topic can
+/// have it, and Kafka's tools can list, copy and delete such ACLs.
+pub const SUBJECT_PREFIX: &str = ":subject:";
+
 /// One ACL: allows or denies an operation to a principal from a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclRule {

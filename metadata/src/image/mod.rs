@@ -26,7 +26,7 @@ pub(crate) mod topology;
 pub(crate) mod transaction;
 mod usage;
 
-pub use acls::{AclRule, Acls, PatternType, ResourcePattern, WILDCARD};
+pub use acls::{AclRule, Acls, PatternType, ResourcePattern, SUBJECT_PREFIX, WILDCARD};
 pub use backup_state::DrillRecord;
 pub use credentials::{Credentials, ScramCredential};
 pub use erasures::{ERASURES_OPEN_MAX, Erasure, StoreErasure};

@@ -232,8 +232,9 @@ fn built_in(name: &str, size: u64) -> Arc<Plan> {
         "local.retention.ms",
         "tier.local.copy",
         "tier.seal.max.age",
-        // Tables are not metered, and reading them takes access to the bucket.
-        "table.mode",
+        // Former snapshots are not metered, and each of such a table can be a whole copy.
+        "table.upsert",
+        "table.envelope",
     ];
     let at_least = |min| TopicRule { min: Some(min), ..TopicRule::default() };
     let at_most = |max| TopicRule { max: Some(max), ..TopicRule::default() };
@@ -243,6 +244,8 @@ fn built_in(name: &str, size: u64) -> Arc<Plan> {
         ("max.compaction.lag.ms", at_least(600_000)),
         ("max.message.bytes", at_most(8 << 20)),
         ("min.insync.replicas", at_most(2)),
+        ("table.commit.interval", at_least(60_000)),
+        ("table.snapshot.retention.ms", at_most(3_600_000)),
     ];
     let forbid = |config| (config, TopicRule { is_forbidden: true, ..TopicRule::default() });
     // In a cluster with fewer brokers, a topic has a replica on each.

@@ -62,6 +62,13 @@ impl Topology {
         self.tenant_topics.0.keys().chain(self.credentials.by_tenant.0.keys()).collect()
     }
 
+    /// The size of a topic's tables, which counts towards its first partition.
+    pub fn table_bytes(&self, of: strandline_protocol::TopicPartition) -> u64 {
+        let topic = self.topic(&of.topic_id).filter(|_| of.partition == 0);
+        let progress = topic.and_then(|topic| topic.table.as_ref()).map(|table| &table.progress);
+        progress.map_or(0, |of| (of.rows.bytes + of.rejected.bytes).unsigned_abs())
+    }
+
     /// Checks that a tenant may have `added` more topics, partitions, users or ACLs.
     ///
     /// # Errors

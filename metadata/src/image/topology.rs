@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use smallvec::SmallVec;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
@@ -194,22 +195,22 @@ pub struct ShardOwner {
 /// Tenant and name of a topic, with `.` and `_` taken as equal: Kafka's metric names make no
 /// difference between them, so two topics must differ in something else.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct TopicKey(Box<str>);
+pub(crate) struct TopicKey(SmallVec<[u8; 48]>);
 
 impl TopicKey {
     pub(crate) fn new(tenant: &str, name: &str) -> Self {
-        let mut key = String::with_capacity(tenant.len() + name.len() + 1);
-        key.extend(name.chars().map(|c| if c == '.' { '_' } else { c }));
+        let mut key = SmallVec::with_capacity(tenant.len() + name.len() + 1);
+        key.extend(name.bytes().map(|byte| if byte == b'.' { b'_' } else { byte }));
         // A name holds no NUL, so tenant and name cannot be mistaken for another pair.
-        key.push('\0');
-        key.push_str(tenant);
-        Self(key.into_boxed_str())
+        key.push(0);
+        key.extend_from_slice(tenant.as_bytes());
+        Self(key)
     }
 }
 
 impl ShardKey for TopicKey {
     fn shard_hash(&self) -> u64 {
-        stable_hash(&[self.0.as_bytes()])
+        stable_hash(&[&self.0])
     }
 }
 

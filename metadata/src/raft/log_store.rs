@@ -31,6 +31,9 @@ use crate::fatal::fatal;
 /// Entries kept in memory beside those of the open chunk.
 const CACHE_BYTES: usize = 4 << 20;
 
+/// Bytes of padding in one flush, which an entry may have to wait for.
+pub(super) const PADDING_BYTES: usize = 256 << 10;
+
 /// Whether a metadata directory has a log: its node has founded a group or was in one.
 #[must_use]
 pub fn has_log(dir: &Path) -> bool {
@@ -119,6 +122,36 @@ impl LogStore {
     /// Index of the last entry that was purged because a snapshot holds it.
     pub(crate) fn purged(&self) -> Option<u64> {
         self.log.read().log_state().purged().map(|log_id| log_id.index)
+    }
+
+    /// Index of the last entry, 0 without one.
+    pub(super) fn last_index(&self) -> u64 {
+        self.log.read().log_state().last().map_or(0, |log_id| log_id.index)
+    }
+
+    /// The position at which the chunk starts that is being written.
+    pub(super) fn open_chunk(&self) -> u64 {
+        self.log.read().stat().open_chunk.global_start
+    }
+
+    /// Whether the directory still has the chunk that starts at `start`, or an earlier one.
+    pub(super) fn has_chunk_file(&self, start: u64) -> io::Result<bool> {
+        let dir = self.log.read().config().wal.dir.clone();
+        Ok(check::chunk_files(dir.as_ref())?.first().is_some_and(|(first, _)| *first <= start))
+    }
+
+    /// Writes [`PADDING_BYTES`] of checkpoints, which change nothing. raft-log removes only closed
+    /// chunks, and closes only full ones.
+    pub(super) async fn pad(&self) {
+        self.durably("failed to pad the metadata log", |log| {
+            let mut segment = log.save_user_data(None)?;
+            let end = segment.end().0 + PADDING_BYTES as u64;
+            while segment.end().0 < end {
+                segment = log.save_user_data(None)?;
+            }
+            Ok(segment)
+        })
+        .await;
     }
 
     /// Writes what `write` says and waits until it is durable.

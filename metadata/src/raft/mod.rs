@@ -24,6 +24,7 @@ pub(crate) mod incarnations;
 mod isolation;
 mod leader_contact;
 pub(crate) mod leadership;
+pub(crate) mod log_erasure;
 pub(crate) mod log_store;
 mod messages;
 mod network;

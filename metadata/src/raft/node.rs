@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use futures::future::{FutureExt as _, OptionFuture};
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use strandline_protocol::clock::{Clock, Stopwatch};
@@ -23,6 +24,7 @@ use super::heartbeats::Heartbeats;
 use super::isolation::Isolation;
 use super::leader_contact::{LeaderContact, LeaseTimes};
 use super::leadership::Leadership;
+use super::log_erasure::{self, LogErasures};
 use super::log_store::{LogGauge, LogStore};
 use super::network::{self, Network};
 use super::process_events::ProcessEvents;
@@ -92,6 +94,7 @@ pub(crate) struct Node {
     pub(crate) stop: watch::Sender<Stop>,
     pub(crate) log: LogGauge,
     pub(crate) leadership: Leadership,
+    pub(crate) log_erasures: LogErasures,
     pub(crate) thread: JoinHandle<()>,
 }
 
@@ -180,7 +183,9 @@ impl Node {
             .spawn(move || run(storage, options, shared, proposals, stopping, ready))
             .map_err(|error| bootstrap::failed(&error))?;
         match started.await.unwrap_or_else(|_| Err(bootstrap::failed(&"its thread exited"))) {
-            Ok(leadership) => Ok(Self { stop, log, leadership, thread }),
+            Ok((leadership, log_erasures)) => {
+                Ok(Self { stop, log, leadership, log_erasures, thread })
+            }
             Err(error) => {
                 // The directory stays locked until the thread has ended.
                 drop(tokio::task::spawn_blocking(move || thread.join()).await);
@@ -196,7 +201,7 @@ fn run(
     shared: SharedState,
     proposals: mpsc::Receiver<Proposal>,
     mut stopping: watch::Receiver<Stop>,
-    mut ready: oneshot::Sender<Result<Leadership, MetadataError>>,
+    mut ready: oneshot::Sender<Result<(Leadership, LogErasures), MetadataError>>,
 ) {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_time().build() {
         Ok(runtime) => runtime,
@@ -215,7 +220,7 @@ fn run(
         };
         match started {
             Ok(running) => {
-                drop(ready.send(Ok(running.leadership.clone())));
+                drop(ready.send(Ok((running.leadership.clone(), running.log_erasures.clone()))));
                 running.serve(&mut stopping).await;
             }
             Err(error) => drop(ready.send(Err(error))),
@@ -240,6 +245,7 @@ struct Parts {
 struct Running {
     raft: Raft,
     leadership: Leadership,
+    log_erasures: LogErasures,
     batcher: Batcher,
     trigger: Arc<Mutex<SnapshotTrigger>>,
     space: Space,
@@ -259,19 +265,25 @@ impl Parts {
             vote_filter: Arc::clone(&vote_filter),
         };
         let tail = if cluster.is_some() { LOG_TAIL } else { 0 };
-        snapshot_trigger::purge(&mut log, &snapshots, tail).await;
-        let config = config(node_id, tail, cluster.as_ref().map(|cluster| &cluster.timers))?;
+        let config = config(node_id, cluster.as_ref().map(|cluster| &cluster.timers))?;
         let raft = Raft::new(node_id, config, network, log.clone(), machine).await;
         let raft = raft.map_err(|error| bootstrap::failed(&error))?;
+        spawn_owned(snapshot_trigger::purge(raft.clone(), tail));
         let mut leadership = Leadership::new(&raft, node_id);
         vote_filter.set_leadership(leadership.clone());
         let time = Arc::clone(&shared.deletion_clock);
         let timestamps = EntryTimestamps::new(clock.clone(), time, published.clone(), reset_time);
         let writer = EntryWriter::new(raft.clone(), timestamps);
-        let mut trigger =
-            SnapshotTrigger::new(snapshot_log_bytes, tail, clock, log, Arc::clone(&snapshots));
+        let mut trigger = SnapshotTrigger::new(
+            snapshot_log_bytes,
+            tail,
+            clock,
+            log.clone(),
+            Arc::clone(&snapshots),
+        );
         trigger.is_full = Arc::clone(&shared.space.is_full_here);
         let (trigger, space) = (Arc::new(Mutex::new(trigger)), shared.space.clone());
+        let log_erasures = log_erasure::start(&raft, log, &snapshots, &trigger, &published);
         let member = bootstrap::member(cluster.as_ref(), directory_id);
         let is_rejoining = join_or_initialize(&raft, node_id, &member, cluster.as_ref()).await?;
         let contact = Arc::clone(&shared.contact);
@@ -297,24 +309,17 @@ impl Parts {
             leadership: leadership.clone(),
             join: cluster.join.clone(),
         });
-        let catching_up = async {
-            bootstrap::catch_up(&raft, link.as_ref(), &contact, &mut leadership, &published).await;
-            Ok(())
-        };
-        let rejoining = async {
-            match peers {
-                Some(peers) => peers.rejoin().await,
-                None => Ok(()),
-            }
-        };
-        tokio::try_join!(rejoining, catching_up)?;
+        let catching_up =
+            bootstrap::catch_up(&raft, link.as_ref(), &contact, &mut leadership, &published);
+        let rejoining = OptionFuture::from(peers.map(|peers| async move { peers.rejoin().await }));
+        tokio::try_join!(rejoining.map(Option::transpose), catching_up.map(Ok))?;
         published.set_live();
         if link.is_some() {
             let snapshots = snapshot_trigger::run(Arc::clone(&trigger), raft.clone(), published);
             spawn_owned(snapshots);
         }
         let batcher = Batcher::new(writer, leadership.clone(), link, pending, proposals);
-        Ok(Running { raft, leadership, batcher, trigger, space })
+        Ok(Running { raft, leadership, log_erasures, batcher, trigger, space })
     }
 }
 
@@ -414,11 +419,7 @@ impl ClusterTasks {
     }
 }
 
-fn config(
-    node_id: u64,
-    tail: u64,
-    timers: Option<&RaftTimers>,
-) -> Result<Arc<Config>, MetadataError> {
+fn config(node_id: u64, timers: Option<&RaftTimers>) -> Result<Arc<Config>, MetadataError> {
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let (heartbeat, election) = match timers {
         Some(timers) => (timers.heartbeat, timers.election(node_id)),
@@ -430,10 +431,10 @@ fn config(
         election_timeout_min: ms(election.0),
         election_timeout_max: ms(election.1),
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: tail,
+        // `snapshot_trigger::purge` shortens the log instead.
+        max_in_snapshot_log_to_keep: u64::MAX,
         // A member gets a snapshot only when the log lacks what it needs.
         replication_lag_threshold: u64::MAX,
-        purge_batch_size: 1,
         // A group of several has elections of its own.
         enable_elect: timers.is_none(),
         ..Config::default()

@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use openraft::RaftLogReader as _;
 use openraft::error::Fatal;
-use openraft::storage::RaftLogStorage as _;
 use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
 
@@ -120,24 +118,26 @@ impl SnapshotTrigger {
     }
 }
 
-/// Removes from the log what the snapshot replaces, but for `tail` entries. A process that ended between the two has not
-/// done it, and openraft does it only after the next snapshot.
-pub(crate) async fn purge(log: &mut LogStore, snapshots: &SnapshotStore, tail: u64) {
-    let upto = snapshot_index(snapshots).saturating_sub(tail);
-    if upto <= log.purged().unwrap_or(0) {
-        return;
-    }
-    // Nothing there: the snapshot was received and is ahead of the log, which openraft handles.
-    let entries = log.try_get_log_entries(upto..=upto).await.unwrap_or_default();
-    if let Some(entry) = entries.first()
-        && let Err(error) = log.purge(entry.log_id).await
+/// Removes from the log what each snapshot replaces, but for `tail` entries.
+///
+/// This replaces openraft's own policy, which misses the snapshot that a node starts with. That policy also fails an
+/// assertion if an erasure has asked for a longer purge that still waits for a follower.
+pub(crate) async fn purge(raft: Raft, tail: u64) {
+    let (mut metrics, mut handled) = (raft.data_metrics(), None);
+    while let Ok(snapshot) =
+        metrics.wait_for(|now| now.snapshot != handled).await.map(|now| now.snapshot)
     {
-        fatal("failed to purge the metadata log", &error);
+        handled = snapshot;
+        if let Some(upto) = snapshot.and_then(|last| last.index.checked_sub(tail))
+            && raft.trigger().purge_log(upto).await.is_err()
+        {
+            return;
+        }
     }
 }
 
 /// Index of the last entry in the current snapshot, 0 without one.
-fn snapshot_index(snapshots: &SnapshotStore) -> u64 {
+pub(super) fn snapshot_index(snapshots: &SnapshotStore) -> u64 {
     let current = snapshots.current();
     current.and_then(|stored| stored.header.last_log_id).map_or(0, |position| position.index)
 }

@@ -9,6 +9,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::Once;
 
 use parking_lot::Mutex;
 
@@ -128,6 +129,16 @@ impl Reserve {
                 file.set_len(from)?;
             }
             allocated?;
+            if is_sparse(&file.metadata()?) {
+                static WARNING: Once = Once::new();
+                WARNING.call_once(|| {
+                    tracing::warn!(
+                        "the file system does not reserve space for {}, so the broker may not \
+                         recover from a full disk by itself: use ext4 or XFS",
+                        self.path.display()
+                    );
+                });
+            }
         } else {
             file.set_len(to)?;
         }
@@ -152,6 +163,12 @@ impl Reserve {
     pub(super) fn is_written(&self) {
         self.state.lock().is_taken = false;
     }
+}
+
+/// Whether most of a file has no blocks. ZFS accepts `fallocate`, but only extends the file.
+fn is_sparse(file: &fs::Metadata) -> bool {
+    use std::os::unix::fs::MetadataExt as _;
+    file.blocks() * 512 < file.len() / 2
 }
 
 /// Whether an error says that the file system is full.
@@ -185,4 +202,18 @@ fn fill(file: &File, from: u64, len: u64) -> io::Result<()> {
         done += n;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_was_only_extended_is_sparse() {
+        let file = tempfile::tempfile().unwrap();
+        file.set_len(1 << 20).unwrap();
+        assert!(is_sparse(&file.metadata().unwrap()));
+        allocate(&file, 0, 1 << 20).unwrap();
+        assert!(!is_sparse(&file.metadata().unwrap()));
+    }
 }

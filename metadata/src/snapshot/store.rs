@@ -137,6 +137,14 @@ impl SnapshotStore {
         }
     }
 
+    /// Removes what an interrupted transfer has left. One that is still running fails, and is repeated.
+    pub(crate) fn remove_partial(&self) -> io::Result<()> {
+        match fs::remove_file(self.receiving()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
     /// Where a snapshot that is being received goes.
     pub(crate) fn receiving(&self) -> PathBuf {
         self.dir.join("receiving.tmp")

@@ -73,6 +73,13 @@ credentials:
   # Your own, with admin-password, prometheus-username, prometheus-password, ca.crt, tls.crt and tls.key.
   existingSecret: ""
 
+# Brokers give clients in the cluster the names of their own services, whose addresses never change.
+# If false, they give the names of their pods.
+fixedAddresses: true
+
+# How long a broker that is told to stop waits until the others can do without it.
+stopWaitSeconds: 120
+
 # Access from outside the cluster, with one address for each broker.
 external:
   # none, LoadBalancer, NodePort or TLSRoute.
@@ -92,7 +99,7 @@ external:
 
 networkPolicy:
   enabled: true
-  # Peers that may connect as clients; all if empty.
+  # Peers that may connect as clients, and to the schema registry and the table catalog; all if empty.
   clientsFrom: []
   # Peers other than the release's own pods that may reach the admin port, such as Prometheus.
   adminFrom: []
@@ -123,6 +130,11 @@ restore:
 hooks:
   # How long a hook waits for the first ready broker, or until a restart is safe.
   timeout: 3m
+  # Kubernetes ends a hook after this time.
+  deadlineSeconds: 3600
+  # These override podAnnotations and podLabels, for example to keep a mesh's sidecar out of hooks.
+  podAnnotations: {}
+  podLabels: {}
 
 clusterDomain: cluster.local
 podAnnotations: {}
@@ -131,6 +143,9 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 extraEnv: []
+# For files that brokers need, such as a key for the bucket or a private CA.
+extraVolumes: []
+extraVolumeMounts: []
 
 # OpenShift assigns the ids itself: set these three to null there.
 podSecurityContext:

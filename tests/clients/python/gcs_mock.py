@@ -2,8 +2,9 @@
 
 It has generations and their preconditions, multipart uploads, versioning and soft delete. Its pages
 are short, so that clients must continue listings. Tests control it with
-`PUT /mock/BUCKET?versioning=1&softDelete=1`, which also creates the bucket and ends the retention of
-soft-deleted objects, and search all stored bytes with `GET /mock/BUCKET?contains=TEXT`.
+`PUT /mock/BUCKET?versioning=1&softDelete=SECONDS&deleteAfter=DAYS`, which also creates the bucket, and search all
+stored bytes with `GET /mock/BUCKET?contains=TEXT`. As at Google, soft-deleted objects stay for their
+whole retention, even if soft delete is turned off.
 """
 
 import itertools
@@ -42,6 +43,10 @@ def xml(name, **children):
     return f"<{name}>{''.join(inner)}</{name}>"
 
 
+def iso(seconds):
+    return time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(seconds))
+
+
 def paged(names, after):
     rest = sorted(name for name in names if name > after)
     return rest[:PAGE], rest[PAGE - 1] if len(rest) > PAGE else None
@@ -53,9 +58,10 @@ class Version:
     data: bytes
     generation: str = field(default_factory=lambda: str(next(numbers)))
     written: float = field(default_factory=time.time)
+    kept_until: int = 0
 
     def date(self):
-        return time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(self.written))
+        return iso(self.written)
 
     def headers(self):
         modified = formatdate(self.written, usegmt=True)
@@ -83,7 +89,11 @@ class Bucket:
         if "versioning" in self.options and not generation:
             self.old.append(version)
         elif "softDelete" in self.options:
+            version.kept_until = int(time.time()) + int(self.options["softDelete"])
             self.soft_deleted.append(version)
+
+    def kept(self):
+        return [version for version in self.soft_deleted if version.kept_until > time.time()]
 
     def put(self, key, data, expected=None):
         if expected not in (None, self.live[key].generation if key in self.live else "0"):
@@ -120,16 +130,24 @@ class Bucket:
     def list_versions(self, query):
         if "softDeleted" in query and "softDelete" not in self.options:
             raise Refusal(400, "invalid")
-        versions = self.soft_deleted if "softDeleted" in query else [*self.live.values(), *self.old]
+        versions = self.kept() if "softDeleted" in query else [*self.live.values(), *self.old]
         versions = {f"{of.key} {of.generation}": of for of in versions if of.key.startswith(query["prefix"])}
         names, token = paged(versions, query.get("pageToken", ""))
         items = [
             {"name": of.key, "generation": of.generation, "size": str(len(of.data)), "timeCreated": of.date()}
             | {"storageClass": "STANDARD"}
             | ({"timeDeleted": of.date()} if of in self.old else {})
+            | ({"hardDeleteTime": iso(of.kept_until)} if of.kept_until else {})
             for of in map(versions.get, names)
         ]
         return json.dumps({name: value for name, value in [("items", items), ("nextPageToken", token)] if value})
+
+    def resource(self):
+        """The role Storage Object User may not read it."""
+        if "deleteAfter" not in self.options:
+            raise Refusal(403, "forbidden")
+        rule = {"action": {"type": "Delete"}, "condition": {"age": int(self.options["deleteAfter"])}}
+        return json.dumps({"lifecycle": {"rule": [rule]}})
 
     def continue_upload(self, method, key, query, body):
         upload = key, query["uploadId"]
@@ -171,9 +189,9 @@ class Bucket:
 
     def control(self, method, query):
         if method == "PUT":
-            self.options, self.soft_deleted = query, []
+            self.options = query
             return ""
-        versions = [*self.live.values(), *self.old, *self.soft_deleted]
+        versions = [*self.live.values(), *self.old, *self.kept()]
         return "\n".join(of.key for of in versions if query["contains"].encode() in of.data)
 
 
@@ -189,6 +207,8 @@ def serve(method, target, headers, body):
     name, _, key = path.removeprefix("/storage/v1/b")[1:].partition("/")
     if name not in buckets:
         raise Refusal(404, "NoSuchBucket")
+    if path.startswith("/storage/v1/b/") and not key:
+        return 200, {}, buckets[name].resource()
     if path.startswith("/storage/v1/b/"):
         return 200, {}, buckets[name].list_versions(query)
     return buckets[name].serve(method, key, query, headers, body)

@@ -3,12 +3,21 @@
 It needs the token that the client `writer` gets with the secret `secret`. `POST /faults` takes a list
 of what happens to the next commits: `unanswered` (it is made, but fails), `refused`, and `overtaken`
 (another writer commits first). `POST /alter/TABLE/HOW` changes a table as a person would.
+
+With `glue` after the port, it wants changes signed with AWS Signature Version 4, and stores the names
+of columns in lower case. With `polaris`, a token expires after each commit with status 419, and no
+location is allowed until `POST /allow`.
 """
 
 import base64
+import hashlib
+import hmac
 import json
+import os
+import re
 import sys
 import time
+import urllib.parse
 import uuid
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -22,6 +31,8 @@ from pyiceberg.table.update import update_table_metadata
 
 PREFIX = "/v1/lake/"
 namespaces, tables, faults = set(), {}, []
+KIND = (sys.argv[2:] or [None])[0]
+state = {"token": 0, "is_allowed": KIND != "polaris"}
 
 
 def loaded(name):
@@ -61,6 +72,10 @@ def commit(name, request):
         return failure(503, "try later")
     if fault == "overtaken":
         overtake(name)
+    for update in request["updates"] if KIND == "glue" else []:
+        for field in update.get("schema", {}).get("fields", []):
+            field["name"] = field["name"].lower()
+    state["token"] += KIND == "polaris"
     try:
         apply(name, request)
     except CommitFailedException as error:
@@ -91,6 +106,8 @@ def answer(method, path, body):
         case "POST", ["namespaces", space, "tables"]:
             if (space, body["name"]) in tables:
                 return failure(409, "it exists")
+            if not state["is_allowed"]:
+                return failure(403, f"Invalid locations '[{body['location']}]': not in the allowed locations")
             layout = Schema.model_validate(body["schema"]), UNPARTITIONED_PARTITION_SPEC, UNSORTED_SORT_ORDER
             tables[space, body["name"]] = new_table_metadata(*layout, body["location"], body["properties"])
             return loaded((space, body["name"]))
@@ -106,6 +123,21 @@ def answer(method, path, body):
 
 
 class Handler(BaseHTTPRequestHandler):
+    def is_signed(self, body):
+        form = r"AWS4-HMAC-SHA256 Credential=[^/]+/(\d+/eu-west-1/glue/aws4_request), ?SignedHeaders=([^,]+), ?Signature=(.+)"
+        given = re.fullmatch(form, self.headers.get("Authorization", ""))
+        if not given:
+            return False
+        scope, names, signature = given.groups()
+        path, _, query = self.path.partition("?")
+        headers = "".join(f"{name}:{self.headers[name]}\n" for name in names.split(";"))
+        request = [self.command, urllib.parse.quote(path), query, headers, names, hashlib.sha256(body).hexdigest()]
+        text = ["AWS4-HMAC-SHA256", self.headers["x-amz-date"], scope, hashlib.sha256("\n".join(request).encode()).hexdigest()]
+        key = f"AWS4{os.environ['AWS_SECRET_ACCESS_KEY']}".encode()
+        for part in [*scope.split("/"), "\n".join(text)]:
+            key = hmac.digest(key, part.encode(), "sha256")
+        return key.hex() == signature and "host" in names
+
     def route(self, body):
         login = self.headers.get("Authorization")
         match self.path.split("?")[0].split("/")[1:]:
@@ -115,9 +147,14 @@ class Handler(BaseHTTPRequestHandler):
             case ["alter", name, how]:
                 return alter(("topics", name), how)
             case ["v1", "oauth", "tokens"] if login == "Basic " + base64.b64encode(b"writer:secret").decode():
-                return 200, {"access_token": "token", "token_type": "bearer"}
-            case _ if login != "Bearer token" and self.command != "GET":
-                return failure(401, "log in")
+                return 200, {"access_token": f"token-{state['token']}", "token_type": "bearer"}
+            case ["allow"]:
+                state["is_allowed"] = True
+                return 200, {}
+            case _ if KIND == "glue" and self.command != "GET" and not self.is_signed(body):
+                return failure(403, "the signature does not match")
+            case _ if KIND != "glue" and self.command != "GET" and login != f"Bearer token-{state['token']}":
+                return failure(419 if login else 401, "log in")
             case ["v1", "config"]:
                 return 200, {"defaults": {}, "overrides": {"prefix": "lake"}}
         return answer(self.command, self.path.removeprefix(PREFIX).split("?")[0].split("/"), json.loads(body or "{}"))

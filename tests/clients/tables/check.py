@@ -54,13 +54,19 @@ def check(bootstrap, engine, topic):
     table, prefix = "topics." + topic.replace("-", "_"), "" if topic.startswith("raw") else "kafka_"
     messages = list(committed(bootstrap, topic))
     rejected = {id(message) for message in messages if message.headers()[0][1] == b'"rejected"'}
-    current = messages
+    current = [message for message in messages if id(message) not in rejected]
+    found = everything = rows(engine, table)
     if "upsert" in topic:
         latest = {(message.partition(), message.key()): message for message in messages}
-        current = [message for message in latest.values() if message.value() is not None]
-    expected = [as_row(message, prefix) for message in current if id(message) not in rejected]
+        applied = {(message.partition(), message.key()): message for message in current}
+        current = [message for message in applied.values() if message.value() is not None]
+        # A rejected record leaves the row of its key, whose record compaction may have removed since.
+        unknown = latest.keys() - applied.keys()
+        found = [row for row in found if (row[prefix + "partition"], bytes.fromhex(row[prefix + "key"])) not in unknown]
+        for row in found:
+            row.pop(prefix + "row_state", None)
+    expected = [as_row(message, prefix) for message in current]
     assert expected, f"{topic} has no records"
-    found = rows(engine, table)
     if isinstance(engine, PyIceberg):
         # It reads a null list of structs as an empty one. The other engines check the difference.
         for row in found + expected:
@@ -81,7 +87,7 @@ def check(bootstrap, engine, topic):
     compare(table + "_rejected", found, [as_row(message, "") for message in messages if id(message) in rejected], "")
     # With a filter, engines skip files by their statistics and partitions.
     for column in [prefix + "offset", "id", "title"]:
-        values = sorted(row[column] for row in expected if column in row)
+        values = sorted(row[column] for row in everything if column in row)
         for value in {*values[:1], *values[-1:]}:
             count = engine.count(table, column, value)
             assert count == values.count(value), f"{table} has {count} rows with {column} = {value!r}"

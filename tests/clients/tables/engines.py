@@ -84,8 +84,10 @@ def plain(value, of_type=None):
     if isinstance(value, bytes):
         return value.hex()
     if isinstance(value, datetime.datetime):
-        return (value - EPOCH) // datetime.timedelta(microseconds=1)
-    return str(value) if isinstance(value, (decimal.Decimal, datetime.date)) else value
+        return (value.replace(tzinfo=value.tzinfo or EPOCH.tzinfo) - EPOCH) // datetime.timedelta(microseconds=1)
+    if isinstance(value, decimal.Decimal):
+        return f"{value:f}"
+    return str(value) if isinstance(value, datetime.date) else value
 
 
 def rows(engine, table):

@@ -31,8 +31,17 @@ impl Worker {
     /// # Errors
     /// When it cannot be installed or started.
     pub fn start(dir: &Path, name: &str, bootstrap: &str) -> Result<Self> {
+        Self::start_with(dir, name, bootstrap, &[])
+    }
+
+    /// The same with further folders of plugins.
+    ///
+    /// # Errors
+    /// When it cannot be installed or started.
+    pub fn start_with(dir: &Path, name: &str, bootstrap: &str, more: &[PathBuf]) -> Result<Self> {
         let rest = format!("127.0.0.1:{}", crate::ports::free_port()?);
-        let plugins = tools::connect_plugins()?;
+        let more: String = more.iter().map(|folder| format!(",{}", folder.display())).collect();
+        let plugins = tools::connect_plugins()? + &more;
         let mut text = format!(
             "bootstrap.servers={bootstrap}\nlisteners=http://{rest}\nplugin.path={plugins}\n\
              plugin.discovery=service_load\ngroup.id=workers\n\

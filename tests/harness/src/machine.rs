@@ -17,6 +17,9 @@ use crate::{tools, workspace};
 /// Where everything that is no machine runs: servers and clients.
 pub const HUB: &str = "10.77.0.1";
 
+/// The same over IPv6.
+pub const HUB_V6: &str = "fd77::1";
+
 /// Size of a machine's disk. The file behind it is sparse.
 const DISK_BYTES: u64 = 4 << 30;
 
@@ -52,7 +55,8 @@ impl Network {
         let network = Self { name };
         for command in [
             "link set lo up".to_owned(),
-            "link add bridge type bridge".to_owned(),
+            // Otherwise it takes the address of one of its ports, which come and go.
+            "link add bridge address 02:00:00:00:77:01 type bridge".to_owned(),
             format!("addr add {HUB}/24 dev bridge"),
             // Where AWS has the metadata of instances.
             "addr add 169.254.169.254/32 dev bridge".to_owned(),
@@ -65,6 +69,14 @@ impl Network {
 
     fn ip(&self, command: &str) -> Result<()> {
         ip(&[&["-n", &self.name], &command.split(' ').collect::<Vec<_>>()[..]].concat())
+    }
+
+    /// Adds the address [`HUB_V6`].
+    ///
+    /// # Errors
+    /// When the kernel has no IPv6.
+    pub fn add_ipv6(&self) -> Result<()> {
+        self.ip(&format!("addr add {HUB_V6}/64 dev bridge nodad"))
     }
 
     /// `program` at the address [`HUB`].
@@ -177,6 +189,14 @@ impl Machine {
     pub fn write(&self, path: &str, content: impl Into<Vec<u8>>) -> Result<()> {
         let script = format!("mkdir -p \"$(dirname {path})\"; cat >{path}");
         self.run(&script).input(content).output().map(drop)
+    }
+
+    /// Puts its network behind a firewall with these rules of nftables.
+    ///
+    /// # Errors
+    /// When the rules are invalid.
+    pub fn filter(&self, rules: &str) -> Result<()> {
+        inside(&self.namespace, tools::nft()?).args(["--file", "-"]).input(rules).output().map(drop)
     }
 
     /// Its address, which the hub and all machines reach.

@@ -58,6 +58,14 @@ impl Minio {
         Self::start_at(dir, format!("{HUB}:9000"), Some(network.name().to_owned()))
     }
 
+    /// Starts it in the network of the calling thread, at `HOST:PORT`.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn start_on(dir: &Path, address: String) -> Result<Self> {
+        Self::start_at(dir, address, None)
+    }
+
     fn start_at(dir: &Path, address: String, network: Option<String>) -> Result<Self> {
         let program = tools::minio()?;
         std::fs::create_dir_all(dir)?;

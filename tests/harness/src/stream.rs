@@ -15,7 +15,7 @@ use strandline_auth::{PemSource, TrustStore, provider};
 /// # Errors
 /// When the file has none.
 pub fn trusting(authority: &Path) -> Result<Arc<ClientConfig>> {
-    let authority = TrustStore::read(&PemSource::File(authority.to_owned()))?;
+    let authority = TrustStore::read(&PemSource::File(authority.to_owned(), None))?;
     let config = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(authority.roots)

@@ -40,6 +40,7 @@ fn run(run: &mut Run) -> Result<()> {
     }
     let machines = run.attempt("three brokers by Terraform's script", site.run_scripts(&rendered));
     if let Some(mut machines) = machines {
+        run.check("the security group", cluster::firewall(&site, &machines));
         run.check("history in the bucket", cluster::tiering(&site, &machines));
         run.check("monitoring", monitoring::check(run.dir(), &site, &machines));
         let replaced = cluster::replace(&site, &mut machines, &rendered[0]);

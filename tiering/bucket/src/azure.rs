@@ -146,7 +146,11 @@ impl AzureContainer {
         let next = listing.next_marker.filter(|marker| !marker.is_empty());
         let next =
             next.map(|key| from.advance(READ, Position { key: Some(key), ..Position::default() }));
-        Ok(Page { versions: versions.collect(), next: next.transpose()? })
+        Ok(Page {
+            versions: versions.collect(),
+            next: next.transpose()?,
+            hides_soft_deleted: false,
+        })
     }
 }
 
@@ -165,6 +169,7 @@ impl Blob {
             is_archived: self.properties.class.as_deref() == Some("Archive"),
             is_marker: false,
             is_soft_deleted,
+            kept_until_ms: None,
         })
     }
 }

@@ -37,6 +37,14 @@ impl Finding {
     pub fn note(code: &'static str, message: impl Into<String>) -> Self {
         Self { severity: Severity::Note, code, message: message.into() }
     }
+
+    pub(crate) fn expires_objects(rule: &str) -> Self {
+        let message = format!(
+            "the lifecycle rule {rule:?} deletes objects that topics still need: remove it, and \
+             set retention.ms on the topics instead"
+        );
+        Self::problem("expires-objects", message)
+    }
 }
 
 impl Configuration {
@@ -57,13 +65,7 @@ impl Configuration {
     }
 
     fn check_rules(&self, transitions: &[Transition], found: &mut Vec<Finding>) {
-        for id in self.expiring_rules() {
-            let message = format!(
-                "the lifecycle rule {id:?} deletes objects that topics still need: remove it, and \
-                 set retention.ms on the topics instead"
-            );
-            found.push(Finding::problem("expires-objects", message));
-        }
+        found.extend(self.expiring_rules().map(Finding::expires_objects));
         for rule in self.rules_for_some() {
             if let Some(to) = rule.transitions.iter().find(|to| is_archive_class(&to.class)) {
                 let message = format!(

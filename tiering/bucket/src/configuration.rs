@@ -161,9 +161,14 @@ impl Configuration {
 
     /// Whether one of our keys can begin with `prefix`.
     pub(crate) fn overlaps(&self, prefix: &str) -> bool {
-        match prefix.strip_prefix(&self.prefix) {
-            Some(rest) => rest.find('/').is_none_or(|end| end == CLUSTER_ID_LEN),
-            None => self.prefix.starts_with(prefix),
-        }
+        overlaps(&self.prefix, prefix)
+    }
+}
+
+/// Whether a key that a cluster keeps in the folder `own` can begin with `prefix`.
+pub(crate) fn overlaps(own: &str, prefix: &str) -> bool {
+    match prefix.strip_prefix(own) {
+        Some(rest) => rest.find('/').is_none_or(|end| end == CLUSTER_ID_LEN),
+        None => own.starts_with(prefix),
     }
 }

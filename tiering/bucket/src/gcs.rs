@@ -8,9 +8,10 @@ use object_store::client::HttpClient;
 use object_store::gcp::GcpCredentialProvider;
 use serde::Deserialize;
 
+use crate::cloud_rules::check_google_rules;
 use crate::rest::{self, Response, encoded, unix_millis};
 use crate::versions::{class, folder};
-use crate::{BucketError, Page, Position, Upload, Version, Versions};
+use crate::{BucketError, Finding, Page, Position, Upload, Version, Versions};
 
 /// A prefix in a bucket.
 pub struct GcsBucket {
@@ -37,6 +38,7 @@ struct Object {
     size: String,
     time_created: String,
     time_deleted: Option<String>,
+    hard_delete_time: Option<String>,
     storage_class: Option<String>,
 }
 
@@ -88,6 +90,26 @@ impl GcsBucket {
         Self { client, credentials, endpoint, bucket: bucket.to_owned(), prefix: folder(prefix) }
     }
 
+    /// Checks the lifecycle rules.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub async fn check(&self) -> Result<Vec<Finding>, BucketError> {
+        const ACTION: &str = "storage.buckets.get";
+        let (path, query) =
+            (format!("storage/v1/b/{}", self.bucket), [("fields", Some("lifecycle"))]);
+        match self.send(ACTION, Method::GET, &path, &query).await?.json() {
+            // The role that brokers need for objects does not have this permission.
+            Err(BucketError::Denied { action }) => {
+                let message = format!(
+                    "lifecycle rules, which can delete the history, were not checked: grant {action}"
+                );
+                Ok(vec![Finding::note("not-checked", message)])
+            }
+            bucket => Ok(check_google_rules(&bucket?, &self.prefix)),
+        }
+    }
+
     async fn send(
         &self,
         action: &'static str,
@@ -122,7 +144,7 @@ impl Versions for GcsBucket {
         let response = self.send(ACTION, Method::GET, &path, &query).await?;
         // A bucket without soft delete rejects the parameter.
         if is_soft_deleted && from.key.is_none() && response.status == StatusCode::BAD_REQUEST {
-            return Ok(Page::default());
+            return Ok(Page { hides_soft_deleted: true, ..Page::default() });
         }
         let Objects { items, next_page_token: key } = response.json()?;
         let versions = items.into_iter().filter_map(|of| {
@@ -137,6 +159,10 @@ impl Versions for GcsBucket {
                 is_archived: false,
                 is_marker: false,
                 is_soft_deleted,
+                kept_until_ms: of
+                    .hard_delete_time
+                    .and_then(|time| humantime::parse_rfc3339(&time).ok())
+                    .map(unix_millis),
             })
         });
         let next = match key {
@@ -144,7 +170,7 @@ impl Versions for GcsBucket {
             None if is_soft_deleted => None,
             None => Some(Position { is_soft_deleted: true, ..Position::default() }),
         };
-        Ok(Page { versions: versions.collect(), next })
+        Ok(Page { versions: versions.collect(), next, hides_soft_deleted: false })
     }
 
     async fn delete(&self, version: &Version) -> Result<(), BucketError> {

@@ -14,6 +14,7 @@
 
 mod azure;
 mod check;
+mod cloud_rules;
 mod configuration;
 mod error;
 mod gcs;
@@ -25,6 +26,7 @@ mod versions;
 
 pub use azure::AzureContainer;
 pub use check::{Finding, Severity};
+pub use cloud_rules::check_azure_rules;
 pub use configuration::{Configuration, Transition};
 pub use error::BucketError;
 pub use gcs::GcsBucket;

@@ -14,7 +14,7 @@ const PARTITIONS: [(&str, &str); 5] = [
 ];
 
 /// The keys whose old versions a recovery needs.
-const PROTECTED: [&str; 9] = [
+pub(crate) const PROTECTED: [&str; 9] = [
     "owner",
     "moved",
     "*.segment",
@@ -91,12 +91,34 @@ impl BrokerPolicy<'_> {
                 statements.push(allow("ListJoin", &["s3:ListBucket"], &bucket(join)));
             }
         }
-        if let Some(key) = self.kms_key.filter(|_| self.aws_region.is_some()) {
-            let by_id = format!("arn:{partition}:kms:{region}:*:key/{key}");
-            let key = if key.starts_with("arn:") { key } else { &by_id };
-            statements.push(allow("Encryption", &["kms:GenerateDataKey", "kms:Decrypt"], key));
+        if self.aws_region.is_some() {
+            let keys = format!("arn:{partition}:kms:{region}:*:key/");
+            statements.extend(self.kms_key.map(|key| encryption(&keys, key)));
+            // Objects keep the key that they were written with, and the bucket does not remember it.
+            let places = [Some(self.tier), self.join].into_iter().flatten();
+            let places: Vec<_> = places.flat_map(|of| [bucket(of), objects(of, "*")]).collect();
+            let mut former = allow("FormerKeys", &["kms:Decrypt"], &format!("{keys}*"));
+            former["Condition"] =
+                json!({ "StringLike": { "kms:EncryptionContext:aws:s3:arn": places } });
+            statements.push(former);
         }
         json!({ "Version": "2012-10-17", "Statement": statements })
+    }
+}
+
+/// Allows the use of a key, which the bucket may name by its id, its alias, or the ARN of either.
+fn encryption(keys: &str, key: &str) -> Value {
+    let allow = |key: &str| allow("Encryption", &["kms:GenerateDataKey", "kms:Decrypt"], key);
+    match key.find("alias/") {
+        None if key.starts_with("arn:") => allow(key),
+        None => allow(&format!("{keys}{key}")),
+        // An alias as the resource would grant nothing.
+        Some(at) => {
+            let mut statement = allow(&format!("{keys}*"));
+            statement["Condition"] =
+                json!({ "ForAnyValue:StringEquals": { "kms:ResourceAliases": &key[at..] } });
+            statement
+        }
     }
 }
 
@@ -132,6 +154,31 @@ fn one_or_many(value: &Value) -> &[Value] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn brokers_can_write_with_the_key_of_the_bucket_and_read_with_any() {
+        let all = "arn:aws:kms:r:*:key/*";
+        for (key, resource, alias) in [
+            ("1", "arn:aws:kms:r:*:key/1", None),
+            ("arn:aws:kms:r:7:key/1", "arn:aws:kms:r:7:key/1", None),
+            ("arn:aws:kms:r:7:alias/own", all, Some("alias/own")),
+        ] {
+            let policy = BrokerPolicy {
+                aws_region: Some("r"),
+                tier: ("b", "tier"),
+                join: None,
+                kms_key: Some(key),
+                allows_erasure: true,
+            };
+            let document = policy.document();
+            let [.., current, former] = one_or_many(&document["Statement"]) else { panic!() };
+            assert_eq!([&current["Resource"], &former["Resource"]], [resource, all]);
+            let aliases = &current["Condition"]["ForAnyValue:StringEquals"];
+            assert_eq!(aliases["kms:ResourceAliases"].as_str(), alias);
+            let places = &former["Condition"]["StringLike"]["kms:EncryptionContext:aws:s3:arn"];
+            assert_eq!(*places, json!(["arn:aws:s3:::b", "arn:aws:s3:::b/tier/*"]));
+        }
+    }
 
     #[test]
     fn a_policy_is_public_unless_it_restricts_the_callers() {

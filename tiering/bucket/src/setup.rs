@@ -89,8 +89,9 @@ impl Setup {
                     || bucket.encryption.is_err() && self.kms_key.is_some(),
                 Change::Encrypt { kms_key: self.kms_key.clone() },
             ),
-            (lacks(&bucket.versioning, |it| *it == Versioning::Enabled)?, Change::EnableVersioning),
             (lacks(&bucket.rules, |_| cleans_up)?, Change::CleanUp { days }),
+            // After the rule, so that a setup that fails leaves no versions that nothing removes.
+            (lacks(&bucket.versioning, |it| *it == Versioning::Enabled)?, Change::EnableVersioning),
             (!has_classes, Change::MoveToClasses(self.transitions.clone())),
         ];
         Ok(steps

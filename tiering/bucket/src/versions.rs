@@ -25,6 +25,8 @@ pub struct Version {
     pub is_marker: bool,
     /// Whether Google's or Azure's soft delete keeps it. It can be neither read nor deleted.
     pub is_soft_deleted: bool,
+    /// When that ends, in milliseconds since 1970, if the store tells.
+    pub kept_until_ms: Option<i64>,
 }
 
 /// Where a listing continues.
@@ -43,6 +45,8 @@ pub struct Page {
     pub versions: Vec<Version>,
     /// `None` at the end.
     pub next: Option<Position>,
+    /// Google does not list soft-deleted versions while soft delete is off, but keeps them.
+    pub hides_soft_deleted: bool,
 }
 
 /// A multipart upload that was neither completed nor aborted.

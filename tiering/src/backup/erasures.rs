@@ -1,7 +1,7 @@
 //! The list of erasures: `CLUSTER/backup/ID-UUID.erasure`, one object for each entry.
 //!
 //! The entries lie beside the folders of the lives, so the listing of those finds them too. They
-//! are never changed or deleted. An erasure that finds more topics writes another entry.
+//! are never changed or deleted. An erasure that learns more writes another entry.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -66,6 +66,7 @@ impl Erasures {
             self.read.insert(key.clone());
             self.topic_ids.extend(&entry.topic_ids);
             let merged = self.entries.entry(entry.id).or_insert_with(|| entry.clone());
+            merged.kept_until_ms = merged.kept_until_ms.max(entry.kept_until_ms);
             merged.topic_ids.extend(entry.topic_ids);
             merged.topic_ids.sort_unstable();
             merged.topic_ids.dedup();

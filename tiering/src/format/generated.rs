@@ -1590,6 +1590,7 @@ pub struct ErasureEntry {
     pub requested_at_ms: i64,
     pub deadline_at_ms: i64,
     pub requested_by: StrBytes,
+    pub kept_until_ms: i64,
 }
 
 impl ErasureEntry {
@@ -1606,7 +1607,15 @@ impl ErasureEntry {
         s.requested_at_ms = r.i64()?;
         s.deadline_at_ms = r.i64()?;
         s.requested_by = r.string(f, "requested_by")?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.kept_until_ms = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -1623,7 +1632,10 @@ impl ErasureEntry {
         w.i64(s.requested_at_ms);
         w.i64(s.deadline_at_ms);
         w.string(f, &s.requested_by)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.kept_until_ms != 0));
+            if s.kept_until_ms != 0 { w.tagged_field(0, |w| { w.i64(s.kept_until_ms); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -1642,6 +1654,7 @@ impl ErasureEntry {
         s.requested_at_ms = g.i64();
         s.deadline_at_ms = g.i64();
         s.requested_by = g.string();
+        s.kept_until_ms = g.i64();
         let _ = (g, v);
         s
     }

@@ -2,8 +2,9 @@
 
 use strandline_bucket::{BucketError, Finding, Transition};
 
+use super::clients::google_bucket;
 use super::preflight::{preflight, timed_out};
-use super::{BucketLocation, StoreLocation, StoreOptions, open_s3_bucket};
+use super::{BucketLocation, Cloud, StoreLocation, StoreOptions, open_s3_bucket};
 use crate::error::StoreFaultClass;
 
 /// Checks the configuration of a bucket, without writing to it.
@@ -14,12 +15,20 @@ pub async fn check_configuration(
     location: &BucketLocation,
     transitions: &[Transition],
 ) -> Result<Vec<Finding>, BucketError> {
-    let Some(bucket) = open_s3_bucket(location, &StoreOptions::default()).await else {
-        let message = "lifecycle rules, public access and locks were not checked, because that is \
-                       only supported for s3://";
-        return Ok(vec![Finding::note("not-checked", message)]);
-    };
-    Ok(bucket.configuration().await?.check(transitions))
+    if let Some(bucket) = open_s3_bucket(location, &StoreOptions::default()).await {
+        return Ok(bucket.configuration().await?.check(transitions));
+    }
+    let message =
+        "public access and locks were not checked, because that is only supported for s3://";
+    let mut found = vec![Finding::note("not-checked", message)];
+    if location.cloud == Cloud::Google {
+        let bucket = google_bucket(location).map_err(|error| BucketError::Failed {
+            action: "storage.buckets.get",
+            reason: error.to_string(),
+        })?;
+        found.splice(..0, bucket.check().await?);
+    }
+    Ok(found)
 }
 
 /// Writes, reads and deletes an object, and returns what has failed.

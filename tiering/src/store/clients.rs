@@ -49,18 +49,7 @@ pub(crate) async fn open_versions(
         Cloud::S3 { .. } => {
             open_s3_bucket(location, &options).await.map(|bucket| Arc::new(bucket) as _)
         }
-        Cloud::Google => {
-            let (store, url) = google_store(location, &options)?;
-            let (client, credentials) =
-                (http_client(location, &url)?, Arc::clone(store.credentials()));
-            Some(Arc::new(GcsBucket::new(
-                client,
-                credentials,
-                url,
-                &location.bucket,
-                &location.stored_prefix(),
-            )))
-        }
+        Cloud::Google => Some(Arc::new(google_bucket(location)?)),
         Cloud::Azure { account } => Some(Arc::new(azure_container(location, account)?)),
     })
 }
@@ -79,6 +68,12 @@ pub async fn open_s3_bucket(location: &BucketLocation, options: &StoreOptions) -
         &location.bucket,
         &location.stored_prefix(),
     ))
+}
+
+pub(super) fn google_bucket(location: &BucketLocation) -> Result<GcsBucket, TierError> {
+    let (store, url) = google_store(location, &StoreOptions::default())?;
+    let (client, credentials) = (http_client(location, &url)?, Arc::clone(store.credentials()));
+    Ok(GcsBucket::new(client, credentials, url, &location.bucket, &location.stored_prefix()))
 }
 
 pub(super) fn azure_container(

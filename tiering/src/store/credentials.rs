@@ -42,7 +42,7 @@ pub(crate) async fn load_config(profile: Option<&str>, region: Option<&str>) -> 
 }
 
 /// The credentials chain of aws-config for object_store.
-pub(crate) struct ChainCredentials {
+pub struct ChainCredentials {
     profile: Option<String>,
     region: Option<String>,
     clock: Arc<dyn Clock>,
@@ -61,11 +61,8 @@ impl std::fmt::Debug for ChainCredentials {
 }
 
 impl ChainCredentials {
-    pub(crate) fn new(
-        profile: Option<String>,
-        region: Option<String>,
-        clock: Arc<dyn Clock>,
-    ) -> Self {
+    /// Without a `profile` or a `region`, they come from the environment.
+    pub fn new(profile: Option<String>, region: Option<String>, clock: Arc<dyn Clock>) -> Self {
         Self { profile, region, clock, kept: Mutex::new(None) }
     }
 

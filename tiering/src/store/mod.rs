@@ -39,6 +39,7 @@ pub use bucket_location::{BucketLocation, Cloud};
 pub use check::{check_configuration, check_objects};
 pub use clients::open_s3_bucket;
 pub(crate) use clients::open_versions;
+pub use credentials::ChainCredentials;
 pub use current_bucket::CurrentBucket;
 pub use fault::InjectedFault;
 pub use get::{get_all, get_exact};

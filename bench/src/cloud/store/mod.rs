@@ -36,6 +36,14 @@ struct State {
     answers_at_once: bool,
     /// From the start of the first request for a segment to the end of the last one.
     segment_requests: Option<(Instant, Instant)>,
+    table_traffic: Traffic,
+}
+
+/// The bytes in the bodies of requests and of responses.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    pub(crate) written: usize,
+    pub(crate) read: usize,
 }
 
 /// The segments in a store.
@@ -73,6 +81,11 @@ impl Store {
         lock(&self.state).bucket.sizes().filter(|(key, _)| key.ends_with(suffix)).count()
     }
 
+    /// That for the files of Iceberg tables, since the last call.
+    pub(crate) fn take_table_traffic(&self) -> Traffic {
+        std::mem::take(&mut lock(&self.state).table_traffic)
+    }
+
     pub(crate) fn uploaded(&self) -> Uploaded {
         let state = lock(&self.state);
         let sizes = state.bucket.sizes().filter(|(key, _)| key.ends_with(SEGMENT));
@@ -93,6 +106,11 @@ fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
             std::thread::sleep(FIRST_BYTE);
         }
         let response = lock(state).bucket.handle(&request);
+        if request.key.contains("/tables/") && request.method != "HEAD" {
+            let traffic = &mut lock(state).table_traffic;
+            traffic.written += request.body.len();
+            traffic.read += response.body.iter().map(bytes::Bytes::len).sum::<usize>();
+        }
         response.write(stream, request.method == "HEAD")?;
         if request.key.ends_with(SEGMENT) {
             let span = &mut lock(state).segment_requests;

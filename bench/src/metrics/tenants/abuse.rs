@@ -24,6 +24,8 @@ use crate::metrics::TOPIC;
 
 const PARTITIONS: i32 = 4;
 
+pub(super) const REGISTRY_PAGE: &str = "/registry/subjects";
+
 /// How long a client waits after a refused login or a closed connection.
 const BACKOFF: Duration = Duration::from_millis(50);
 
@@ -48,7 +50,14 @@ pub(super) struct Abuse {
     /// The `compression.type` of its topic.
     compression: &'static str,
     /// What each client does again and again.
-    step: fn(&mut Connection) -> Result<()>,
+    step: Step,
+}
+
+#[derive(Clone, Copy)]
+enum Step {
+    Kafka(fn(&mut Connection) -> Result<()>),
+    /// Gets the name of the tenant.
+    Http(fn(&Site, &str) -> Result<()>),
 }
 
 const fn abuse(
@@ -56,10 +65,14 @@ const fn abuse(
     clients: usize,
     step: fn(&mut Connection) -> Result<()>,
 ) -> Abuse {
-    Abuse { name, clients, stored: "100GiB", compression: "producer", step }
+    Abuse { name, clients, stored: "100GiB", compression: "producer", step: Step::Kafka(step) }
 }
 
-pub(super) const ABUSES: [Abuse; 10] = [
+const fn http(name: &'static str, clients: usize, step: fn(&Site, &str) -> Result<()>) -> Abuse {
+    Abuse { step: Step::Http(step), ..abuse(name, clients, |_| Ok(())) }
+}
+
+pub(super) const ABUSES: [Abuse; 13] = [
     abuse("writes", 32, |connection| write(connection, LARGE.as_ref())),
     Abuse {
         compression: "lz4",
@@ -82,6 +95,13 @@ pub(super) const ABUSES: [Abuse; 10] = [
     }),
     abuse("creates and deletes topics", 4, recreate_topic),
     abuse("commits offsets", 32, commit),
+    http("sends requests to the admin API", 64, |site, tenant| site.get(tenant, "/v1/topics")),
+    http("sends requests to the registry", 64, |site, tenant| site.get(tenant, REGISTRY_PAGE)),
+    http("holds idle HTTP connections", 16, |site, _| {
+        let _idle = (0..50).map(|_| site.connect_to_http()).collect::<Result<Vec<_>>>()?;
+        std::thread::sleep(100 * BACKOFF);
+        Ok(())
+    }),
 ];
 
 impl Abuse {
@@ -100,6 +120,10 @@ impl Abuse {
         set_compression(&mut connection, self.compression)
     }
 
+    pub(super) fn is_http(&self) -> bool {
+        matches!(self.step, Step::Http(_))
+    }
+
     /// One client.
     pub(super) fn repeat(
         &self,
@@ -108,9 +132,14 @@ impl Abuse {
         (has_begun, is_over): (&AtomicBool, &AtomicBool),
     ) {
         while !is_over.load(Ordering::Relaxed) {
-            if let Ok(mut connection) = site.connect(tenant) {
+            if let Step::Http(step) = self.step {
                 has_begun.store(true, Ordering::Relaxed);
-                while !is_over.load(Ordering::Relaxed) && (self.step)(&mut connection).is_ok() {}
+                while !is_over.load(Ordering::Relaxed) && step(site, tenant).is_ok() {}
+            } else if let (Step::Kafka(step), Ok(mut connection)) =
+                (self.step, site.connect(tenant))
+            {
+                has_begun.store(true, Ordering::Relaxed);
+                while !is_over.load(Ordering::Relaxed) && step(&mut connection).is_ok() {}
             }
             std::thread::sleep(BACKOFF);
         }

@@ -14,7 +14,7 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use strandline_protocol::messages::ProduceRequest;
 
-use self::abuse::{ABUSES, Abuse};
+use self::abuse::{ABUSES, Abuse, REGISTRY_PAGE};
 use self::site::Site;
 use super::{TOPIC, grouped, share_of};
 use crate::compare::Run;
@@ -55,44 +55,78 @@ fn neighbors(run: &Run, dir: &Path, time: Duration) -> Result<Vec<Row>> {
     let mut rows = Vec::new();
     for (abuse, tenant) in ABUSES.iter().zip(&names) {
         abuse.prepare(&site, tenant)?;
-        let alone = round(&mut quiet, time)?;
-        let beside = round_beside(&site, &mut quiet, abuse, tenant, time)?;
-        let (rate, p99) = (|of: &[f64]| of.len() as f64, |of: &[f64]| share_of(of, 0.99));
-        eprintln!("  {}: p99 {:.2} ms, alone {:.2} ms", abuse.name, p99(&beside), p99(&alone));
-        let row = |what: &str, unit, value, target| {
-            Row::new(
-                format!("{what} beside a tenant that {}", abuse.name),
-                unit,
-                &[value],
-                &[],
-                target,
-            )
+        let mut measure = || {
+            std::thread::scope(|scope| {
+                let http = abuse.is_http().then(|| scope.spawn(|| http_round(&site, time)));
+                let kafka = round(&mut quiet, time)?;
+                anyhow::Ok((
+                    kafka,
+                    http.map(|it| it.join().expect("a client panicked")).transpose()?,
+                ))
+            })
         };
-        rows.push(row("rate", "%", 100.0 * rate(&beside) / rate(&alone), Target::AtLeast(90.0)));
-        rows.push(row("p99", "times", p99(&beside) / p99(&alone), Target::AtMost(2.0)));
+        let alone = measure()?;
+        let beside = beside(&site, abuse, tenant, measure)?;
+        let (rate, p99) = (|of: &[f64]| of.len() as f64, |of: &[f64]| share_of(of, 0.99));
+        let http = alone.1.zip(beside.1).map(|both| (" of the registry", both));
+        for (of, (alone, beside)) in [("", (alone.0, beside.0))].into_iter().chain(http) {
+            eprintln!(
+                "  {}: p99{of} {:.2} ms, alone {:.2} ms",
+                abuse.name,
+                p99(&beside),
+                p99(&alone)
+            );
+            let row = |what: &str, unit, value, target| {
+                Row::new(
+                    format!("{what}{of} beside a tenant that {}", abuse.name),
+                    unit,
+                    &[value],
+                    &[],
+                    target,
+                )
+            };
+            rows.push(row(
+                "rate",
+                "%",
+                100.0 * rate(&beside) / rate(&alone),
+                Target::AtLeast(90.0),
+            ));
+            rows.push(row("p99", "times", p99(&beside) / p99(&alone), Target::AtMost(2.0)));
+        }
     }
     Ok(rows)
 }
 
-fn round_beside(
+fn beside<T>(
     site: &Site,
-    quiet: &mut [Connection],
     abuse: &Abuse,
     tenant: &str,
-    time: Duration,
-) -> Result<Vec<f64>> {
+    measure: impl FnOnce() -> Result<T>,
+) -> Result<T> {
     let (is_over, has_begun) = (AtomicBool::new(false), AtomicBool::new(false));
     let latencies = std::thread::scope(|scope| {
         for _ in 0..abuse.clients {
             scope.spawn(|| abuse.repeat(site, tenant, (&has_begun, &is_over)));
         }
         std::thread::sleep(RAMP_UP);
-        let latencies = round(quiet, time);
+        let latencies = measure();
         is_over.store(true, Ordering::Relaxed);
         // Closes the connections that the clients are blocked on.
         site.administer(&format!("POST /v1/tenants/{tenant}/suspend"), "").and(latencies)
     })?;
     ensure!(has_begun.into_inner(), "no client of the tenant that {} has logged in", abuse.name);
+    Ok(latencies)
+}
+
+/// The milliseconds that each request of the quiet tenant to the registry takes.
+fn http_round(site: &Site, time: Duration) -> Result<Vec<f64>> {
+    let (mut latencies, end) = (Vec::new(), Instant::now() + time);
+    while Instant::now() < end {
+        let began = Instant::now();
+        site.get(QUIET, REGISTRY_PAGE)?;
+        latencies.push(began.elapsed().as_secs_f64() * 1e3);
+        std::thread::sleep(PACE.saturating_sub(began.elapsed()));
+    }
     Ok(latencies)
 }
 

@@ -1,9 +1,11 @@
 //! A broker with logins, ACLs and tenants.
 
+use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use strandline_harness::http;
 use strandline_protocol::messages::create_topics_request::CreatableTopic;
@@ -65,6 +67,20 @@ impl Site {
         let answer = http::send(&self.admin, line, &[OPERATOR], body, TIMEOUT)?;
         ensure!(answer.status < 300, "{line}: {} {}", answer.status, answer.body);
         Ok(())
+    }
+
+    /// Reads a page of the admin port as the administrator of `tenant`, on a new connection.
+    pub(super) fn get(&self, tenant: &str, path: &str) -> Result<()> {
+        let login = BASE64_STANDARD.encode(format!("{tenant}/admin:{PASSWORD}"));
+        let (line, login) = (format!("GET {path}"), format!("Authorization: Basic {login}"));
+        let answer = http::send(&self.admin, &line, &[&login], "", TIMEOUT)?;
+        ensure!(answer.status == 200, "{line}: {} {}", answer.status, answer.body);
+        Ok(())
+    }
+
+    /// A connection to the admin port that has sent nothing.
+    pub(super) fn connect_to_http(&self) -> Result<TcpStream> {
+        Ok(TcpStream::connect(&self.admin)?)
     }
 
     /// Creates a tenant, with `limits` that replace those of its plan, and its topic.

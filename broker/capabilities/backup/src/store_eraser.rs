@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use strandline_metadata::Erasure;
+use strandline_metadata::{Erasure, level};
 use strandline_protocol::Uuid;
 use strandline_replica::tier::StoreLocator;
 use strandline_settings::Settings;
@@ -39,6 +39,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 /// The metadata remembers a deleted topic for an hour at least, so points that are this far apart
 /// have all names.
 const NAMES_INTERVAL_MS: i64 = 1_800_000;
+
+const DAY_MS: i64 = 86_400_000;
+
+const KEPT_BUT_HIDDEN: &str = "the bucket's soft delete is off, but still keeps the objects that \
+                               were deleted while it was on: the erasure completes when their \
+                               retention has passed";
 
 /// How an attempt to erase has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -166,15 +172,41 @@ impl StoreEraser {
         };
         self.check_unused(erasure, &topics)?;
         for _ in 0..ROUNDS_MAX {
-            let has_found = purge.round(&topics).boxed().await?;
+            let has_found = purge.round(&topics).boxed().await;
+            let kept_until_ms = self.remember_kept(erasure, purge.kept_until_ms()).boxed().await?;
+            let has_found = has_found?;
             if self.place().await? != place {
                 return Err(later("the object store has moved meanwhile"));
             }
             if !has_found {
+                let now_ms = service.metadata.deletion_time_ms().unwrap_or(0);
+                if purge.hides_soft_deleted() && kept_until_ms > now_ms {
+                    return Err(Stop::Blocked(KEPT_BUT_HIDDEN.to_owned()));
+                }
                 return refusal.map_or(Ok(()), |reason| Err(Stop::Blocked(reason)));
             }
         }
         Err(later("objects of the erased topics keep appearing in the object store"))
+    }
+
+    /// Adds to the list until when soft delete keeps records, because Google stops telling that when
+    /// soft delete is turned off. Returns the latest such time that is known.
+    async fn remember_kept(&self, erasure: &Erasure, seen_ms: i64) -> Result<i64, TierError> {
+        let StoreService { metadata, tier, .. } = &*self.service;
+        let mut listed = self.listed.lock().await;
+        let mut entry = listed.1.get(&erasure.id).cloned().ok_or(TierError::Closed)?;
+        if seen_ms <= entry.kept_until_ms || metadata.topology().level < level::FIFTH {
+            return Ok(seen_ms.max(entry.kept_until_ms));
+        }
+        // Whole days, so that each further tail that expires does not add an entry.
+        let is_far = seen_ms > metadata.cluster_now_ms() + DAY_MS;
+        entry.kept_until_ms =
+            if is_far { (seen_ms - seen_ms % DAY_MS).saturating_add(DAY_MS) } else { seen_ms };
+        let backup = tier.backup();
+        tier.confirm().await?;
+        backup.put_erasure(&entry).await?;
+        listed.1.update(&backup, &backup.catalog().await?).await?;
+        Ok(entry.kept_until_ms)
     }
 
     /// Checks that objects may be removed now, and returns what a move or a restore would change.
@@ -276,6 +308,7 @@ fn new_entry(erasure: &Erasure, store_id: Uuid, former_store_ids: Vec<Uuid>) -> 
         requested_at_ms: erasure.requested_ms,
         deadline_at_ms: erasure.deadline_ms,
         requested_by: erasure.requested_by.as_str().into(),
+        kept_until_ms: 0,
     }
 }
 

@@ -198,6 +198,8 @@ async function search(progress, resume, cancel) {
  */
 function mirror(form, commands) {
   let typing = new AbortController();
+  // What the form is about may be gone once it is sent.
+  form.addEventListener("submit", () => typing.abort());
   form.addEventListener("input", async () => {
     typing.abort();
     const { signal } = (typing = new AbortController());

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use strandline_protocol::clock::Clock;
 use strandline_resources::Blocking;
-use strandline_security::{Authenticator, Authorizer, Users};
+use strandline_security::{Authenticator, Authorizer, TenantPool, Users};
 use strandline_settings::Settings;
 
 use crate::attempts::Attempts;
 use crate::history::History;
-use crate::pool::Pool;
 use crate::sessions::Sessions;
 use crate::submissions::Submissions;
 use crate::usage::Usages;
@@ -54,8 +53,8 @@ pub struct Console {
     pub(crate) attempts: Attempts,
     pub(crate) history: History,
     pub(crate) submissions: Submissions,
-    pub(crate) pages: Pool,
-    pub(crate) searches: Pool,
+    pub(crate) pages: TenantPool,
+    pub(crate) searches: TenantPool,
     pub(crate) blocking: Blocking,
 }
 
@@ -66,8 +65,8 @@ impl Console {
             attempts: Attempts::default(),
             history: History::new(Arc::clone(&options.clock)),
             submissions: Submissions::default(),
-            pages: Pool::new(PAGES_MAX),
-            searches: Pool::new(SEARCHES_MAX),
+            pages: TenantPool::new(PAGES_MAX),
+            searches: TenantPool::new(SEARCHES_MAX),
             blocking: Blocking::new(THREADS),
             options,
         }

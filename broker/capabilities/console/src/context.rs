@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use parking_lot::Mutex;
+use strandline_admin_api::TENANT_HEADER;
 use strandline_client::Client;
 use strandline_security::{AdminEvent, Operation, Resource};
 
@@ -147,10 +148,14 @@ impl Context<'_> {
         Err(Error::forbidden(format!("You need permission to {right} the cluster.")))
     }
 
+    fn bare_command(&self, name: &str) -> Command {
+        Command::new(name).optional("--tenant", self.user.inspected().unwrap_or_default())
+    }
+
     /// A command that talks to the port for clients, such as `topic create`.
     pub(crate) fn command(&self, name: &str) -> Command {
         let options = &self.console.options;
-        let mut command = Command::new(name);
+        let mut command = self.bare_command(name);
         if options.bootstrap != BOOTSTRAP {
             command = command.option("--bootstrap", &options.bootstrap);
         }
@@ -164,15 +169,17 @@ impl Context<'_> {
     pub(crate) fn curl(&self, path: &str) -> Command {
         let scheme = if self.port.has_tls { "https" } else { "http" };
         let command = Command::other("curl").argument(&format!("{scheme}://{}{path}", self.host));
-        command.optional(
-            "--user",
-            if self.port.login.is_some() { self.user.principal.name() } else { "" },
-        )
+        let principal =
+            self.user.principal.inspector().unwrap_or_else(|| self.user.principal.clone());
+        let header = self.user.inspected().map(|tenant| format!("{TENANT_HEADER}: {tenant}"));
+        command
+            .optional("--user", if self.port.login.is_some() { principal.name() } else { "" })
+            .optional("--header", &header.unwrap_or_default())
     }
 
     /// A command that talks to the admin port.
     pub(crate) fn admin_command(&self, name: &str) -> Command {
-        let command = Command::new(name);
+        let command = self.bare_command(name);
         match (self.port.has_tls, name.starts_with("link ")) {
             // For `link` commands, --command-config refers to the other cluster.
             (true, true) => command.option("--profile", "PROFILE"),

@@ -19,6 +19,16 @@ impl User {
     pub(crate) fn caller(&self) -> Caller<'_> {
         Caller { principal: &self.principal, tenant: &self.tenant, host: self.host }
     }
+
+    /// The tenant that this user of the operator inspects.
+    pub(crate) fn inspected(&self) -> Option<&str> {
+        self.principal.inspector().map(|_| self.tenant.name())
+    }
+
+    /// The tenant whose share of the console it uses.
+    pub(crate) fn share(&self) -> Tenant {
+        if self.inspected().is_some() { Tenant::default() } else { self.tenant.clone() }
+    }
 }
 
 /// The services that the hosting broker provides to the console.

@@ -71,25 +71,43 @@ impl Incoming<'_> {
     }
 
     /// Browsers send a cookie to all ports of a host.
-    fn cookie_name(&self) -> String {
+    fn cookie_name(&self, suffix: &str) -> String {
         let prefix = if self.is_https() { "__Host-" } else { "" };
-        format!("{prefix}strandline-{}", self.port.number)
+        format!("{prefix}strandline-{}{suffix}", self.port.number)
     }
 
+    pub(crate) fn named_cookie(&self, suffix: &str) -> Option<&str> {
+        let name = self.cookie_name(suffix) + "=";
+        self.header("cookie").split(';').find_map(|cookie| cookie.trim().strip_prefix(&name))
+    }
+
+    /// The browser's id.
     pub(crate) fn cookie(&self) -> Option<String> {
-        let name = self.cookie_name() + "=";
-        let mut cookies = self.header("cookie").split(';');
-        let value = cookies.find_map(|cookie| cookie.trim().strip_prefix(&name))?;
-        is_browser_id(value).then(|| value.to_owned())
+        self.named_cookie("").filter(|value| is_browser_id(value)).map(str::to_owned)
     }
 
     /// Gives the browser this id.
-    pub(crate) fn set_cookie(&self, id: &str, mut response: Response) -> Response {
-        let secure = if self.is_https() { "; Secure" } else { "" };
+    pub(crate) fn set_cookie(&self, id: &str, response: Response) -> Response {
+        self.set_named_cookie("", id, response)
+    }
+
+    /// The first value that a response gets for a cookie counts.
+    pub(crate) fn set_named_cookie(
+        &self,
+        suffix: &str,
+        value: &str,
+        mut response: Response,
+    ) -> Response {
+        let (name, secure) =
+            (self.cookie_name(suffix) + "=", if self.is_https() { "; Secure" } else { "" });
         // Not Strict: an identity provider sends the browser back from another site.
-        let cookie = format!("{}={id}; Path=/; HttpOnly; SameSite=Lax{secure}", self.cookie_name());
-        if let Ok(cookie) = HeaderValue::try_from(cookie) {
-            response.headers_mut().entry(header::SET_COOKIE).or_insert(cookie);
+        let cookie = format!("{name}{value}; Path=/; HttpOnly; SameSite=Lax{secure}");
+        let mut set = response.headers().get_all(header::SET_COOKIE).iter();
+        let is_new = !set.any(|other| other.as_bytes().starts_with(name.as_bytes()));
+        if let Ok(cookie) = HeaderValue::try_from(cookie)
+            && is_new
+        {
+            response.headers_mut().append(header::SET_COOKIE, cookie);
         }
         response
     }

@@ -110,7 +110,7 @@ struct Reader {
 impl Search<'_> {
     pub(crate) async fn step(&self) -> Result<Step> {
         let console = self.cx.console;
-        let _place = console.searches.enter(&self.cx.user.tenant).await;
+        let _place = console.searches.enter(&self.cx.user.share()).await;
         let starts =
             stream::iter(self.starts.clone()).map(|(partition, start)| self.open(partition, start));
         let mut readers: Vec<Reader> = starts.buffered(CONCURRENCY).try_collect().await?;

@@ -15,6 +15,7 @@ use strandline_supervisor::spawn_owned;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::html::layout::{self, Frame};
+use crate::inspection;
 use crate::login::{self, Admission};
 use crate::node::User;
 use crate::pages;
@@ -141,7 +142,11 @@ async fn respond(incoming: &mut Incoming<'_>, request: Request) -> Result<Respon
             incoming.console.sessions.end(&incoming.browser);
             Ok(Redirect::to("/").into_response())
         }
+        Admission::User { user, .. } if incoming.path == inspection::PATH => {
+            inspection::switch(incoming, &user)
+        }
         Admission::User { user, has_session } => {
+            let user = inspection::identity(incoming, user, &asked)?;
             let timeout = if incoming.is_post { CHANGE_TIMEOUT } else { PAGE_TIMEOUT };
             let page = tokio::time::timeout(timeout, page(incoming, user, has_session)).await;
             page.map_err(|_| {
@@ -205,7 +210,7 @@ async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<
     if let Some(next) = &*outcome {
         return Ok(Redirect::to(next).into_response());
     }
-    let _place = console.pages.enter(&user.tenant).await;
+    let _place = console.pages.enter(&user.share()).await;
     let once =
         Some(incoming.parameters.text(ONCE)).filter(|once| incoming.is_post && !once.is_empty());
     let cx = Context {

@@ -1,7 +1,7 @@
 //! Erasure: removes the records of deleted topics from every disk, cache and object.
 //!
 //! ```text
-//! Erase ──> every broker: caches, scratch directories, journal ──> NoteErasure     [`LocalEraser`]
+//! Erase ──> every broker: caches, scratch directories, both logs ──> NoteErasure   [`LocalEraser`]
 //!       └─> metadata leader: object store, audit line ──> NoteErasure, completed   [`Completion`]
 //! ```
 //!

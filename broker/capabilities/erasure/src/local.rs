@@ -3,6 +3,7 @@
 //! A pass removes the records of all topics that were deleted before it began, so erasures and
 //! ordinary deletions share it.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use futures::FutureExt as _;
 use strandline_log::Purge;
 use strandline_metadata::records::NoteErasure;
 use strandline_metadata::{Erasure, Metadata, Topology};
+use strandline_protocol::Uuid;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{
     ERASURE_DEADLINE, ERASURE_DELETED_DELAY, TIER_TRASH_RETENTION,
@@ -47,6 +49,8 @@ pub struct LocalEraser {
     pass_interval: Duration,
     /// When the passes so far would end if each took `pass_interval`.
     passes_end: Instant,
+    /// The erasures of tenants that were not completed at the last check.
+    open_tenants: BTreeSet<Uuid>,
 }
 
 /// A pass that has begun. It is kept over retries, so that they do not repeat its work.
@@ -55,6 +59,7 @@ struct Pass {
     topology: Arc<Topology>,
     noticed_ms: i64,
     has_cleared_cache: bool,
+    has_erased_log: bool,
     purge: Option<Purge>,
     is_done: bool,
     obstacle: Option<String>,
@@ -74,6 +79,7 @@ impl LocalEraser {
             state_path: directory.path.join("journal").join("purge.json"),
             pass_interval: settings.get(&ERASURE_DEADLINE) / PASSES_PER_DEADLINE,
             passes_end: Instant::now(),
+            open_tenants: BTreeSet::new(),
             directory,
         }
     }
@@ -110,6 +116,7 @@ impl LocalEraser {
     async fn step(&mut self, unfinished: &mut Option<Pass>) -> Option<Instant> {
         let topology = self.metadata.topology();
         self.notice_deletions(&topology).await;
+        self.erase_late_entries(&topology).await;
         let is_current = |pass: &Pass| {
             pass.noticed_ms == self.state.noticed_ms && newest(&pass.topology) == newest(&topology)
         };
@@ -145,6 +152,23 @@ impl LocalEraser {
         if self.state.notice(&times) {
             self.state.write(&self.state_path).await;
         }
+    }
+
+    /// A broker that lagged behind may have proposed a tenant's command after this one had erased
+    /// its log. None does so once the erasure is completed.
+    async fn erase_late_entries(&mut self, topology: &Topology) {
+        let open = topology.erasures().filter(|of| of.topic.is_none() && of.completed_ms.is_none());
+        let former = std::mem::replace(&mut self.open_tenants, open.map(|of| of.id).collect());
+        if !former.is_subset(&self.open_tenants)
+            && let Err(reason) = self.erase_metadata_log().await
+        {
+            tracing::warn!("{reason}");
+        }
+    }
+
+    async fn erase_metadata_log(&self) -> Result<(), String> {
+        let erased = self.metadata.erase_log().await;
+        erased.map_err(|error| format!("cannot erase the metadata log: {error}"))
     }
 
     /// The time until a pass is needed.
@@ -198,6 +222,19 @@ impl LocalEraser {
             cleared = self.directory.clear_cache().await;
             pass.has_cleared_cache = cleared.is_ok();
         }
+        // An older copy of a data directory has missed erasures that are completed by now.
+        let known =
+            pass.topology.erasures().find(|of| self.state.erasure == Some(of.id.to_string()));
+        let missed = pass
+            .topology
+            .erasures()
+            .filter(|of| known.is_none_or(|known| order(of) > order(known)));
+        let has_tenant = missed.chain(self.waiting(&pass.topology)).any(|of| of.topic.is_none());
+        if has_tenant && !pass.has_erased_log {
+            let erased = self.erase_metadata_log().await;
+            pass.has_erased_log = erased.is_ok();
+            cleared = cleared.and(erased);
+        }
         purged.and(cleared).and(self.directory.clear_scratch().await)
     }
 
@@ -224,6 +261,7 @@ impl Pass {
             topology,
             noticed_ms,
             has_cleared_cache: false,
+            has_erased_log: false,
             purge: None,
             is_done: false,
             obstacle: None,
@@ -235,6 +273,10 @@ impl Pass {
 
 /// The id of the newest erasure.
 fn newest(topology: &Topology) -> Option<String> {
-    let newest = topology.erasures().max_by_key(|erasure| (erasure.requested_ms, erasure.index));
-    newest.map(|erasure| erasure.id.to_string())
+    topology.erasures().max_by_key(|erasure| order(erasure)).map(|erasure| erasure.id.to_string())
+}
+
+/// A restore sets the index back, so the time comes first.
+fn order(erasure: &Erasure) -> (i64, u64) {
+    (erasure.requested_ms, erasure.index)
 }

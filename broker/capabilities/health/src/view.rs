@@ -27,10 +27,12 @@ impl Viewer<'_> {
     pub fn view(&self, report: &Report) -> Health {
         let mut findings: Vec<_> = report.findings.iter().filter_map(|it| self.show(it)).collect();
         findings.dedup_by(|next, first| next.subject.is_empty() && *next == *first);
+        let notices = findings.extract_if(.., |finding| finding.is_notice).collect();
         let age = |point_ms: i64| (report.time_ms - point_ms).max(0).unsigned_abs() / 1_000;
         Health {
             is_healthy: findings.is_empty(),
             findings,
+            notices,
             reported_by: report.broker,
             time_ms: report.time_ms,
             restore_point_age_seconds: report

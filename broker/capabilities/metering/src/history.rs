@@ -13,7 +13,6 @@ use strandline_metadata::{Metadata, MeteredUsage, UsageFigures, UsageHour, level
 use strandline_metrics::Measure;
 use strandline_protocol::codec::decode_versioned;
 use strandline_tiering::{Tier, TierError, UsageStore};
-use tokio::sync::Semaphore;
 
 use crate::{HOUR_MS, current_hour};
 
@@ -22,8 +21,7 @@ const DEFAULT_HOURS: i64 = 24;
 /// The year 10000.
 const TIME_END_MS: i64 = 253_402_300_800_000;
 
-/// Requests that read at the same time, and the hours that each of them has in memory.
-const CONCURRENT_REQUESTS: usize = 2;
+/// The hours that a request has in memory.
 const CONCURRENT_HOURS: usize = 4;
 
 /// Selects rows by their tenant and topic.
@@ -33,12 +31,11 @@ type Filter<'a> = &'a (dyn Fn(&str, &str) -> bool + Sync);
 pub struct History {
     metadata: Metadata,
     tier: Option<Arc<Tier>>,
-    turns: Semaphore,
 }
 
 impl History {
     pub fn new(metadata: Metadata, tier: Option<Arc<Tier>>) -> Self {
-        Self { metadata, tier, turns: Semaphore::new(CONCURRENT_REQUESTS) }
+        Self { metadata, tier }
     }
 
     /// One page of the rows that `is_wanted` selects, without the hours that began before
@@ -55,7 +52,6 @@ impl History {
         let now = current_hour(&self.metadata);
         let mut hours = hours(request.from_ms, request.to_ms, now)?;
         hours.start = hours.start.max(hour_after(since_ms));
-        let _turn = self.turns.acquire().await;
         // Before the listing: an hour leaves the metadata only after it is in the store.
         let recent = self.recent(&hours).await?;
         let mut sums = Sums::new(request);

@@ -125,6 +125,8 @@ impl Reporter {
                 if let Some(Ok(Some(range))) = range {
                     meter.add(Measure::TieredByteSeconds, byte_seconds(range.bytes));
                 }
+                let table_bytes = topology.table_bytes(partition.topic_partition());
+                meter.add(Measure::TieredByteSeconds, byte_seconds(table_bytes));
             }
         }
         for (tenant, connections) in (self.connections)() {

@@ -92,7 +92,11 @@ impl Config {
     }
 
     pub(crate) fn normalizes(&self) -> bool {
-        self.0.get("normalize") == Some(&Value::Bool(true))
+        self.flag("normalize") == Some(true)
+    }
+
+    pub(crate) fn flag(&self, name: &str) -> Option<bool> {
+        self.0.get(name)?.as_bool()
     }
 
     /// The group of a version with this metadata. Only versions of one group must be compatible.

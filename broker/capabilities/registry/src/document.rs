@@ -50,6 +50,9 @@ pub struct Document {
     /// The highest id of the context, if it was requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_id: Option<i32>,
+    /// The subjects that have the schema, if they were requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subjects: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -109,8 +112,8 @@ impl Document {
         Ok(())
     }
 
-    /// Its record without an id. `normalized` is the text by which equal schemas are recognized.
-    pub(crate) fn record(&self, context: &str, normalized: &str) -> Result<SchemaRecord> {
+    /// Its record without an id. `identity` is the text by which equal schemas are recognized.
+    pub(crate) fn record(&self, context: &str, identity: &str) -> Result<SchemaRecord> {
         let reference = |of: &Reference| SchemaReference {
             name: of.name.as_str().into(),
             subject: of.subject.as_str().into(),
@@ -119,7 +122,7 @@ impl Document {
         let format = self.format()?;
         let mut record = SchemaRecord {
             context: context.into(),
-            digest: digest(format, normalized, &self.references),
+            digest: digest(format, identity, &self.references),
             format: format.name().into(),
             references: self.references.iter().map(reference).collect(),
             metadata: write_json(self.metadata.as_ref())?,

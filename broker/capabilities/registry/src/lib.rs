@@ -23,6 +23,7 @@ mod associations;
 mod catalog;
 pub mod client;
 mod config;
+mod contracts;
 pub mod copy;
 mod document;
 mod error;

@@ -127,16 +127,15 @@ impl<'a> Checker<'a> {
         if self.accepted != Some(framed.id) {
             self.check_id(&framed)?;
         }
-        match self.rules.depth {
-            ValidationDepth::Id => Ok(()),
-            ValidationDepth::Full => self.schema(framed.id)?.validate(&framed).map_err(|error| {
-                format!(
-                    "the {} does not match its schema {}: {error}",
-                    self.part.name(),
-                    name_of(framed.id)
-                )
-            }),
-        }
+        let checked = match self.rules.depth {
+            ValidationDepth::Id => return Ok(()),
+            ValidationDepth::Full => self.schema(framed.id)?.validate(&framed),
+            ValidationDepth::Strict => self.schema(framed.id)?.validate_strictly(&framed),
+        };
+        checked.map_err(|error| {
+            let (part, id) = (self.part.name(), name_of(framed.id));
+            format!("the {part} does not match its schema {id}: {error}")
+        })
     }
 
     fn check_id(&mut self, framed: &Framed<'_>) -> Result<(), String> {

@@ -3,7 +3,6 @@
 use strandline_metadata::DEFAULT_CONTEXT;
 use strandline_metadata::records::SchemaRecord;
 use strandline_schema::{Format, Part, SchemaId, Source};
-use strandline_security::Tenant;
 
 use crate::associations::subject_of_topic;
 use crate::catalog::Catalog;
@@ -11,7 +10,7 @@ use crate::config::dealiased;
 use crate::document::references_of;
 use crate::rest::{Caller, Scope, find_readable};
 use crate::subject::{context_name, context_of, qualify};
-use crate::{Registry, Result};
+use crate::{Code, Registry, Result};
 
 /// Which schema of a topic is wanted.
 #[derive(Debug, Clone, Copy)]
@@ -32,28 +31,29 @@ pub struct Sources {
 }
 
 impl Registry {
-    /// A schema of a topic of `tenant`, whose subjects are in `context`, as this broker knows it.
+    /// A schema of a topic of the caller's tenant, whose subjects are in `context`, as this broker
+    /// knows it.
     ///
     /// # Errors
-    /// If it or one of its references does not exist.
+    /// If the caller may not read it, or it or one of its references does not exist.
     pub fn sources(
         &self,
-        (tenant, topic): (&str, &str),
-        context: &str,
+        caller: &Caller,
+        (context, topic): (&str, &str),
         wanted: Wanted<'_>,
     ) -> Result<Sources> {
-        let (catalog, context) = (self.catalog(tenant), context_name(context));
+        let (catalog, context) = (self.catalog(caller.tenant.name()), context_name(context));
         let schemas = catalog.schemas();
         let record = match wanted {
-            Wanted::Id(part, id) => {
-                let caller = Caller::broker(Tenant::new(tenant));
-                catalog.of_record(&caller, (&context, topic), part, id)?
-            }
+            Wanted::Id(part, id) => catalog.of_record(caller, (&context, topic), part, id)?,
             Wanted::Latest(subject) => {
                 let subject = match subject {
                     Some(subject) => dealiased(schemas, qualify(&context, subject)),
                     None => subject_of_topic(schemas, &context, topic, Part::Value),
                 };
+                if !caller.sees(caller.tenant.name(), &subject) {
+                    return Err(Code::Forbidden.because("the caller may not describe the subject"));
+                }
                 schemas.schema_of(&subject, &catalog.version(&subject, None, false)?.1)
             }
         };

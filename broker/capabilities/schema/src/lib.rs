@@ -11,6 +11,8 @@
 
 mod avro;
 mod compatibility;
+mod connect;
+pub mod decimal;
 mod error;
 mod json_schema;
 pub mod limits;

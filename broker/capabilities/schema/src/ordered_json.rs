@@ -1,12 +1,14 @@
 //! JSON that keeps the order of its keys, and prints as Java's Jackson does. The GUID of a schema
 //! is a hash of that text.
 
-use std::collections::HashSet;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt::{self, Display, Write as _};
 
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::{Error, Result};
 
@@ -14,6 +16,8 @@ use crate::{Error, Result};
 pub(crate) enum Json {
     /// Null, a boolean or a number.
     Scalar(Value),
+    /// A number as it was written, from [`Self::parse_exactly`].
+    Number(String),
     Text(String),
     List(Vec<Self>),
     Object(Vec<(String, Self)>),
@@ -23,6 +27,32 @@ impl Json {
     /// The error names the line and the column.
     pub(crate) fn parse(text: &str) -> Result<Self> {
         serde_json::from_str(text).map_err(|error| Error::new(format!("invalid JSON: {error}")))
+    }
+
+    /// Keeps all digits of numbers. The caller has checked the depth, which multiplies the time.
+    pub(crate) fn parse_exactly(raw: &RawValue) -> serde_json::Result<Self> {
+        Ok(match raw.get().as_bytes().first() {
+            Some(b'[') => {
+                let items: Vec<&RawValue> = serde_json::from_str(raw.get())?;
+                Self::List(items.into_iter().map(Self::parse_exactly).collect::<Result<_, _>>()?)
+            }
+            Some(b'{') => {
+                let members: BTreeMap<String, &RawValue> = serde_json::from_str(raw.get())?;
+                let member = |(key, raw)| Self::parse_exactly(raw).map(|value| (key, value));
+                Self::Object(members.into_iter().map(member).collect::<Result<_, _>>()?)
+            }
+            Some(b'-' | b'0'..=b'9') => Self::Number(raw.get().to_owned()),
+            _ => serde_json::from_str(raw.get())?,
+        })
+    }
+
+    /// The text of a number.
+    pub(crate) fn as_number(&self) -> Option<Cow<'_, str>> {
+        match self {
+            Self::Number(text) => Some(text.into()),
+            Self::Scalar(Value::Number(number)) => Some(number.to_string().into()),
+            _ => None,
+        }
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<&Self> {
@@ -72,6 +102,7 @@ impl Display for Json {
                 write_double(number.as_f64().unwrap_or_default(), f)
             }
             Self::Scalar(value) => value.fmt(f),
+            Self::Number(text) => f.write_str(text),
             Self::Text(text) => write_text(text, f),
             Self::List(items) => {
                 f.write_char('[')?;
@@ -124,7 +155,7 @@ impl Serialize for Json {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Scalar(value) => value.serialize(serializer),
-            Self::Text(text) => serializer.serialize_str(text),
+            Self::Number(text) | Self::Text(text) => serializer.serialize_str(text),
             Self::List(items) => serializer.collect_seq(items),
             Self::Object(members) => serializer.collect_map(members.iter().map(|(k, v)| (k, v))),
         }

@@ -7,11 +7,13 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use prost_reflect::MessageDescriptor;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::error::refuse;
 use crate::limits::{Budget, MEMORY_BYTES_MAX};
 use crate::schema::Parsed;
-use crate::{Result, Schema};
+use crate::{Result, Schema, decimal};
 
 /// The types that one shape may consist of.
 pub const SHAPE_TYPES_MAX: usize = 4_000;
@@ -25,7 +27,13 @@ const VALUES_MAX: usize = MEMORY_BYTES_MAX / size_of::<Datum<'_>>();
 /// The days of the years 1 to 9999, which SQL engines can represent, counted from 1970.
 const DAYS: std::ops::RangeInclusive<i64> = -719_162..=2_932_896;
 
-pub(crate) const MICROS_PER_DAY: i64 = 86_400_000_000;
+const MICROS_PER_DAY: i64 = 86_400_000_000;
+
+const MICROS: std::ops::RangeInclusive<i64> =
+    *DAYS.start() * MICROS_PER_DAY..=(*DAYS.end() + 1) * MICROS_PER_DAY - 1;
+
+/// The digits of the largest decimal that a table can hold.
+const PRECISION_MAX: u32 = 38;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Shape {
@@ -38,10 +46,14 @@ pub enum Shape {
         precision: u32,
         scale: u32,
     },
+    /// A decimal that [`Self::Decimal`] cannot hold, as a [`Datum::Text`].
+    DecimalText,
     /// Days since 1970, as a [`Datum::Int`].
     Date,
     /// Microseconds since midnight, as a [`Datum::Long`].
     Time,
+    /// The same as a [`Datum::Text`], such as `23:59:59.000000`.
+    TimeText,
     /// Microseconds since 1970 in UTC, as a [`Datum::Long`].
     Timestamp,
     /// The same without a time zone.
@@ -62,8 +74,14 @@ pub struct Member {
     pub name: String,
     /// Its former names.
     pub aliases: Vec<String>,
-    /// The message and the number of a Protobuf field, which stay the same when it is renamed.
-    pub tag: Option<(String, u32)>,
+    /// The full name of the Avro record or Protobuf message that has it.
+    pub owner: Option<String>,
+    /// The number of a Protobuf field, which stays the same when it is renamed.
+    pub number: Option<u32>,
+    /// For the branch of an Avro union: the full name of its type, and then its aliases.
+    pub branch: Vec<String>,
+    /// What a plain number counts, if the schema says so.
+    pub unit: Option<String>,
     pub shape: Shape,
 }
 
@@ -94,16 +112,34 @@ pub enum MessageChoice<'a> {
     Named(Option<&'a str>),
 }
 
+/// The choices of one table.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Typing {
+    /// Whether the names that Kafka Connect and Debezium give to types count.
+    pub of_connect: bool,
+    /// Whether times of day are [`Shape::TimeText`].
+    pub times_as_text: bool,
+}
+
 /// How the records of one schema become rows.
 #[derive(Debug)]
 pub struct RowFormat {
     shape: Shape,
+    type_name: Option<String>,
     message: Option<MessageDescriptor>,
 }
 
 impl Member {
     pub fn new(name: &str, shape: Shape) -> Self {
-        Self { name: name.to_owned(), aliases: Vec::new(), tag: None, shape }
+        Self {
+            name: name.to_owned(),
+            aliases: Vec::new(),
+            owner: None,
+            number: None,
+            branch: Vec::new(),
+            unit: None,
+            shape,
+        }
     }
 }
 
@@ -111,22 +147,28 @@ impl RowFormat {
     pub fn shape(&self) -> &Shape {
         &self.shape
     }
+
+    /// The full name of the record or message, or the title of a JSON Schema.
+    pub fn type_name(&self) -> Option<&str> {
+        self.type_name.as_deref()
+    }
 }
 
 impl Schema {
     /// # Errors
     /// If the message does not exist, or the shape has more than [`SHAPE_TYPES_MAX`] types.
-    pub fn row_format(&self, message: MessageChoice<'_>) -> Result<RowFormat> {
-        let types = &mut Types(Budget(SHAPE_TYPES_MAX));
-        Ok(match self.parsed() {
-            Parsed::Avro(avro) => RowFormat { shape: avro.shape(types)?, message: None },
-            Parsed::Json(json) => RowFormat { shape: json.shape(types)?, message: None },
+    pub fn row_format(&self, message: MessageChoice<'_>, typing: Typing) -> Result<RowFormat> {
+        let types = &mut Types { left: Budget(SHAPE_TYPES_MAX), typing };
+        let (shape, type_name, message) = match self.parsed() {
+            Parsed::Avro(avro) => (avro.shape(types)?, avro.record_name(&[]), None),
+            Parsed::Json(json) => (json.shape(types)?, json.title(), None),
             Parsed::Protobuf(protobuf) => {
                 let message = protobuf.message(message)?;
-                let shape = crate::protobuf::shape(&message, types)?;
-                RowFormat { shape, message: Some(message) }
+                (crate::protobuf::shape(&message, types)?, None, Some(message))
             }
-        })
+        };
+        let type_name = message.as_ref().map(MessageDescriptor::full_name).or(type_name);
+        Ok(RowFormat { shape, type_name: type_name.map(str::to_owned), message })
     }
 
     /// Reads a payload without its schema id. `format` must be one of this schema.
@@ -146,11 +188,18 @@ impl Schema {
 }
 
 /// Counts the types of a shape: a few named types can stand for exponentially many columns.
-pub(crate) struct Types(Budget);
+pub(crate) struct Types {
+    left: Budget,
+    pub(crate) typing: Typing,
+}
 
 impl Types {
+    pub(crate) fn time(&self) -> Shape {
+        if self.typing.times_as_text { Shape::TimeText } else { Shape::Time }
+    }
+
     pub(crate) fn count(&mut self) -> Result<()> {
-        if !self.0.spend(1) {
+        if !self.left.spend(1) {
             refuse!("the schema has more than {SHAPE_TYPES_MAX} columns");
         }
         Ok(())
@@ -179,9 +228,73 @@ pub(crate) fn date(days: i32) -> Result<Datum<'static>> {
 
 /// `None` stands for a number of microseconds that has overflowed.
 pub fn timestamp(micros: Option<i64>) -> Result<Datum<'static>> {
-    match micros.filter(|micros| DAYS.contains(&micros.div_euclid(MICROS_PER_DAY))) {
+    match micros.filter(|micros| MICROS.contains(micros)) {
         Some(micros) => Ok(Datum::Long(micros)),
         None => refuse!("the timestamp is not within the years 1 to 9999"),
+    }
+}
+
+/// The same for a record's own time. The first and the last day of the range often stand for
+/// "never", and a time zone can move them out of it.
+pub(crate) fn zoned_timestamp(micros: Option<i64>) -> Result<Datum<'static>> {
+    let nearest = |micros: i64| micros.clamp(*MICROS.start(), *MICROS.end());
+    let is_close =
+        |micros: &i64| micros.abs_diff(nearest(*micros)) <= MICROS_PER_DAY.unsigned_abs();
+    timestamp(micros.filter(is_close).map(nearest))
+}
+
+/// What stands for an infinite time.
+pub(crate) fn end_of_time(is_future: bool) -> Datum<'static> {
+    Datum::Long(if is_future { *MICROS.end() } else { *MICROS.start() })
+}
+
+/// Reads a time as in RFC 3339. One without a zone counts as UTC.
+pub(crate) fn parse_timestamp(text: &str) -> Result<Datum<'static>> {
+    if let "infinity" | "-infinity" = text {
+        return Ok(end_of_time(text == "infinity"));
+    }
+    let parse = |text: &str| OffsetDateTime::parse(text, &Rfc3339);
+    match parse(text).or_else(|_| parse(&format!("{text}Z"))) {
+        Ok(time) => zoned_timestamp(time.unix_timestamp_nanos().div_euclid(1_000).try_into().ok()),
+        Err(_) => refuse!("the text is not a time such as 2026-01-31T12:00:00Z"),
+    }
+}
+
+/// As text, it can also be the `24:00:00` of PostgreSQL, or one of MySQL's longer and negative times.
+pub(crate) fn time(micros: i64, shape: &Shape) -> Result<Datum<'static>> {
+    if *shape == Shape::TimeText {
+        let (sign, micros) = (if micros < 0 { "-" } else { "" }, micros.unsigned_abs());
+        let (seconds, fraction) = (micros / 1_000_000, micros % 1_000_000);
+        let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
+        return Ok(Datum::Text(
+            format!("{sign}{hours:02}:{minutes:02}:{seconds:02}.{fraction:06}").into(),
+        ));
+    }
+    if !(0..MICROS_PER_DAY).contains(&micros) {
+        refuse!("{micros} microseconds are not a time of day");
+    }
+    Ok(Datum::Long(micros))
+}
+
+/// The shape of decimals. Without a precision, any number of digits can follow.
+pub(crate) fn decimal_shape(precision: Option<u32>, scale: u32) -> Shape {
+    match precision.filter(|precision| (scale.max(1)..=PRECISION_MAX).contains(precision)) {
+        Some(precision) => Shape::Decimal { precision, scale },
+        None => Shape::DecimalText,
+    }
+}
+
+/// A decimal from the bytes of its unscaled number.
+pub(crate) fn decimal(bytes: &[u8], scale: i64, shape: &Shape) -> Result<Datum<'static>> {
+    let Shape::Decimal { precision, scale: own } = *shape else {
+        let text = decimal::to_text(bytes, scale).map(|text| Datum::Text(text.into()));
+        return text.map_or_else(|| refuse!("the bytes are not a decimal within the limits"), Ok);
+    };
+    let fits =
+        |number: &i128| number.unsigned_abs() < 10_u128.pow(precision) && scale == i64::from(own);
+    match decimal::unscaled(bytes).filter(fits) {
+        Some(number) => Ok(Datum::Decimal(number)),
+        None => refuse!("the bytes are not a decimal({precision}, {own})"),
     }
 }
 
@@ -247,7 +360,7 @@ mod tests {
         let mut rng = SmallRng::seed_from_u64(1);
         for (format, text, json) in samples {
             let schema = Schema::parse(format, text, &[]).unwrap();
-            let rows = schema.row_format(MessageChoice::Named(None)).unwrap();
+            let rows = schema.row_format(MessageChoice::Named(None), Typing::default()).unwrap();
             let record = schema.encode(1, None, json.as_bytes()).unwrap();
             let payload = schema
                 .payload(&Framed::read(Part::Value, &record, [].into_iter()).unwrap())
@@ -278,8 +391,9 @@ mod tests {
                 r#"{{"type": "record", "name": "T{level}", "fields": [{{"name": "a", "type": {text}}}, {{"name": "b", "type": {again}}}]}}"#
             );
         }
-        let refused =
-            Schema::parse(Format::Avro, &text, &[]).unwrap().row_format(MessageChoice::Named(None));
+        let refused = Schema::parse(Format::Avro, &text, &[])
+            .unwrap()
+            .row_format(MessageChoice::Named(None), Typing::default());
         assert!(refused.unwrap_err().to_string().contains("more than 4000 columns"));
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use crate::avro::Avro;
 use crate::compatibility::ISSUES_MAX;
 use crate::error::refuse;
-use crate::json_schema::JsonSchema;
+use crate::json_schema::{Formats, JsonSchema};
 use crate::limits::{JSON_BYTES_MAX, REFERENCES_MAX, TEXT_BYTES_MAX, TOTAL_BYTES_MAX};
 use crate::protobuf::Protobuf;
 use crate::wire::write_id;
@@ -48,6 +48,8 @@ pub(crate) enum Parsed {
 pub(crate) struct Texts {
     pub(crate) canonical: String,
     pub(crate) normalized: String,
+    /// `None` if it is the normalized text.
+    pub(crate) identity: Option<String>,
 }
 
 impl Format {
@@ -100,6 +102,8 @@ impl Schema {
             );
         }
         let text = text.trim_start_matches('\u{feff}');
+        // With carriage returns alone, a comment would reach to the end of the file.
+        let text = &if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") };
         if text.trim().is_empty() {
             refuse!("the schema is empty");
         }
@@ -127,7 +131,20 @@ impl Schema {
     /// # Errors
     /// The first violation.
     pub fn check_new(&self) -> Result<()> {
-        if let Parsed::Avro(avro) = &self.parsed { avro.check_names() } else { Ok(()) }
+        if let Parsed::Avro(avro) = &self.parsed {
+            avro.check_names().and_then(|()| avro.check_defaults())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether a top-level record, message or object has a field with this name.
+    pub fn has_field(&self, name: &str) -> bool {
+        match &self.parsed {
+            Parsed::Avro(avro) => avro.has_field(name),
+            Parsed::Json(json) => json.has_field(name),
+            Parsed::Protobuf(protobuf) => protobuf.has_field(name),
+        }
     }
 
     pub(crate) fn parsed(&self) -> &Parsed {
@@ -138,10 +155,10 @@ impl Schema {
     /// follows them.
     ///
     /// # Errors
-    /// If the indexes are malformed.
+    /// If the indexes are malformed, or can mean two messages.
     pub fn payload<'a>(&self, record: &Framed<'a>) -> Result<(Vec<usize>, &'a [u8])> {
-        match self.parsed {
-            Parsed::Protobuf(_) => record.indexes(),
+        match &self.parsed {
+            Parsed::Protobuf(protobuf) => protobuf.payload(record),
             _ => Ok((Vec::new(), record.body)),
         }
     }
@@ -164,6 +181,21 @@ impl Schema {
         &self.texts.normalized
     }
 
+    /// The text by which equal schemas are recognized. Lasting: its hash is stored.
+    pub fn identity(&self) -> &str {
+        self.texts.identity.as_ref().unwrap_or(&self.texts.normalized)
+    }
+
+    /// Whether the normalized text gives its nested Protobuf messages other indexes.
+    pub fn depends_on_spelling(&self) -> bool {
+        !self.normalized().starts_with(self.identity())
+    }
+
+    /// Whether `other` is this Avro schema with its references inlined.
+    pub fn is_inlined_as(&self, other: &Self) -> bool {
+        matches!(&self.parsed, Parsed::Avro(avro) if avro.resolved(true).as_deref() == Some(other.normalized()))
+    }
+
     /// A Protobuf schema as a `FileDescriptorProto` in base64.
     pub fn serialized(&self) -> Option<String> {
         if let Parsed::Protobuf(protobuf) = &self.parsed {
@@ -175,7 +207,7 @@ impl Schema {
 
     /// An Avro schema that includes the types which it references.
     pub fn resolved(&self) -> Option<String> {
-        if let Parsed::Avro(avro) = &self.parsed { avro.resolved() } else { None }
+        if let Parsed::Avro(avro) = &self.parsed { avro.resolved(false) } else { None }
     }
 
     /// An estimate of its memory, in bytes.
@@ -218,8 +250,19 @@ impl Schema {
     pub fn validate(&self, record: &Framed<'_>) -> Result<()> {
         match &self.parsed {
             Parsed::Avro(avro) => avro.validate(record.body),
-            Parsed::Json(json) => json.validate(record.body),
+            Parsed::Json(json) => json.validate(record.body, Formats::Ignored),
             Parsed::Protobuf(protobuf) => protobuf.validate(record),
+        }
+    }
+
+    /// As [`Self::validate`], and a JSON document must have the `format` that its schema names.
+    ///
+    /// # Errors
+    /// What does not match.
+    pub fn validate_strictly(&self, record: &Framed<'_>) -> Result<()> {
+        match &self.parsed {
+            Parsed::Json(json) => json.validate(record.body, Formats::Checked),
+            _ => self.validate(record),
         }
     }
 
@@ -249,7 +292,7 @@ impl Schema {
             (_, Some(_)) => refuse!("only a Protobuf schema has messages to choose from"),
             (Parsed::Avro(avro), None) => avro.encode(json, &mut out)?,
             (Parsed::Json(schema), None) => {
-                schema.validate(json)?;
+                schema.validate(json, Formats::Ignored)?;
                 out.extend_from_slice(json.trim_ascii());
             }
         }

@@ -32,13 +32,15 @@ impl Tables {
     ) -> Option<Assignment> {
         let (table, config) = (topic.table.as_ref()?, self.config(topic));
         let name = config.name_for(&topic.name);
+        let TableConfig { retention, snapshot_retention, .. } = config;
         let definition = definition(config).filter(|_| table.following_since_ms > 0);
         let is_renamed =
             !table.progress.catalog.is_empty() && *table.progress.catalog_name != *name;
         // A table that is off must be compared with its topic before retention deletes the evidence.
         let may_differ = !location.has(topology, topic)
             || topic.partitions.iter().any(|partition| partition.unclean_epoch >= 0);
-        let has_work = definition.is_some() || (table.exists() && (is_renamed || may_differ));
+        let has_work = definition.is_some()
+            || (table.exists() && (is_renamed || may_differ || retention.is_some()));
         let can_work = *table.name == *name
             && topic.partitions.len() <= PARTITIONS_MAX
             && topology.tier_store_id != Uuid::ZERO
@@ -57,6 +59,8 @@ impl Tables {
             store: location.store.clone(),
             prefix: location.prefix(topic),
             location: location.url(topic),
+            retention,
+            snapshot_retention,
             definition,
         })
     }
@@ -77,10 +81,12 @@ fn definition(config: TableConfig) -> Option<Definition> {
             TableMode::Latest => Mode::Latest { subject: config.subject, message: config.message },
         },
         is_upsert: config.is_upsert,
+        has_topic_keys: config.has_topic_keys,
+        writes_deletes: config.writes_deletes,
+        is_debezium: config.is_debezium,
         decodes_keys: config.decodes_keys,
+        times_as_text: config.times_as_text,
         partition_by: config.partition_by.into_iter().map(|of| (of.transform, of.column)).collect(),
         commit_interval: config.commit_interval,
-        retention: config.retention,
-        snapshot_retention: config.snapshot_retention,
     })
 }

@@ -7,16 +7,14 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 use strandline_admin_api::{Code, Result};
-use strandline_registry::Wanted;
-use strandline_schema::{Part, SchemaId};
+use strandline_metadata::Limit;
 use strandline_settings::own_settings::{
     TABLE_CATALOG_CREDENTIAL, TABLE_CATALOG_OAUTH_SCOPE, TABLE_CATALOG_OAUTH_URL,
-    TABLE_CATALOG_TOKEN, TABLE_CATALOG_WAREHOUSE, TABLE_WRITER_RATE, TABLE_WRITER_THREADS,
-    TIER_TRASH_RETENTION,
+    TABLE_CATALOG_SIGV4_REGION, TABLE_CATALOG_SIGV4_SERVICE, TABLE_CATALOG_TOKEN,
+    TABLE_CATALOG_WAREHOUSE, TABLE_WRITER_RATE, TABLE_WRITER_THREADS, TIER_TRASH_RETENTION,
 };
 use strandline_table_protocol::{
-    Answer, Assignment, Call, ExternalCatalog, FoundSchema, Frame, PROTOCOL, Selector, Setup,
-    Start, Stored, Time,
+    Answer, Assignment, Call, ExternalCatalog, Frame, PROTOCOL, Problem, Setup, Start, Stored, Time,
 };
 use tokio::io::BufReader;
 use tokio::net::UnixStream;
@@ -83,6 +81,7 @@ impl Tables {
                     .filter(|_| self.parts.tier.may_delete()),
             }),
             Call::Schema { topic_id, selector } => json!(self.schema(&topic_id, &selector).await?),
+            Call::Limit { tenant } => json!(self.limit(tenant).await),
             Call::Load(assignment) => json!(self.load(&assignment).await?),
             Call::Report(assignment, report) => json!(self.report(&assignment, &report).await?),
         };
@@ -98,6 +97,9 @@ impl Tables {
             credential: settings.get(&TABLE_CATALOG_CREDENTIAL).map(|of| of.reveal().to_owned()),
             oauth_url: settings.get(&TABLE_CATALOG_OAUTH_URL),
             oauth_scope: settings.get(&TABLE_CATALOG_OAUTH_SCOPE),
+            sigv4: settings
+                .get(&TABLE_CATALOG_SIGV4_REGION)
+                .map(|region| (region, settings.get(&TABLE_CATALOG_SIGV4_SERVICE))),
         });
         Setup {
             protocol: PROTOCOL,
@@ -105,6 +107,7 @@ impl Tables {
             bytes_per_second: settings.get(&TABLE_WRITER_RATE),
             catalog,
             trash_retention: settings.get(&TIER_TRASH_RETENTION),
+            scratch: settings.data_dir(),
         }
     }
 
@@ -124,28 +127,14 @@ impl Tables {
         Ok(Stored { commit: progress.commit, start, location, catalog, catalog_name })
     }
 
-    async fn schema(&self, topic_id: &str, selector: &Selector) -> Result<FoundSchema> {
-        let topology = self.parts.metadata.topology();
-        let topic = topic_id.parse().ok().and_then(|id| topology.topic(&id));
-        let topic = topic.ok_or_else(|| Code::NotFound.because("the topic was deleted"))?;
-        let part = |is_key: &bool| if *is_key { Part::Key } else { Part::Value };
-        let wanted = match selector {
-            Selector::Id { is_key, id } => Wanted::Id(part(is_key), SchemaId::Number(*id)),
-            Selector::Guid { is_key, guid } => Wanted::Id(part(is_key), SchemaId::Guid(*guid)),
-            Selector::Latest(subject) => Wanted::Latest(subject.as_deref()),
-        };
-        // A record is rejected for good, so only the current registry may say that an id is unknown.
-        self.catch_up().await?;
-        let context = self.parts.settings.topic(&topic.configs).schemas.context;
-        Ok(match self.parts.registry.sources((&topic.tenant, &topic.name), &context, wanted) {
-            Ok(found) => FoundSchema::Found {
-                id: found.id,
-                format: found.format.name().to_owned(),
-                text: found.text,
-                references: found.references.into_iter().map(|of| (of.name, of.text)).collect(),
-            },
-            Err(error) if topic.active_link().is_some() => FoundSchema::Awaited(error.to_string()),
-            Err(error) => FoundSchema::Missing(error.to_string()),
-        })
+    async fn limit(&self, tenant: String) -> Option<Problem> {
+        let limit = self.parts.metadata.topology().limit(&tenant, Limit::StoredBytes)?;
+        let text = format!(
+            "the tenant has reached its limit `{}` of {limit}; delete records or topics, lower \
+             their retention or table.retention.ms, or ask the operator for a higher limit",
+            Limit::StoredBytes
+        );
+        ((self.parts.stored_bytes)(tenant).await >= limit)
+            .then_some(Problem { text, is_blocked: true })
     }
 }

@@ -15,6 +15,7 @@
 //! | `assignments` | decides what this broker's writer works on |
 //! | `states` | changes the states in the metadata: names, commits, drops |
 //! | `process`, `calls` | run the writer, and answer it |
+//! | `schemas` | decides which schemas a table may read |
 //! | `catalog`, `status`, [`connect`] | what engines and people see |
 //! | `leftovers` | deletes the files of dropped tables and of deleted topics |
 
@@ -27,9 +28,10 @@ pub mod connect;
 mod leftovers;
 mod location;
 mod process;
+mod schemas;
 mod states;
 mod status;
 mod tables;
 
 pub use catalog::{CatalogError, CatalogUser};
-pub use tables::{Forwarders, Tables, TablesOptions};
+pub use tables::{Forwarders, StoredBytes, Tables, TablesOptions};

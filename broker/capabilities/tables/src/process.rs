@@ -7,13 +7,14 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use strandline_settings::ControlGroup;
 use strandline_supervisor::Backoff;
 use strandline_table_protocol::{Assignment, Problem, Report};
 use tokio::net::UnixStream;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, Interval, MissedTickBehavior};
 
 use crate::Tables;
 
@@ -30,6 +31,8 @@ const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// Failures in a row after which the tables show a problem.
 const FAILURES_SHOWN: u32 = 5;
 
+const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Dropping it kills the process.
 struct Writer {
     child: Child,
@@ -44,6 +47,9 @@ impl Tables {
         let (mut changes, assigned) = (self.parts.metadata.watch(), watch::Sender::new(Vec::new()));
         let (mut writer, mut failures, mut not_before) = (None::<Writer>, 0, Instant::now());
         let (mut reports, mut backoff) = (JoinSet::new(), Backoff::new(PAUSE_MIN, PAUSE_MAX));
+        let groups = ControlGroup::of_this_process();
+        let mut polls = tokio::time::interval(MEMORY_POLL_INTERVAL);
+        polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             changes.mark_unchanged();
             let topology = self.parts.metadata.topology();
@@ -74,7 +80,7 @@ impl Tables {
                 tokio::select! {
                     changed = changes.changed() => if changed.is_err() { return },
                     () = tokio::time::sleep_until(not_before), if is_waiting => {}
-                    Some(problem) = exited(&mut writer) => failure = Some(problem),
+                    Some(problem) = exited(&mut writer, memory_shortage(&groups, &mut polls)) => failure = Some(problem),
                 }
             }
             if let Some(problem) = failure {
@@ -135,9 +141,34 @@ fn cannot_start(error: &io::Error) -> Problem {
     Problem { text, is_blocked: true }
 }
 
-/// Waits until the writer exits; `None` at once without one.
-async fn exited(writer: &mut Option<Writer>) -> Option<Problem> {
-    let status = writer.as_mut()?.child.wait().await;
-    let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
-    Some(Problem { text: format!("the table writer has ended ({status})"), is_blocked: false })
+/// Waits until the writer exits or has to; `None` at once without one.
+async fn exited(
+    writer: &mut Option<Writer>,
+    shortage: impl Future<Output = u64>,
+) -> Option<Problem> {
+    let child = &mut writer.as_mut()?.child;
+    let text = tokio::select! {
+        status = child.wait() => {
+            let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+            format!("the table writer has ended ({status})")
+        }
+        limit = shortage => format!(
+            "the table writer was stopped close to the memory limit of {} MiB: raise that limit, or \
+             lower table.writer.threads or memory",
+            limit >> 20
+        ),
+    };
+    Some(Problem { text, is_blocked: false })
+}
+
+/// Waits until a memory limit is almost reached, and returns it. At the limit itself, Kubernetes has
+/// the kernel kill all processes of the container, and not only the writer.
+async fn memory_shortage(groups: &[ControlGroup], polls: &mut Interval) -> u64 {
+    while !groups.is_empty() {
+        polls.tick().await;
+        if let Some(group) = groups.iter().find(|group| group.is_almost_full()) {
+            return group.limit_bytes;
+        }
+    }
+    std::future::pending().await
 }

@@ -84,6 +84,11 @@ impl Tables {
             ("the table waits for the end of `strandline tier move`".to_owned(), false)
         } else if !table.problem.is_empty() {
             (table.problem.to_string(), table.is_blocked)
+        } else if table.exists()
+            && topic.wants_table()
+            && table.progress.is_upsert != self.config(topic).is_upsert
+        {
+            ("the table was created with another value of table.upsert".to_owned(), false)
         } else if table.exists() && !self.is_readable(topology, topic) {
             ("the table is being checked after a restore or a move of the store".to_owned(), false)
         } else {

@@ -14,7 +14,8 @@
 //!   When the demand moves between brokers, their shares may overlap for one second.
 //! - Bytes are exceeded by one batch per broker, and connections by one per broker, however fast the
 //!   clients are. Bytes of a broker that does not answer count as it last reported them.
-//! - Clients without a tenant have no account. Idle tenants cause no timers and no messages.
+//! - Clients without a tenant have no account. Idle tenants cause no timers, and only the
+//!   controller's [`LimitWatch`] asks for them.
 
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test panics"))]
@@ -23,6 +24,7 @@ mod account;
 mod allowance;
 mod division;
 mod exchange;
+mod limit_watch;
 mod messages;
 mod refusals;
 mod storage;
@@ -31,5 +33,6 @@ mod throttle;
 mod work;
 
 pub use account::{Account, Admitted, Rate, Refused, Seat, Shares};
+pub use limit_watch::LimitWatch;
 pub use tenancy::{Tenancy, TenancyOptions, Totals};
 pub use work::Work;

@@ -49,7 +49,7 @@ impl Storage {
             {
                 self.evict(topics, limit);
             }
-            let sizes = self.replicas(topics).map(|partition| self.size(&partition));
+            let sizes = self.replicas(topics).map(|partition| self.size(topology, &partition));
             sizes.fold(Size::default(), |sum, size| Size {
                 stored: sum.stored + size.stored,
                 local: sum.local + size.local,
@@ -62,7 +62,7 @@ impl Storage {
         topics.iter().flat_map(|topic| self.partitions.of_topic(&topic.id))
     }
 
-    fn size(&self, partition: &Partition) -> Size {
+    fn size(&self, topology: &Topology, partition: &Partition) -> Size {
         if partition.leader_epoch().is_none() {
             return Size::default();
         }
@@ -72,7 +72,7 @@ impl Storage {
         let start = log.log_start_offset();
         let stored = tiered.map_or(0, |t| above(start, t.start_offset..t.end_offset, t.bytes));
         let not_tiered = tiered.map_or(start, |tiered| tiered.end_offset.max(start));
-        let mut size = Size { stored, local: 0 };
+        let mut size = Size { stored: stored + topology.table_bytes(tp), local: 0 };
         for segment in log.segments() {
             let offsets = segment.base_offset..segment.end_offset;
             size.stored += above(not_tiered, offsets, segment.size_bytes);

@@ -39,7 +39,7 @@ pub struct TenancyOptions {
 /// What a tenant has on all brokers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// One copy of every record, on a disk or in the object store.
+    /// One copy of every record, on a disk or in the object store, and the tables.
     pub stored_bytes: u64,
     /// The logs of the leaders.
     pub local_bytes: u64,
@@ -117,12 +117,25 @@ impl Tenancy {
 
     /// Asks all live brokers what a tenant has now.
     pub async fn totals(&self, tenant: &str) -> Totals {
-        let questions = [Question { tenant: tenant.to_owned(), with_bytes: true, evict: false }];
-        let mut reports = self.reports(&questions);
-        let answers = self.ask_others(&questions, TOTALS_TIMEOUT).await;
-        reports.extend(answers.into_values().flatten().flatten());
-        let sum = |kind: usize| reports.iter().map(|report| report.amounts[kind].used).sum();
-        Totals { stored_bytes: sum(STORED), local_bytes: sum(LOCAL), connections: sum(CONNECTIONS) }
+        self.totals_of(&[tenant]).await[0]
+    }
+
+    pub(crate) async fn totals_of(&self, tenants: &[&str]) -> Vec<Totals> {
+        let question =
+            |name: &&str| Question { tenant: (*name).to_owned(), with_bytes: true, evict: false };
+        let questions: Vec<_> = tenants.iter().map(question).collect();
+        let mut brokers = vec![self.reports(&questions)];
+        brokers.extend(self.ask_others(&questions, TOTALS_TIMEOUT).await.into_values().flatten());
+        let totals = |at: usize| {
+            let sum =
+                |kind: usize| brokers.iter().map(|reports| reports[at].amounts[kind].used).sum();
+            Totals {
+                stored_bytes: sum(STORED),
+                local_bytes: sum(LOCAL),
+                connections: sum(CONNECTIONS),
+            }
+        };
+        (0..tenants.len()).map(totals).collect()
     }
 
     fn share(&self) -> Shares {

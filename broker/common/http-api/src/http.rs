@@ -6,13 +6,15 @@ use std::fs::File;
 use std::io::Read as _;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use reqwest::{RequestBuilder, Response, StatusCode};
 use serde_json::Value;
-use strandline_client::{Login, Security};
+use strandline_client::{ForwardedResponse, Forwarder, Login, Security};
 use tokio::sync::OnceCell;
 
 use crate::client::{REGISTRY_PATH, RegistryRequest, Transport};
@@ -26,6 +28,13 @@ pub const TOKEN_FILE: &str = "admin.token";
 /// The header in which `/version` names that file to clients on the broker's machine.
 pub const TOKEN_FILE_HEADER: &str = "strandline-token-file";
 
+/// The header with which the operator inspects a tenant. The response repeats it, because an older
+/// broker ignores it.
+pub const TENANT_HEADER: &str = "strandline-tenant";
+
+/// Takes a Kafka request of an operator who inspects a tenant, for the broker in the query.
+pub const KAFKA_PATH: &str = "/kafka";
+
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
@@ -35,6 +44,8 @@ const TOKEN_FILE_BYTES_MAX: u64 = 1 << 10;
 pub struct Http {
     address: String,
     security: Security,
+    /// The tenant that is inspected.
+    tenant: Option<String>,
     client: reqwest::Client,
     /// The address and token of a broker on this machine.
     local: OnceCell<Option<(SocketAddr, crate::Secret)>>,
@@ -89,7 +100,18 @@ impl Http {
         let builder = builder.redirect(reqwest::redirect::Policy::none());
         let client = builder.connect_timeout(CONNECT_TIMEOUT).build();
         let client = client.map_err(|error| Code::Invalid.because(cause(&error)))?;
-        Ok(Self { address, security, client, local: OnceCell::new() })
+        Ok(Self { address, security, tenant: None, client, local: OnceCell::new() })
+    }
+
+    /// Makes all requests inspect a tenant.
+    #[must_use]
+    pub fn inspecting(self, tenant: Option<String>) -> Self {
+        Self { tenant, ..self }
+    }
+
+    /// Carries Kafka's requests into the tenant that is inspected.
+    pub fn forwarder(self: Arc<Self>) -> Arc<dyn Forwarder> {
+        Arc::new(Tunnel(self))
     }
 
     pub fn url(&self) -> String {
@@ -146,7 +168,12 @@ impl Http {
     }
 
     async fn exchange(&self, request: RequestBuilder) -> Result<(StatusCode, Vec<u8>)> {
+        let request = self.tenant.iter().fold(request, |it, name| it.header(TENANT_HEADER, name));
         let mut response = request.send().await.map_err(|error| self.failure(&error))?;
+        if self.tenant.is_some() && !response.headers().contains_key(TENANT_HEADER) {
+            let text = format!("{self} cannot inspect tenants: the broker is older than this CLI");
+            return Err(Code::Unavailable.because(text));
+        }
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(|error| self.failure(&error))? {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
@@ -199,6 +226,24 @@ impl Http {
                  an admin port{hint}"
             )
         })
+    }
+}
+
+#[derive(Debug)]
+struct Tunnel(Arc<Http>);
+
+impl Forwarder for Tunnel {
+    fn forward(&self, broker: Option<i32>, body: Bytes) -> ForwardedResponse {
+        let http = Arc::clone(&self.0);
+        let query = broker.map(|id| format!("?broker={id}")).unwrap_or_default();
+        let sending = async move {
+            let request = http.request("POST", &format!("{KAFKA_PATH}{query}")).await?;
+            match http.exchange(request.body(body).timeout(PAGE_TIMEOUT)).await? {
+                (StatusCode::OK, body) => Ok(body.into()),
+                (status, body) => Err(http.problem(status, &body)),
+            }
+        };
+        Box::pin(async { sending.await.map_err(std::io::Error::other::<Problem>) })
     }
 }
 

@@ -24,10 +24,10 @@ pub mod types;
 mod wire;
 
 pub use client::{Client, REGISTRY_PATH, RegistryRequest, Transport};
-pub use http::{Http, TOKEN_FILE, TOKEN_FILE_HEADER};
+pub use http::{Http, KAFKA_PATH, TENANT_HEADER, TOKEN_FILE, TOKEN_FILE_HEADER};
 pub use openapi::openapi;
 pub use page::{Limit, Page, Paged};
-pub use problem::{Code, Problem, Result};
+pub use problem::{Code, ExceededLimit, Problem, Result};
 pub use reference::reference;
 pub use reporter::Reporter;
 pub use route::{Endpoint, Method, Permission, Right, Route, Scope};

@@ -49,6 +49,16 @@ objects! {
         detail: String,
         /// The kind of the error, for programs.
         code: Code,
+        /// The tenant's limit that has refused the request, if one has.
+        limit: Option<Box<ExceededLimit>>,
+    }
+
+    /// A limit that a request would exceed.
+    struct ExceededLimit {
+        /// Its name, such as `topics`.
+        name: String,
+        /// Its value.
+        value: u64,
     }
 }
 
@@ -76,6 +86,7 @@ impl Code {
             status: self.status(),
             detail: detail.to_string(),
             code: self,
+            limit: None,
         }
     }
 

@@ -99,6 +99,8 @@ routes! {
             needs [DescribeConfigs Namespace], audit [];
         AlterQuota: Patch "/v1/quotas" => 204 (),
             needs [AlterConfigs Namespace], audit [user, client_id, ip, quota], errors [Conflict];
+        CheckQuota: Post "/v1/quotas/check" => 204 (),
+            needs [AlterConfigs Namespace], audit [user, client_id, ip, quota], errors [Conflict];
     }
     "Tenants" {
         ListTenants: Get "/v1/tenants" => 200 Page<TenantUsage>,

@@ -106,6 +106,10 @@ impl<T: Shaped> Shaped for Option<T> {
     const SHAPE: Shape = Shape::Optional(&T::SHAPE);
 }
 
+impl<T: Shaped> Shaped for Box<T> {
+    const SHAPE: Shape = T::SHAPE;
+}
+
 impl<T: Shaped> Shaped for Vec<T> {
     const SHAPE: Shape = Shape::List(&T::SHAPE);
 }

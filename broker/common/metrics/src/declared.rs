@@ -51,6 +51,11 @@ pub const DECLARED: &[Declared] = &[
         "Bytes of records in the object store, for the partitions that this broker leads",
     ),
     gauge(
+        "tenant_limit_used_ratio",
+        "tenant",
+        "Highest use of a limit on counts, connections or bytes, from 0 to 1; only on the controller, for 1,000 tenants at most",
+    ),
+    gauge(
         "topic_local_bytes",
         "topic",
         "Bytes of records on this broker's disk, for the 20 largest topics",

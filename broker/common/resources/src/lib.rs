@@ -18,6 +18,7 @@ mod blocking;
 mod computing_time;
 mod decompression;
 mod gate;
+mod heap;
 mod log_rate_limit;
 mod machine_memory;
 mod memory;
@@ -26,11 +27,13 @@ mod process_memory;
 mod random;
 mod tail_cache;
 mod time_slice;
+mod wake_relay;
 
 pub use blocking::Blocking;
 pub use computing_time::computing_time;
 pub use decompression::Decompression;
 pub use gate::Gate;
+pub use heap::limit_free_memory;
 pub use log_rate_limit::LogRateLimit;
 pub use memory::{
     Charge, MEMORY_TIMEOUT, MemoryBudget, MemoryError, Pool, PoolName, Reservation,
@@ -41,3 +44,4 @@ pub use process_memory::ProcessMemory;
 pub use random::{random_bytes, random_id};
 pub use tail_cache::limit_tail_cache;
 pub use time_slice::{TIME_SLICE, TimeSlice, yield_now};
+pub use wake_relay::WakeRelay;

@@ -430,6 +430,14 @@ impl MemoryBudget {
         total.saturating_sub(held).clamp(least, share + unused / 8 * 7)
     }
 
+    /// Whether over a quarter of the budget is in no pool, and so probably free memory that the allocator keeps.
+    /// `held` is what the process has without the tail cache.
+    pub(crate) fn has_much_outside_pools(&self, held: u64) -> bool {
+        let others = self.pools.iter().filter(|pool| pool.name != PoolName::TailCache);
+        let total: u64 = self.pools.iter().map(|pool| pool.limit).sum();
+        held > others.map(|pool| pool.used()).sum::<u64>() + total / 4
+    }
+
     /// The pool for a response of `bytes`. Slow readers occupy the large one, and small responses must not
     /// wait for them.
     pub fn response_pool(&self, bytes: usize) -> &Arc<Pool> {

@@ -282,8 +282,11 @@ mod tests {
     #[test]
     fn settings_that_only_kafka_has_are_kept_unless_they_are_secret() {
         let set = |name| (name, Operation::Set, Some("8"));
-        let after =
-            changed(Resource::Broker, &[], &[set("num.io.threads"), set("ssl.key.password")]);
+        let after = changed(
+            Resource::Broker,
+            &[],
+            &[set("num.io.threads"), set("delegation.token.secret.key")],
+        );
         assert_eq!(after.unwrap(), map(&[("num.io.threads", "8")]));
     }
 

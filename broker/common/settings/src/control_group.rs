@@ -75,6 +75,11 @@ impl ControlGroup {
             .sum();
         Some(self.limit_bytes.saturating_sub(usage.saturating_sub(page_cache)))
     }
+
+    /// Whether less than a tenth of the limit is available, and less than 256 MiB.
+    pub fn is_almost_full(&self) -> bool {
+        self.available_bytes().is_some_and(|bytes| bytes < (self.limit_bytes / 10).min(256 << 20))
+    }
 }
 
 fn number(path: &Path) -> Option<u64> {

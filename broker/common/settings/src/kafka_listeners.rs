@@ -8,6 +8,8 @@ pub(super) type Assignment = (usize, String, String);
 /// Where clients of this machine connect when no listener is left.
 pub(super) const LOOPBACK: &str = "PLAINTEXT://127.0.0.1:9092";
 
+pub(super) const NO_KEY_STORE: &str = "it needs a certificate: see ssl.keystore.location";
+
 /// Listeners that are not taken.
 #[derive(Debug, Default)]
 pub(super) struct DroppedListeners {
@@ -34,11 +36,10 @@ impl DroppedListeners {
         for listener in value("listeners").split(',').filter_map(listener_name) {
             let protocol = protocols.get(&listener).copied().unwrap_or(&listener);
             let of_listener = format!("listener.name.{listener}.ssl.keystore");
-            let has_pem =
-                has_pem(assignments, &of_listener) || has_pem(assignments, "ssl.keystore");
-            if protocol.to_ascii_uppercase().ends_with("SSL") && !has_pem {
-                let reason = "it needs a certificate as PEM: see ssl.keystore.location";
-                reasons.entry(listener).or_insert(reason);
+            let has_key =
+                has_key(assignments, &of_listener) || has_key(assignments, "ssl.keystore");
+            if protocol.to_ascii_uppercase().ends_with("SSL") && !has_key {
+                reasons.entry(listener).or_insert(NO_KEY_STORE);
             }
         }
         Self { reasons }
@@ -67,17 +68,9 @@ fn listener_name(listener: &str) -> Option<String> {
     listener.trim().split_once("://").map(|(name, _)| name.to_ascii_lowercase())
 }
 
-/// Whether a key store is a PEM file or text, which is all that is read here.
-fn has_pem(assignments: &[Assignment], keystore: &str) -> bool {
-    assignments.iter().any(|(_, name, text)| {
-        let rest = name.strip_prefix(keystore).unwrap_or_default();
-        match rest {
-            ".type" => text.eq_ignore_ascii_case("PEM"),
-            ".location" => text.to_ascii_lowercase().ends_with(".pem"),
-            ".certificate.chain" => true,
-            _ => false,
-        }
-    })
+fn has_key(assignments: &[Assignment], keystore: &str) -> bool {
+    let mut names = assignments.iter().filter_map(|(_, name, _)| name.strip_prefix(keystore));
+    names.any(|rest| matches!(rest, ".location" | ".certificate.chain"))
 }
 
 /// Adds the `listeners` that older files spell as host and port.
@@ -112,15 +105,14 @@ mod tests {
     }
 
     #[test]
-    fn listeners_with_a_java_key_store_are_dropped() {
+    fn encrypted_listeners_without_a_key_store_are_dropped() {
         let mut all = assignments(&[
             ("listeners", "A://:1,SSL://:2,B://:3"),
             ("listener.security.protocol.map", "A:PLAINTEXT,B:SASL_SSL"),
-            ("ssl.keystore.location", "/k.jks"),
         ]);
         let (kept, dropped) = DroppedListeners::of(&all).split("A://:1,SSL://:2,B://:3");
         assert_eq!((kept.as_str(), dropped.len()), ("A://:1", 2));
-        all.push((4, "listener.name.b.ssl.keystore.type".into(), "PEM".into()));
+        all.push((4, "listener.name.b.ssl.keystore.location".into(), "/k.jks".into()));
         assert_eq!(DroppedListeners::of(&all).split("A://:1,SSL://:2,B://:3").0, "A://:1,B://:3");
     }
 

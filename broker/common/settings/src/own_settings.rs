@@ -41,6 +41,10 @@ fn replication_connections(machine: &Machine) -> Value {
     Value::Int(connections.clamp(1, 8).cast_signed())
 }
 
+fn writer_threads(machine: &Machine) -> Value {
+    Value::Int((machine.memory_bytes >> 30).clamp(1, 2).cast_signed())
+}
+
 const TIER_URL_RULE: Validator = Validator::Rule(
     "a directory, file:///DIR, s3://BUCKET/PREFIX?endpoint=URL&region=R, gs://BUCKET/PREFIX, \
      az://CONTAINER/PREFIX?account=NAME, or memory",
@@ -89,8 +93,9 @@ settings! {
             validator: ADDRESS,
         };
     SCHEMA_REGISTRY_LISTENER: Option<String> = BrokerStatic "schema.registry.listener",
-        "A port for the schema registry alone, as HOST:PORT, with the TLS and the logins of the admin \
-         port. The admin port always serves the registry under /registry." {
+        "A port for applications, as HOST:PORT, with the TLS and the logins of the admin port. It \
+         serves only the schema registry, and the table catalog under /iceberg. The admin port \
+         always serves both, the registry under /registry." {
             validator: ADDRESS,
         };
     AUDIT_FILE: Option<String> = BrokerStatic "audit.file",
@@ -528,7 +533,7 @@ settings! {
     TABLE_WRITER_THREADS: usize = BrokerStatic "table.writer.threads",
         "The number of tables whose files a broker's table writer encodes at a time. Each takes up \
          to 400 MiB, in addition to `memory`." {
-            default: Fallback::Text("2"),
+            default: Fallback::Derived("2, or 1 on a machine with less than 2 GiB", writer_threads),
             validator: Validator::Between(1, 64),
         };
     TABLE_WRITER_RATE: u64 = BrokerStatic "table.writer.rate",
@@ -562,6 +567,16 @@ settings! {
     TABLE_CATALOG_OAUTH_SCOPE: String = BrokerStatic "table.catalog.oauth.scope",
         "The scope of those tokens." {
             default: Fallback::Text("catalog"),
+        };
+    TABLE_CATALOG_SIGV4_REGION: Option<String> = BrokerStatic "table.catalog.sigv4.region",
+        "Signs requests to that catalog for this AWS region, as Glue requires. The credentials come \
+         from the AWS default chain." {
+            validator: Validator::NonEmpty,
+        };
+    TABLE_CATALOG_SIGV4_SERVICE: String = BrokerStatic "table.catalog.sigv4.service",
+        "The service name in those signatures. With `glue`, new columns get lower-case names." {
+            default: Fallback::Text("glue"),
+            validator: Validator::NonEmpty,
         };
     TIME_RESET: bool = BrokerStatic "time.reset",
         "Confirms that this machine's clock is correct even though the metadata log has later \

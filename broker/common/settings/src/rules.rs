@@ -111,9 +111,17 @@ fn table(values: &Values<'_>) -> Result<(), Refused> {
     if values.settings.get(&TIER_URL).is_none_or(|url| matches!(url.trim(), "memory" | "memory:")) {
         return refuse("table.mode needs an object store: set tier.url on the brokers");
     }
+    if config.table.is_debezium && mode != TableMode::Schema {
+        return refuse("table.envelope needs table.mode=schema");
+    }
+    if !config.table.is_upsert && (config.table.has_topic_keys || config.table.writes_deletes) {
+        return refuse("table.upsert.scope and table.upsert.deletes need table.upsert=true");
+    }
     if config.table.is_upsert {
         if !config.cleanup_compact {
-            return refuse("table.upsert needs a topic with cleanup.policy=compact");
+            return refuse(
+                "table.upsert and table.envelope need a topic with cleanup.policy=compact",
+            );
         }
         let partitioning = values.overrides.get(topic::TABLE_PARTITION_BY.name);
         if partitioning.is_some_and(|by| by != "none") || config.table.retention.is_some() {

@@ -32,6 +32,8 @@ pub enum ValidationDepth {
     Id,
     /// The payload also decodes.
     Full,
+    /// JSON also has the formats that its schema names.
+    Strict,
 }
 
 /// How a serializer names a subject.
@@ -50,6 +52,7 @@ impl SchemaValidation {
         let part = |own, confluent, strategy| {
             let depth = match values.get::<String>(own).as_str() {
                 "full" => ValidationDepth::Full,
+                "strict" => ValidationDepth::Strict,
                 "none" if !values.get::<bool>(confluent) => return None,
                 _ => ValidationDepth::Id,
             };

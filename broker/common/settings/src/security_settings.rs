@@ -12,13 +12,9 @@ use super::value::Value;
 /// Every mechanism, as `strandline_auth::Mechanism` names them.
 const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
-const PEM: Validator = Validator::Rule("PEM", |value| {
-    match value {
-    Value::Text(kind) if kind == "PEM" => Ok(()),
-    _ => Err("only PEM is supported. Convert a Java keystore with `keytool -importkeystore -srckeystore STORE \
-              -destkeystore store.p12 -deststoretype pkcs12` and `openssl pkcs12 -in store.p12 -nodes -out store.pem`"
-        .to_owned()),
-}
+const STORE_TYPE: Validator = Validator::Rule("PEM, PKCS12 or JKS", |value| match value {
+    Value::Text(kind) if ["PEM", "PKCS12", "JKS"].contains(&&*kind.to_ascii_uppercase()) => Ok(()),
+    _ => Err("it must be PEM, PKCS12 or JKS".to_owned()),
 });
 
 const URL: Validator =
@@ -142,6 +138,11 @@ settings! {
             validator: Validator::ListOf(&["TLSv1.2", "TLSv1.3"], false),
             per_listener: true,
         };
+    SSL_KEY_PASSWORD: Option<Secret> = BrokerStatic "ssl.key.password",
+        "Used if ssl.keystore.password is not set. A PKCS12 file and its key have one password." {
+            sensitive: true,
+            per_listener: true,
+        };
     SSL_KEYSTORE_CERTIFICATE_CHAIN: Option<Secret> = BrokerStatic "ssl.keystore.certificate.chain",
         "The certificate of the broker as PEM text, followed by any intermediate CA certificates. \
          ssl.keystore.location is usually better: its files can be replaced without a restart." {
@@ -154,16 +155,21 @@ settings! {
             per_listener: true,
         };
     SSL_KEYSTORE_LOCATION: Option<String> = BrokerStatic "ssl.keystore.location",
-        "A PEM file with the private key of the broker, its certificate, and any intermediate CA \
-         certificates, or a directory with tls.key and tls.crt. New files are used without a \
-         restart. `strandline security create-certs` makes one for a test." {
+        "A PEM or PKCS12 file with the private key of the broker, its certificate, and any \
+         intermediate CA certificates, or a directory with tls.key and tls.crt. New files are used \
+         without a restart. `strandline security create-certs` makes one for a test." {
             validator: Validator::NonEmpty,
             per_listener: true,
         };
+    SSL_KEYSTORE_PASSWORD: Option<Secret> = BrokerStatic "ssl.keystore.password",
+        "The password of ssl.keystore.location, if that is a PKCS12 file." {
+            sensitive: true,
+            per_listener: true,
+        };
     SSL_KEYSTORE_TYPE: String = BrokerStatic "ssl.keystore.type",
-        "The format of ssl.keystore.location." {
+        "Accepted for Kafka's sake: the format of ssl.keystore.location is recognized by its content." {
             default: Fallback::Text("PEM"),
-            validator: PEM,
+            validator: STORE_TYPE,
             per_listener: true,
         };
     SSL_PRINCIPAL_MAPPING_RULES: String = BrokerStatic "ssl.principal.mapping.rules",
@@ -180,15 +186,20 @@ settings! {
             per_listener: true,
         };
     SSL_TRUSTSTORE_LOCATION: Option<String> = BrokerStatic "ssl.truststore.location",
-        "A PEM file with the certificates of the CAs that issue client certificates. A new file \
-         is used without a restart." {
+        "A PEM or PKCS12 file with the certificates of the CAs that issue client certificates. A \
+         new file is used without a restart." {
             validator: Validator::NonEmpty,
             per_listener: true,
         };
+    SSL_TRUSTSTORE_PASSWORD: Option<Secret> = BrokerStatic "ssl.truststore.password",
+        "The password of ssl.truststore.location, if that is a PKCS12 file." {
+            sensitive: true,
+            per_listener: true,
+        };
     SSL_TRUSTSTORE_TYPE: String = BrokerStatic "ssl.truststore.type",
-        "The format of ssl.truststore.location." {
+        "Accepted for Kafka's sake: the format of ssl.truststore.location is recognized by its content." {
             default: Fallback::Text("PEM"),
-            validator: PEM,
+            validator: STORE_TYPE,
             per_listener: true,
         };
 }

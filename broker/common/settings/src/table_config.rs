@@ -52,6 +52,14 @@ pub struct TableConfig {
     pub partition_by: Vec<PartitionField>,
     /// Whether the table has one row per key.
     pub is_upsert: bool,
+    /// Whether a key identifies a row across partitions.
+    pub has_topic_keys: bool,
+    /// Whether replaced rows are marked in delete files.
+    pub writes_deletes: bool,
+    /// Whether the values are Debezium's change events.
+    pub is_debezium: bool,
+    /// Whether times of day are text; `None` leaves that to the table.
+    pub times_as_text: Option<bool>,
     /// Whether keys have a schema id too.
     pub decodes_keys: bool,
     /// The subject for [`TableMode::Latest`]; `None` for that of the topic's values.
@@ -77,7 +85,10 @@ pub struct PartitionField {
 
 impl TableConfig {
     pub(super) fn new(settings: &Settings, values: &Values<'_>) -> Self {
-        let is_upsert = values.get(&topic::TABLE_UPSERT);
+        let is_debezium = values.get::<String>(&topic::TABLE_ENVELOPE) == "debezium";
+        let is_upsert = is_debezium || values.get(&topic::TABLE_UPSERT);
+        // A mirror can still do without delete files, for engines that cannot read them.
+        let is_set = values.overrides.contains_key(topic::TABLE_UPSERT_DELETES.name);
         let partition_by = PartitionField::parse_all(&values.get(&topic::TABLE_PARTITION_BY));
         Self {
             mode: match values.get(&topic::TABLE_MODE).as_str() {
@@ -90,7 +101,12 @@ impl TableConfig {
             commit_interval: values.get(&topic::TABLE_COMMIT_INTERVAL),
             partition_by: partition_by.ok().filter(|_| !is_upsert).unwrap_or_default(),
             is_upsert,
-            decodes_keys: values.get(&topic::TABLE_KEY_DECODE),
+            has_topic_keys: is_debezium
+                || values.get::<String>(&topic::TABLE_UPSERT_SCOPE) == "topic",
+            writes_deletes: (is_debezium && !is_set) || values.get(&topic::TABLE_UPSERT_DELETES),
+            is_debezium,
+            times_as_text: values.get(&topic::TABLE_TIME_TYPE).map(|name| name == "string"),
+            decodes_keys: is_debezium || values.get(&topic::TABLE_KEY_DECODE),
             subject: values.get(&topic::TABLE_SUBJECT),
             message: values.get(&topic::TABLE_MESSAGE),
             retention: u64::try_from(values.get(&topic::TABLE_RETENTION_MS))

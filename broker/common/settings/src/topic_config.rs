@@ -212,7 +212,7 @@ fn compression_type(text: &str) -> CompressionType {
 
 pub(super) struct Values<'a> {
     settings: &'a Settings,
-    overrides: &'a BTreeMap<String, String>,
+    pub(super) overrides: &'a BTreeMap<String, String>,
 }
 
 impl Values<'_> {

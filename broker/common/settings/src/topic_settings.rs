@@ -390,15 +390,15 @@ settings! {
     SCHEMA_VALIDATION: String = Topic "schema.validation",
         "How the broker checks the values of produced records against the schema registry. With `id`, \
          a value must have the id of a version of its subject. With `full`, it must also decode with \
-         that schema. Null values pass." {
+         that schema. `strict` also checks the `format` of a JSON Schema. Null values pass." {
             default: Fallback::Text("none"),
-            validator: Validator::OneOf(&["none", "id", "full"]),
+            validator: Validator::OneOf(&["none", "id", "full", "strict"]),
             stored_data: NOT_CHECKED,
         };
     SCHEMA_KEY_VALIDATION: String = Topic "schema.key.validation",
         "As schema.validation, for keys." {
             default: Fallback::Text("none"),
-            validator: Validator::OneOf(&["none", "id", "full"]),
+            validator: Validator::OneOf(&["none", "id", "full", "strict"]),
             stored_data: NOT_CHECKED,
         };
     CONFLUENT_KEY_SCHEMA_VALIDATION: bool = Topic "confluent.key.schema.validation",
@@ -464,6 +464,34 @@ settings! {
          deletes the row." {
             default: Fallback::Text("false"),
             stored_data: "an existing table is blocked until it is dropped, or the change is undone.",
+        };
+    TABLE_UPSERT_SCOPE: String = Topic "table.upsert.scope",
+        "Where a key identifies a row. With `partition`, its bytes do within one partition, as in \
+         compaction. With `topic`, it does across partitions, and by its value if table.key.decode \
+         is set." {
+            default: Fallback::Text("partition"),
+            validator: Validator::OneOf(&["partition", "topic"]),
+            stored_data: "an existing table is blocked until it is dropped, or the change is undone.",
+        };
+    TABLE_UPSERT_DELETES: bool = Topic "table.upsert.deletes",
+        "Whether an upsert table marks replaced rows in position delete files, instead of rewriting \
+         their files at once. Its readers must support Iceberg's delete files." {
+            default: Fallback::Text("false"),
+            stored_data: "when it is turned off, the delete files are merged into the data files.",
+        };
+    TABLE_ENVELOPE: String = Topic "table.envelope",
+        "With `debezium`, the table mirrors the database table whose change events the topic has. \
+         That implies table.upsert, table.upsert.scope=topic, table.upsert.deletes and \
+         table.key.decode." {
+            default: Fallback::Text("none"),
+            validator: Validator::OneOf(&["none", "debezium"]),
+            stored_data: "an existing table is blocked until it is dropped, or the change is undone.",
+        };
+    TABLE_TIME_TYPE: Option<String> = Topic "table.time.type",
+        "The type of columns for a time of day. Spark cannot read a table with a `time` column. If \
+         not set: `string`, unless the table has such a column already." {
+            validator: Validator::OneOf(&["string", "time"]),
+            stored_data: NEW_ROWS_ONLY,
         };
     TABLE_KEY_DECODE: bool = Topic "table.key.decode",
         "Whether keys have a schema id, and are decoded into the column kafka_decoded_key." {

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::kafka_listeners::{Assignment, DroppedListeners, LOOPBACK, with_listeners};
+use super::kafka_listeners::{
+    Assignment, DroppedListeners, LOOPBACK, NO_KEY_STORE, with_listeners,
+};
 use super::kafka_only::reason_without_meaning;
 use super::registry::{
     broker_setting, is_table, name_of_listener, setting_of_listener, suggestion, topic_setting,
@@ -121,8 +123,8 @@ impl Taken {
                 self.leave_out(line, name, reason);
                 "acl".to_owned()
             }
-            "ssl.keystore.location" | "ssl.truststore.location" if !is_pem(text) => {
-                return Err("only PEM files are read: convert it with `openssl pkcs12`".to_owned());
+            _ if setting.sensitive && text.contains("${") => {
+                return Err("there are no config providers: set the secret itself".to_owned());
             }
             _ => text.to_owned(),
         };
@@ -137,7 +139,7 @@ impl Taken {
         for (listener, why) in &dropped {
             self.leave_out(line, name, format!("listener {listener} is left out: {why}"));
         }
-        let is_for_clients = dropped.iter().any(|(_, why)| why.contains("PEM"));
+        let is_for_clients = dropped.iter().any(|(_, why)| *why == NO_KEY_STORE);
         match (kept.is_empty(), name) {
             (false, _) => Ok(kept),
             (true, "listeners") if is_for_clients => {
@@ -166,11 +168,6 @@ impl Taken {
         }
         dir
     }
-}
-
-fn is_pem(path: &str) -> bool {
-    let path = path.to_ascii_lowercase();
-    ![".jks", ".p12", ".pfx", ".keystore", ".truststore"].iter().any(|end| path.ends_with(end))
 }
 
 fn reason(name: &str) -> String {
@@ -357,7 +354,7 @@ made.up=\u00e4
     fn authorization_stays_on_and_encrypted_listeners_do_not_open() {
         let translation = translate(
             "listeners=CLIENT://0.0.0.0:9092\nlistener.security.protocol.map=CLIENT:SASL_SSL\n\
-             ssl.keystore.location=/k.jks\nauthorizer.class.name=io.confluent.Authorizer\n",
+             authorizer.class.name=io.confluent.Authorizer\n",
         );
         assert!(
             translation.toml.contains("authorizer.class.name = \"acl\""),

@@ -1,9 +1,9 @@
 //! Authentication and encryption between clients and brokers, for both sides: SASL mechanisms, tokens and their keys,
-//! and the PEM files of TLS.
+//! and the key stores of TLS.
 //!
 //! **Overview.** Each mechanism is a state machine without I/O: [`ScramServer`] and [`ScramClient`] (RFC 5802, RFC 7677),
 //! [`PlainMessage`] (RFC 4616) and [`BearerMessage`] (RFC 7628), whose token a [`KeySet`] verifies. [`KeyStore`] and
-//! [`TrustStore`] read PEM files. All cryptography is aws-lc-rs and rustls.
+//! [`TrustStore`] read PEM and PKCS12 files. All other cryptography is aws-lc-rs and rustls.
 //!
 //! **Invariants.** Secrets are compared in constant time and never printed: types that hold one have a `Debug` that hides
 //! it. An error never quotes what the peer has sent.
@@ -15,6 +15,7 @@ mod jaas;
 mod key_set;
 mod mechanism;
 mod pem;
+mod pkcs12;
 mod plain;
 mod scram;
 mod secret;
@@ -26,6 +27,7 @@ pub use jaas::LoginModule;
 pub use key_set::{KeySet, Token, TokenError, TokenRules};
 pub use mechanism::{Mechanism, ScramHash};
 pub use pem::{KeyStore, PemError, PemSource, TrustStore, provider};
+pub use pkcs12::Role;
 pub use plain::PlainMessage;
 pub use scram::{
     ClientFinal, ClientFirst, ITERATIONS_DEFAULT, SaltedPassword, ScramClient, ScramCredential,

@@ -1,4 +1,4 @@
-//! Keys and certificates in PEM files.
+//! Keys and certificates in PEM. PKCS12 files are converted to it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,17 +6,19 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use rustls::RootCertStore;
+use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::server::ParsedCertificate;
 use rustls::sign::CertifiedKey;
 
 use crate::Secret;
 use crate::certificate::version;
+use crate::pkcs12::{self, Role};
 
-/// The first bytes of a Java keystore, and of a PKCS #12 file.
-const JAVA_KEYSTORE: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
-const PKCS12: &[u8] = &[0x30, 0x82];
+/// The first bytes of Java's own formats, JKS and JCEKS.
+const JAVA_KEYSTORES: [&[u8]; 2] = [&[0xfe, 0xed, 0xfe, 0xed], &[0xce; 4]];
 
 /// The files of a Kubernetes Secret of type `kubernetes.io/tls`.
 const SECRET_FILES: [&str; 2] = ["tls.key", "tls.crt"];
@@ -24,8 +26,8 @@ const SECRET_FILES: [&str; 2] = ["tls.key", "tls.crt"];
 /// Where PEM text comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PemSource {
-    /// A file, or a directory with `tls.key` and `tls.crt`.
-    File(PathBuf),
+    /// A file, or a directory with `tls.key` and `tls.crt`. Only PKCS12 needs the password.
+    File(PathBuf, Option<Secret>),
     /// A setting with the text itself.
     Text(Secret),
 }
@@ -39,23 +41,22 @@ pub enum PemError {
     Unreadable(String, io::Error),
     /// Java's own format.
     #[error(
-        "{0} is a Java keystore, but PEM is required. Convert it with `keytool -importkeystore \
-         -srckeystore {0} -destkeystore store.p12 -deststoretype pkcs12` and `openssl pkcs12 -in \
-         store.p12 -nodes -out store.pem`"
+        "{0} is a keystore in Java's own format, but PKCS12 or PEM is required. Convert it with \
+         `keytool -importkeystore -srckeystore {0} -destkeystore store.p12 -deststoretype pkcs12`"
     )]
     JavaKeystore(String),
-    /// PKCS #12.
-    #[error(
-        "{0} is a PKCS #12 file, but PEM is required. Convert it with `openssl pkcs12 -in {0} \
-         -nodes -out store.pem`"
-    )]
-    Pkcs12(String),
+    /// A PKCS12 file, and the setting for its password.
+    #[error("cannot open {0}: {1} is missing or wrong")]
+    Password(String, &'static str),
+    /// A PKCS12 file that is damaged or not supported.
+    #[error("cannot read {0} as PKCS12 ({1}): it is damaged, or its key has another password")]
+    Pkcs12(String, String),
     /// The text has no certificate.
     #[error("{0} has no certificate: `-----BEGIN CERTIFICATE-----` is missing")]
     NoCertificate(String),
     /// The text has no private key.
     #[error(
-        "{0} has no private key. The file must hold both the key and the certificate: `cat \
+        "{0} has no private key. A PEM file must hold both the key and the certificate: `cat \
          key.pem certificate.pem > keystore.pem`"
     )]
     NoKey(String),
@@ -87,7 +88,7 @@ impl PemSource {
     #[must_use]
     pub fn modified(&self) -> Option<SystemTime> {
         match self {
-            Self::File(path) => {
+            Self::File(path, _) => {
                 let files = files(path).into_iter().map(|file| std::fs::metadata(file)?.modified());
                 files.filter_map(Result::ok).max()
             }
@@ -97,30 +98,38 @@ impl PemSource {
 
     fn name(&self) -> String {
         match self {
-            Self::File(path) => path.display().to_string(),
+            Self::File(path, _) => path.display().to_string(),
             Self::Text(_) => "the setting".to_owned(),
         }
     }
 
-    fn read(&self) -> Result<Vec<u8>, PemError> {
-        let name = self.name();
-        let bytes = match self {
-            Self::File(path) => {
-                let read = |file: PathBuf| {
-                    std::fs::read(&file)
-                        .map_err(|error| PemError::Unreadable(file.display().to_string(), error))
-                };
-                files(path).into_iter().map(read).collect::<Result<Vec<_>, _>>()?.join(&b'\n')
-            }
-            Self::Text(text) => text.reveal().as_bytes().to_vec(),
+    /// The PEM text, whatever the format of the file.
+    ///
+    /// # Errors
+    /// [`PemError`].
+    pub fn read(&self, role: Role) -> Result<Vec<u8>, PemError> {
+        let (path, password) = match self {
+            Self::File(path, password) => (path, password.as_ref().map_or("", Secret::reveal)),
+            Self::Text(text) => return Ok(text.reveal().as_bytes().to_vec()),
         };
-        if bytes.starts_with(JAVA_KEYSTORE) {
-            return Err(PemError::JavaKeystore(name));
+        let read = |file: PathBuf| {
+            std::fs::read(&file)
+                .map_err(|error| PemError::Unreadable(file.display().to_string(), error))
+        };
+        let bytes = files(path).into_iter().map(read).collect::<Result<Vec<_>, _>>()?.join(&b'\n');
+        if JAVA_KEYSTORES.iter().any(|start| bytes.starts_with(start)) {
+            return Err(PemError::JavaKeystore(self.name()));
         }
-        if bytes.starts_with(PKCS12) {
-            return Err(PemError::Pkcs12(name));
+        if !pkcs12::is_pkcs12(&bytes) {
+            return Ok(bytes);
         }
-        Ok(bytes)
+        match pkcs12::to_pem(&bytes, password, role) {
+            Ok(text) => Ok(text.into_bytes()),
+            Err(p12_keystore::error::Error::MacError(_)) => {
+                Err(PemError::Password(self.name(), role.password_setting()))
+            }
+            Err(error) => Err(PemError::Pkcs12(self.name(), error.to_string())),
+        }
     }
 }
 
@@ -158,7 +167,7 @@ impl KeyStore {
     /// # Errors
     /// [`PemError`].
     pub fn read(source: &PemSource) -> Result<Self, PemError> {
-        let (name, bytes) = (source.name(), source.read()?);
+        let (name, bytes) = (source.name(), source.read(Role::Keys)?);
         let key = match PrivateKeyDer::from_pem_slice(&bytes) {
             Ok(key) => key,
             Err(_) if is_encrypted(&bytes) => return Err(PemError::EncryptedKey(name)),
@@ -174,6 +183,15 @@ impl KeyStore {
                 Some(old @ 1..=2) => PemError::OldVersion(name, old),
                 _ => PemError::Malformed(name, error.to_string()),
             }),
+        }
+    }
+
+    /// Whether clients that connect to `host` accept the name in the certificate.
+    #[must_use]
+    pub fn covers(&self, host: &str) -> bool {
+        match (ParsedCertificate::try_from(&self.chain[0]), ServerName::try_from(host)) {
+            (Ok(own), Ok(name)) => verify_server_name(&own, &name).is_ok(),
+            _ => false,
         }
     }
 }
@@ -196,7 +214,7 @@ impl TrustStore {
     /// # Errors
     /// [`PemError`].
     pub fn read(source: &PemSource) -> Result<Self, PemError> {
-        let (name, bytes) = (source.name(), source.read()?);
+        let (name, bytes) = (source.name(), source.read(Role::Trust)?);
         let mut roots = RootCertStore::empty();
         for certificate in certificates(&bytes, &name)? {
             let added = roots.add(certificate);
@@ -226,7 +244,8 @@ mod tests {
     fn key_and_certificate_are_read_in_any_order() {
         let (certificate, key) = certificate();
         for both in [format!("{certificate}{key}"), format!("{key}\n# comment\n{certificate}")] {
-            assert_eq!(KeyStore::read(&text(&both)).unwrap().chain.len(), 1);
+            let own = KeyStore::read(&text(&both)).unwrap();
+            assert!(own.chain.len() == 1 && own.covers("localhost") && !own.covers("other"));
             assert_eq!(TrustStore::read(&text(&both)).unwrap().roots.len(), 1);
         }
     }
@@ -234,7 +253,7 @@ mod tests {
     #[test]
     fn a_mounted_secret_is_a_key_store() {
         let (dir, (certificate, key)) = (tempfile::tempdir().unwrap(), certificate());
-        let source = PemSource::File(dir.path().to_owned());
+        let source = PemSource::File(dir.path().to_owned(), None);
         std::fs::write(dir.path().join("tls.key"), key.trim_end()).unwrap();
         assert!(KeyStore::read(&source).unwrap_err().to_string().contains("tls.crt"));
         std::fs::write(dir.path().join("tls.crt"), certificate).unwrap();
@@ -270,13 +289,13 @@ mA0c8A8rlwIhAIkXbWttvj3Bxk4w+bzL24SXU7WPJS/DByxH492skiqs
             assert!(!error.contains("BEGIN PRIVATE"), "{error}");
         }
         let dir = tempfile::tempdir().unwrap();
-        for (bytes, expected) in [(JAVA_KEYSTORE, "keytool"), (PKCS12, "openssl pkcs12")] {
+        for (bytes, expected) in [(JAVA_KEYSTORES[0], "keytool"), (&[0x30, 0x82], "PKCS12")] {
             let path = dir.path().join("store");
             std::fs::write(&path, [bytes, &[0; 100]].concat()).unwrap();
-            let error = TrustStore::read(&PemSource::File(path)).unwrap_err().to_string();
+            let error = TrustStore::read(&PemSource::File(path, None)).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
-        let missing = PemSource::File(dir.path().join("missing.pem"));
+        let missing = PemSource::File(dir.path().join("missing.pem"), None);
         let error = TrustStore::read(&missing).unwrap_err().to_string();
         assert!(error.contains("missing.pem") && error.contains("No such file"), "{error}");
     }

@@ -254,10 +254,9 @@ pub(crate) fn unreadable(path: &std::path::Path) -> impl FnOnce(ReadFailure) -> 
     move |failure| LogError::Unreadable { path, position: failure.position, source: failure.error }
 }
 
-pub(crate) fn io(
+pub(crate) fn io<'a>(
     action: &'static str,
-    path: &std::path::Path,
-) -> impl FnOnce(std::io::Error) -> LogError {
-    let path = path.to_owned();
-    move |source| LogError::Io { action, path, source }
+    path: &'a std::path::Path,
+) -> impl FnOnce(std::io::Error) -> LogError + 'a {
+    move |source| LogError::Io { action, path: path.to_owned(), source }
 }

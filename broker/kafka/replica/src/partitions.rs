@@ -9,6 +9,7 @@ use parking_lot::RwLock;
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::Uuid;
+use strandline_resources::WakeRelay;
 use strandline_settings::TopicConfig;
 use strandline_tiering::TierWaker;
 use tokio::sync::watch;
@@ -37,6 +38,8 @@ pub(super) struct Wakers {
     pub(super) leadership_transfers: Arc<Queue<TopicPartition>>,
     /// Partitions that this broker is to lead, and can now that their logs are truncated.
     pub(super) elected: Arc<Queue<TopicPartition>>,
+    /// Producers whose batches the journal's writer has made durable.
+    pub(super) producers: Arc<WakeRelay>,
 }
 
 /// The partitions by topic id and number. Lookups take a shared lock briefly; only the
@@ -78,6 +81,11 @@ impl Partitions {
 
     pub(super) fn wakers(&self) -> &Wakers {
         &self.wakers
+    }
+
+    /// Wakes producers for the journal's writer, which is cheaper than if it does so itself.
+    pub async fn wake_producers(self: Arc<Self>) {
+        self.wakers.producers.run().await;
     }
 
     /// The partition `tp`, if this broker has a replica.

@@ -4,9 +4,10 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, AtomicI16, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
-use std::task::Poll;
+use std::task::{Poll, Waker};
 
 use futures::task::AtomicWaker;
+use smallvec::SmallVec;
 use strandline_protocol::ErrorCode;
 
 /// A produce request that waits for its batches. Its partitions share one countdown.
@@ -15,7 +16,7 @@ pub struct DelayedProduce {
     pending: AtomicUsize,
     waker: AtomicWaker,
     /// By index of the partition in the request: 0 for done, an error code, or [`PENDING`].
-    results: Box<[AtomicI16]>,
+    results: SmallVec<[AtomicI16; 8]>,
 }
 
 /// No error code of Kafka has this number.
@@ -38,10 +39,12 @@ impl DelayedProduce {
     }
 
     /// Completes partition `slot`. Called once for each pending slot.
-    pub(super) fn complete(&self, slot: usize, error: ErrorCode) {
+    pub(super) fn complete(&self, slot: usize, error: ErrorCode, wake: impl FnOnce(Waker)) {
         self.results[slot].store(error.code(), Ordering::Relaxed);
-        if self.pending.fetch_sub(1, Ordering::AcqRel) == 1 {
-            self.waker.wake();
+        if self.pending.fetch_sub(1, Ordering::AcqRel) == 1
+            && let Some(waker) = self.waker.take()
+        {
+            wake(waker);
         }
     }
 
@@ -95,10 +98,10 @@ impl ProducePurgatory {
     }
 
     /// Completes all producers that wait for `reached` or less.
-    pub(super) fn complete_up_to(&mut self, reached: i64, error: ErrorCode) {
+    pub(super) fn complete_up_to(&mut self, reached: i64, error: ErrorCode, wake: impl Fn(Waker)) {
         while self.queue.front().is_some_and(|w| w.end_offset <= reached) {
             let waiting = self.queue.pop_front().expect("checked above");
-            waiting.wait.complete(waiting.slot, error);
+            waiting.wait.complete(waiting.slot, error, &wake);
         }
         if self.queue.is_empty() && self.queue.capacity() > 64 {
             self.queue = VecDeque::new();
@@ -180,11 +183,11 @@ mod tests {
         first.add(10, &wait, 0);
         second.add(5, &wait, 2);
         assert!(wait.done().now_or_never().is_none());
-        first.complete_up_to(9, ErrorCode::None);
-        second.complete_up_to(5, ErrorCode::NotLeaderOrFollower);
+        first.complete_up_to(9, ErrorCode::None, Waker::wake);
+        second.complete_up_to(5, ErrorCode::NotLeaderOrFollower, Waker::wake);
         assert!(wait.done().now_or_never().is_none());
         assert_eq!(wait.result(0), ErrorCode::RequestTimedOut);
-        first.complete_up_to(11, ErrorCode::None);
+        first.complete_up_to(11, ErrorCode::None, Waker::wake);
         assert!(wait.done().now_or_never().is_some());
         let results = [0, 1, 2].map(|slot| wait.result(slot));
         let none = ErrorCode::None;
@@ -198,7 +201,7 @@ mod tests {
         for (slot, end) in [7, 3, 9, 5].into_iter().enumerate() {
             waits.add(end, &wait, slot);
         }
-        waits.complete_up_to(5, ErrorCode::None);
+        waits.complete_up_to(5, ErrorCode::None, Waker::wake);
         let waiting = (0..4).filter(|slot| wait.result(*slot) != ErrorCode::None);
         assert_eq!(waiting.collect::<Vec<_>>(), [0, 2]);
     }

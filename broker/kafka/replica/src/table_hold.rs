@@ -21,11 +21,15 @@ pub(crate) fn retention_limit(metadata: &Metadata, partition: &Partition) -> i64
 
 /// Compaction keeps the tombstones at or above this offset. There is no time limit, because an
 /// upsert table that missed one would keep the row forever.
+///
+/// With keys across partitions, it keeps them all: a tombstone also deletes records that compaction
+/// leaves, in other partitions or under other bytes, and a rebuild would bring their rows back.
 pub(crate) fn tombstone_limit(metadata: &Metadata, partition: &Partition) -> i64 {
     let (tp, topology) = (partition.topic_partition(), metadata.topology());
     let topic = topology.topic(&tp.topic_id).filter(|topic| {
         (topic.wants_table() && partition.topic().config().table.is_upsert)
             || topic.table.as_ref().is_some_and(|table| table.exists() && table.progress.is_upsert)
     });
-    topic.map_or(i64::MAX, |topic| topic.table_end(tp.partition))
+    let keeps_all = partition.topic().config().table.has_topic_keys;
+    topic.map_or(i64::MAX, |topic| if keeps_all { 0 } else { topic.table_end(tp.partition) })
 }

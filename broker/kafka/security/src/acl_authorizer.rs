@@ -121,6 +121,11 @@ impl Authorizer for AclAuthorizer {
         decide_any(&rules, operation, kind)
     }
 
+    fn denies(&self, caller: Caller<'_>, operation: Operation, resource: Resource<'_>) -> bool {
+        let topology = self.metadata.topology();
+        rules_about(&topology, caller).any(|of| of.decide(operation, resource) == Decision::Denied)
+    }
+
     fn has_rules(&self) -> bool {
         true
     }

@@ -64,9 +64,7 @@ pub enum ResourceType {
     Subject = 8,
 }
 
-/// An ACL for a subject is stored as one for a topic whose name has this prefix. No real topic can
-/// have it, and Kafka's tools can list, copy and delete such ACLs.
-pub const SUBJECT_PREFIX: &str = ":subject:";
+pub use strandline_metadata::SUBJECT_PREFIX;
 
 impl ResourceType {
     /// The operations that apply to such a resource, as Kafka reports them.
@@ -143,6 +141,11 @@ pub trait Authorizer: Send + Sync + fmt::Debug {
 
     /// Whether `caller` may do `operation` to any resource of a kind.
     fn check_any(&self, caller: Caller<'_>, operation: Operation, kind: ResourceType) -> bool;
+
+    /// Whether a rule expressly denies an access, which otherwise may only lack a permission.
+    fn denies(&self, _: Caller<'_>, _: Operation, _: Resource<'_>) -> bool {
+        false
+    }
 
     /// Whether ACLs are enforced, so that clients can list and change them.
     fn has_rules(&self) -> bool {

@@ -15,6 +15,8 @@ impl Principal {
     /// Kafka's type of principals for clients.
     pub const USER: &'static str = "User";
 
+    const OPERATOR: &'static str = "Operator";
+
     pub fn user(name: &str) -> Self {
         Self { kind: Cow::Borrowed(Self::USER), name: name.into() }
     }
@@ -30,6 +32,26 @@ impl Principal {
     /// The principal of unauthenticated clients.
     pub fn anonymous() -> Self {
         Self::user("ANONYMOUS")
+    }
+
+    /// Whoever can read the broker's data directory.
+    pub fn owner() -> Self {
+        Self { kind: Cow::Borrowed("Local"), name: "owner".into() }
+    }
+
+    /// The writer of a topic's Iceberg table.
+    pub fn table(topic: &str) -> Self {
+        Self { kind: Cow::Borrowed("Table"), name: topic.into() }
+    }
+
+    /// This user of the operator while it inspects a tenant. No login gives such a principal.
+    pub(crate) fn inspecting(&self) -> Self {
+        Self { kind: Cow::Borrowed(Self::OPERATOR), name: self.to_string().into() }
+    }
+
+    /// The operator's user, if this is one that inspects a tenant.
+    pub fn inspector(&self) -> Option<Self> {
+        (self.kind == Self::OPERATOR).then(|| Self::parse(&self.name))?
     }
 
     /// The tenant of a client that has logged in as this principal, and its principal there. If `users_have_tenants`, a user

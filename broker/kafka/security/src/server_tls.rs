@@ -3,7 +3,6 @@
 //! The files are reloaded when they change. A certificate that clients would currently reject never
 //! replaces one that they accept. A warning about an expiring certificate is logged once a day.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime};
@@ -19,9 +18,9 @@ use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::ListenerSettings;
 use strandline_settings::security_settings::{
-    SSL_CLIENT_AUTH, SSL_ENABLED_PROTOCOLS, SSL_KEYSTORE_CERTIFICATE_CHAIN, SSL_KEYSTORE_KEY,
-    SSL_KEYSTORE_LOCATION, SSL_PRINCIPAL_MAPPING_RULES, SSL_TRUSTSTORE_CERTIFICATES,
-    SSL_TRUSTSTORE_LOCATION,
+    SSL_CLIENT_AUTH, SSL_ENABLED_PROTOCOLS, SSL_KEY_PASSWORD, SSL_KEYSTORE_CERTIFICATE_CHAIN,
+    SSL_KEYSTORE_KEY, SSL_KEYSTORE_LOCATION, SSL_KEYSTORE_PASSWORD, SSL_PRINCIPAL_MAPPING_RULES,
+    SSL_TRUSTSTORE_CERTIFICATES, SSL_TRUSTSTORE_LOCATION, SSL_TRUSTSTORE_PASSWORD,
 };
 
 use super::principal::Principal;
@@ -224,22 +223,23 @@ impl Loaded {
     }
 }
 
+/// Where the settings of a listener put its key and certificate.
+#[must_use]
+pub fn key_store(settings: ListenerSettings<'_>) -> Option<PemSource> {
+    if let Some(key) = settings.get(&SSL_KEYSTORE_KEY) {
+        let chain = settings.get(&SSL_KEYSTORE_CERTIFICATE_CHAIN).unwrap_or_default();
+        return Some(PemSource::Text(Secret::new(format!("{}\n{}", key.reveal(), chain.reveal()))));
+    }
+    let password = settings.get(&SSL_KEYSTORE_PASSWORD).or_else(|| settings.get(&SSL_KEY_PASSWORD));
+    Some(PemSource::File(settings.get(&SSL_KEYSTORE_LOCATION)?.into(), password))
+}
+
 impl Options {
     fn read(settings: ListenerSettings<'_>, with_sasl: bool) -> Result<Self, String> {
-        let file =
-            |location: Option<String>| location.map(|path| PemSource::File(PathBuf::from(path)));
-        let text = |text: Option<Secret>| text.map(PemSource::Text);
-        let key_store = match settings.get(&SSL_KEYSTORE_KEY) {
-            Some(key) => {
-                let chain = settings.get(&SSL_KEYSTORE_CERTIFICATE_CHAIN).unwrap_or_default();
-                let both = format!("{}\n{}", key.reveal(), chain.reveal());
-                Some(PemSource::Text(Secret::new(both)))
-            }
-            None => file(settings.get(&SSL_KEYSTORE_LOCATION)),
-        };
+        let key_store = key_store(settings);
         let key_store = key_store.ok_or_else(|| {
             format!(
-                "TLS needs a certificate. Set {} to a PEM file with the private key and the \
+                "TLS needs a certificate. Set {} to a PEM or PKCS12 file with the key and the \
                  certificate; `strandline security create-certs` creates one for testing",
                 SSL_KEYSTORE_LOCATION.name
             )
@@ -253,11 +253,14 @@ impl Options {
             "requested" => ClientAuth::Requested,
             _ => ClientAuth::None,
         };
-        let trust_store = text(settings.get(&SSL_TRUSTSTORE_CERTIFICATES))
-            .or_else(|| file(settings.get(&SSL_TRUSTSTORE_LOCATION)));
+        let trust_store =
+            settings.get(&SSL_TRUSTSTORE_CERTIFICATES).map(PemSource::Text).or_else(|| {
+                let path = settings.get(&SSL_TRUSTSTORE_LOCATION)?;
+                Some(PemSource::File(path.into(), settings.get(&SSL_TRUSTSTORE_PASSWORD)))
+            });
         if client_auth != ClientAuth::None && trust_store.is_none() {
             return Err(format!(
-                "{} needs {}: a PEM file with the certificates of the CAs that issue client \
+                "{} needs {}: a file with the certificates of the CAs that issue client \
                  certificates",
                 SSL_CLIENT_AUTH.name, SSL_TRUSTSTORE_LOCATION.name
             ));

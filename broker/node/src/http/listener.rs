@@ -96,6 +96,8 @@ impl Listener for AdminListener {
             };
             let Some(connection) = self.connections.open() else { continue };
             let stream = Closable::new(socket, connection.closed.clone());
+            // ACLs name IPv4 addresses as such, not as a socket for both families does.
+            let address = (address.ip().to_canonical(), address.port()).into();
             let peer = Peer::new(address, Some(connection));
             let Some(tls) = &self.guard.tls else { return (Either::Left(stream), peer) };
             self.handshakes.spawn(encrypted(self.guard.clone(), Arc::clone(tls), stream, peer));

@@ -16,6 +16,7 @@ mod console;
 mod guard;
 mod handlers;
 mod iceberg;
+mod kafka;
 mod listener;
 mod pages;
 mod peers;

@@ -10,7 +10,7 @@ use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use axum::{Json, Router, middleware};
 use strandline_admin_api::types::ICEBERG_PATH;
-use strandline_admin_api::{REGISTRY_PATH, openapi};
+use strandline_admin_api::{KAFKA_PATH, REGISTRY_PATH, openapi};
 use strandline_broker::api::Listener;
 use strandline_broker::server::{BoundListener, bind_error_reason};
 use strandline_settings::own_settings::{ADMIN_LISTENER, SCHEMA_REGISTRY_LISTENER};
@@ -21,10 +21,14 @@ use tokio::net::TcpListener;
 use super::connections::Connection;
 use super::guard::Guard;
 use super::listener::{AdminListener, Peer};
-use super::{console, iceberg, pages, probes, registry, v1};
+use super::{console, iceberg, kafka, pages, probes, registry, v1};
 use crate::StartError;
 use crate::stages::Process;
 use crate::stages::reachable;
+
+/// A connection that does not fit waits a second for its next attempt, so a burst of one client
+/// would delay all others.
+const LISTEN_BACKLOG: i32 = 4_096;
 
 /// The addresses of the ports that are open.
 #[derive(Debug, Clone, Copy)]
@@ -102,7 +106,12 @@ async fn bind(
         let reason = bind_error_reason(&error);
         StartError::Listen(format!("cannot listen on {address} ({}): {reason}", setting.name))
     };
-    let listener = TcpListener::bind(&address).await.map_err(failed)?;
+    let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
+    let mut listener = Err(std::io::ErrorKind::AddrNotAvailable.into());
+    for target in tokio::net::lookup_host(format!("{host}{address}")).await.map_err(failed)? {
+        listener = listener.or_else(|_| strandline_transport::listen(target, LISTEN_BACKLOG));
+    }
+    let listener = listener.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
     Ok(Some((listener, bound)))
 }
@@ -117,26 +126,31 @@ fn admin_routes(process: &Arc<Process>, guard: &Guard, port: u16) -> Router {
         .route("/version", get(|| async { concat!(env!("CARGO_PKG_VERSION"), "\n") }))
         .route("/v1/openapi.json", get(|| async { Json(openapi()) }))
         .with_state(Arc::clone(process));
-    let mut guarded =
-        plain.merge(v1::routes()).merge(pages::routes(process.node_id)).merge(iceberg::routes());
+    let mut guarded = plain
+        .merge(v1::routes())
+        .merge(pages::routes(process.node_id))
+        .merge(iceberg::routes())
+        .route(KAFKA_PATH, post(kafka::forward));
     for rest in ["", "/", "/{*path}"] {
         guarded =
             guarded.route(&format!("{REGISTRY_PATH}{rest}"), registry::service(REGISTRY_PATH));
     }
     let checking =
         middleware::from_fn_with_state((guard.clone(), Arc::clone(process)), Guard::check);
-    // The login is in the body of this request.
-    let tokens = post(Guard::issue_token).with_state(guard.clone());
-    console::routes(process, guard, port)
-        .route(&format!("{ICEBERG_PATH}/v1/oauth/tokens"), tokens)
-        .merge(guarded.layer(checking))
+    console::routes(process, guard, port).merge(token_route(guard)).merge(guarded.layer(checking))
 }
 
-/// The schema registry alone, with the guard of the admin port.
+/// What applications need, with the guard of the admin port: the schema registry and the catalog.
 fn registry_routes(process: &Arc<Process>, guard: &Guard) -> Router {
     let checking =
         middleware::from_fn_with_state((guard.clone(), Arc::clone(process)), Guard::check_registry);
-    Router::new().fallback(registry::service("")).layer(checking)
+    iceberg::routes().fallback(registry::service("")).layer(checking).merge(token_route(guard))
+}
+
+/// It is not guarded, because the login is in the body of the request.
+fn token_route(guard: &Guard) -> Router {
+    let tokens = post(Guard::issue_token).with_state(guard.clone());
+    Router::new().route(&format!("{ICEBERG_PATH}/v1/oauth/tokens"), tokens)
 }
 
 fn serve(process: &Process, listener: AdminListener, router: Router) {

@@ -60,6 +60,10 @@ impl Session {
     pub(super) async fn ask_registry(self, request: RegistryRequest) -> Result<(u16, Value)> {
         let path = request.target.split('?').next().unwrap_or_default();
         let detail = format!("{} {path}", request.method.word());
+        let named = path.strip_prefix("/tenants/").and_then(|rest| rest.split('/').next());
+        if let Some(tenant) = named.filter(|_| self.visitor.is_admitted()) {
+            self.visitor.record_inspection(tenant, &detail);
+        }
         let visitor = self.visitor.clone();
         let record = move |access: (Operation, Resource<'_>), is_allowed| {
             let api = Some("schema-registry");

@@ -16,7 +16,7 @@ use strandline_replica::tier::TierInventory;
 use strandline_security::{AdminEvent, Operation, Resource, ResourceType, Tenant};
 use strandline_supervisor::spawn_owned;
 
-use super::guard::Visitor;
+use super::guard::{ONLY_INSPECTS, Visitor};
 use super::handlers::{self, failed};
 use crate::stages::Process;
 use crate::stages::{Joined, Serving, StoreServices};
@@ -65,6 +65,9 @@ impl Session {
             self.record(route, request, *access, false);
             return Err(self.visitor.refusal(*access));
         }
+        if self.visitor.is_inspecting() && route.is_change() {
+            return Err(Code::Forbidden.because(ONLY_INSPECTS));
+        }
         let changes_original = |(_, (operation, resource)): &(Scope, Access<'_>)| {
             use Operation::{Alter, AlterConfigs, Create, Delete};
             // A read-only replica has groups of its own.
@@ -99,6 +102,11 @@ impl Session {
 
     async fn handle(&self, route: &'static Route, request: Value) -> Result<Value> {
         let handled = handlers::handle(self, route.name, request.clone()).await;
+        if let Some(tenant) =
+            request["tenant"].as_str().filter(|_| handled.is_ok() && !route.is_change())
+        {
+            self.visitor.record_inspection(tenant, self.visitor.asked().unwrap_or(route.path));
+        }
         let is_recorded = match &handled {
             Ok(_) => route.is_change() && request["dry_run"] != true,
             Err(problem) => problem.code.is_refusal(),

@@ -9,7 +9,7 @@ use strandline_metadata::records::BrokerListener;
 use strandline_metadata::{ClusterOptions, Metadata, MetadataOptions, Registration, Reply};
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_resources::{PoolName, random_id};
-use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Users};
+use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Inspecting, Users};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::BROKER_RACK;
 use strandline_settings::own_settings::{
@@ -75,6 +75,7 @@ impl Joined {
             let rules = AclAuthorizer::from_settings(settings, &metadata);
             rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
         });
+        let authorizer = Arc::new(Inspecting(authorizer));
         let users = Users::new(metadata.clone(), Arc::clone(&process.clock));
         let access = Access { users, authorizer, audit: Arc::new(audit) };
         let health = HealthMonitor::start(HealthOptions {

@@ -98,6 +98,7 @@ impl Replicas {
         apply_metadata::start(applier, all(), supervisor);
         let limiting = limit_tail_cache(journal(), process.memory.clone());
         supervisor.spawn("tail_cache", Phase::Background, limiting);
+        supervisor.spawn("wake_producers", Phase::Replication, all().wake_producers());
         let inventory = tier.clone().map(|tier| TierInventory::new(metadata(), tier));
         Ok(Self { partitions, loads, replication, host, tier, inventory, usage_counters, followed })
     }

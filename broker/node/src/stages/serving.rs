@@ -16,7 +16,9 @@ use strandline_operations::Operations;
 use strandline_replica::tier::StoreLocator;
 use strandline_resources::PoolName;
 use strandline_security::{AuditLines, Tenant};
-use strandline_settings::own_settings::{METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TIER_URL};
+use strandline_settings::own_settings::{
+    METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TENANT_USERS, TIER_URL,
+};
 use strandline_supervisor::Phase;
 use strandline_tables::{Tables, TablesOptions};
 use strandline_telemetry::Exporter;
@@ -25,6 +27,11 @@ use super::{Joined, Process, Replicas, StoreServices, reachable};
 use crate::diagnostics::Warnings;
 use crate::http;
 use crate::metrics::MemoryMetrics;
+use strandline_security::TenantPool;
+use strandline_tenancy::LimitWatch;
+
+/// Requests that read the usage history at the same time.
+const USAGE_READERS_MAX: usize = 4;
 
 #[derive(Debug)]
 pub(crate) struct Serving {
@@ -37,6 +44,7 @@ pub(crate) struct Serving {
     pub(crate) forwarding: Forwarding,
     pub(crate) lags: Arc<LagWatch>,
     pub(crate) usage_history: History,
+    pub(crate) usage_readers: TenantPool,
     pub(crate) operations: Operations,
     pub(crate) console: Console,
 }
@@ -100,6 +108,7 @@ impl Serving {
             forwarding,
             lags,
             usage_history,
+            usage_readers: TenantPool::new(USAGE_READERS_MAX),
             operations,
             console,
         };
@@ -152,6 +161,12 @@ fn start_broker(
     let broker = Broker::start(parts, &process.supervisor);
     joined.health.add(Arc::new(broker.groups.clone()));
     joined.health.add(Arc::clone(&broker.tenancy) as _);
+    if process.settings.get(&TENANT_USERS) {
+        let interval = process.settings.get(&TENANT_USAGE_INTERVAL);
+        let watch = LimitWatch::start(Arc::clone(&broker.tenancy), interval, &process.supervisor);
+        process.metrics.add_source(Box::new(watch.clone()));
+        joined.health.add(Arc::new(watch));
+    }
     broker
 }
 
@@ -195,7 +210,13 @@ impl Wiring<'_> {
 
     fn tables(&self) -> Option<Tables> {
         let (process, metadata, clients) = (self.process, &self.joined.metadata, self.clients());
+        let tenancy = Arc::clone(&self.forwarding.broker.tenancy);
         let tables = Tables::new(TablesOptions {
+            authorizer: Arc::clone(&self.joined.access.authorizer),
+            stored_bytes: Box::new(move |tenant| {
+                let tenancy = Arc::clone(&tenancy);
+                Box::pin(async move { tenancy.totals(&tenant).await.stored_bytes })
+            }),
             settings: Arc::clone(&process.settings),
             metadata: metadata.clone(),
             tier: self.store.and_then(|_| self.replicas.tier.clone())?,

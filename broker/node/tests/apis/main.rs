@@ -8,6 +8,7 @@
 )]
 
 mod admin;
+mod allocations;
 mod audit;
 mod authorization;
 mod connections;

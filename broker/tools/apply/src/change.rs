@@ -31,6 +31,9 @@ pub struct Change {
     pub line: Option<u64>,
     #[serde(skip)]
     pub(crate) stage: Stage,
+    /// The partitions that it adds, at least.
+    #[serde(skip)]
+    pub(crate) partitions: u64,
     #[serde(skip)]
     requests: Vec<Request>,
     /// Requests that fail where the others would, but change nothing.
@@ -50,7 +53,17 @@ impl Change {
             Action::Delete | Action::Erase => Stage::Deletions,
         };
         let (name, details) = (name.to_owned(), Vec::new());
-        Self { action, kind, name, details, line, stage, requests: Vec::new(), checks: Vec::new() }
+        Self {
+            action,
+            kind,
+            name,
+            details,
+            line,
+            stage,
+            partitions: 0,
+            requests: Vec::new(),
+            checks: Vec::new(),
+        }
     }
 
     pub(crate) fn at(self, stage: Stage) -> Self {

@@ -63,13 +63,14 @@ pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>>
 }
 
 async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+    let acls = acls::compare(target, file).await?;
     let sections = [
         plans::compare(target, file).await?,
         tenants::compare(target, file).await?,
-        users::compare(target, file).await?,
+        users::compare(target, file, !acls.is_empty()).await?,
         schemas::compare(target, file).await?,
         topics::compare(target, file).await?,
-        acls::compare(target, file).await?,
+        acls,
         quotas::compare(target, file).await?,
         links::compare(target, file).await?,
     ];

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::quotas::canonical_ip;
 use strandline_admin::quotas::{self, Entity};
-use strandline_admin_api::types::{AlterQuota, ListQuotas, QuotaKind};
+use strandline_admin_api::types::{AlterQuota, CheckQuota, ListQuotas, QuotaKind};
 
 use crate::yaml::Entries;
 use crate::{Change, Declaration, Target};
@@ -61,7 +61,10 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         if old != Some(value) {
             let mut change = Change::set(old.is_some(), KIND, &describe(&key), line);
             change.note("limit", old, value);
-            changes.push(change.with(request(key, Some(value))));
+            let request = request(key, Some(value));
+            let AlterQuota { user, client_id, ip, quota, .. } = request.clone();
+            change.add_check(CheckQuota { user, client_id, ip, quota, value });
+            changes.push(change.with(request));
         }
     }
     let omitted = existing.into_keys().filter(|_| target.prune);

@@ -30,7 +30,7 @@ pub(crate) struct Subject {
     #[serde(rename = "type")]
     format: Option<String>,
     compatibility: Option<String>,
-    references: Vec<DeclaredReference>,
+    references: Option<Vec<DeclaredReference>>,
     metadata: Option<Value>,
     rules: Option<Value>,
 }
@@ -71,13 +71,14 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
     let entries: BTreeMap<&str, _> = declared.iter().map(|entry| (&*entry.name, entry)).collect();
     let mut registered = BTreeSet::new();
     for name in referenced_first(&entries, |entry| {
-        entry.value.references.iter().map(|of| &*of.subject).collect()
+        entry.value.references.iter().flatten().map(|of| &*of.subject).collect()
     }) {
         let (entry, exists) = (entries[name], existing.remove(name).is_some());
         let waits = entry
             .value
             .references
             .iter()
+            .flatten()
             .any(|of| of.version.is_none() && registered.contains(&*of.subject));
         let compared = compare_subject(&client, file, entry, exists, waits).await;
         let (change, registers) = compared.map_err(|error| file.error(entry.line, error))?;
@@ -170,7 +171,7 @@ impl Subject {
         Ok(Document {
             schema,
             schema_type: Some(format.name().to_owned()),
-            references: self.references.iter().map(reference).collect(),
+            references: self.references.iter().flatten().map(reference).collect(),
             metadata: self.metadata.clone(),
             rule_set: self.rules.clone(),
             ..Document::default()

@@ -102,6 +102,7 @@ fn wanted_configs(file: &Declaration, topic: &Topic) -> Result<BTreeMap<String, 
 fn create(entry: &Entry<Topic>, wanted: BTreeMap<String, Option<String>>) -> Change {
     let Topic { partitions, replication_factor, .. } = entry.value;
     let mut change = Change::set(false, KIND, &entry.name, entry.line);
+    change.partitions = partitions.map_or(1, |count| count.get().into());
     let configs: Configs =
         wanted.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     change.details.extend(partitions.map(|count| format!("partitions: {count}")));
@@ -153,6 +154,7 @@ fn resize(entry: &Entry<Topic>, topic: &types::Topic) -> Result<Change, String> 
         ));
     }
     if usize::from(total) > topic.partitions {
+        change.partitions = u64::from(total) - topic.partitions as u64;
         change.note("partitions", Some(topic.partitions), total);
         let request = |dry_run| AddPartitions { name: name.clone(), total: total.into(), dry_run };
         change.add_check(request(true));

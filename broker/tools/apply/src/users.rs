@@ -23,7 +23,11 @@ pub(crate) struct User {
     initial_password: Option<SecretSource>,
 }
 
-pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+pub(crate) async fn compare(
+    target: Target<'_>,
+    file: &Declaration,
+    changes_acls: bool,
+) -> Result<Vec<Change>> {
     let Some(declared) = &file.sections.users else { return Ok(Vec::new()) };
     let (existing, mut changes) = (list(target).await?, Vec::new());
     for entry in declared.iter() {
@@ -49,8 +53,15 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
             let text = format!("you are logged in as {name}; change its password as another user");
             return Err(file.error(entry.line, text));
         }
-        changes
-            .extend(change.at(if exists { Stage::OldUsers } else { Stage::Additions }).if_needed());
+        let Some(change) = change.if_needed() else { continue };
+        // Neither password may have the rights of the other.
+        if exists && changes_acls && !target.caller.super_users.contains(name) {
+            let mut lock = Change::set(true, KIND, name, entry.line).at(Stage::OldUsers);
+            lock.details.push("no password until the ACLs are changed".to_owned());
+            changes.extend([lock.with(DeleteUser { name: name.clone(), acls: false }), change]);
+        } else {
+            changes.push(change.at(if exists { Stage::OldUsers } else { Stage::Additions }));
+        }
     }
     let is_kept = |name: &String| {
         is_of_tenant(name) || is_own(target, name) || target.caller.super_users.contains(name)

@@ -24,8 +24,8 @@ pub(crate) async fn validate(
     }
     let changes_rights = changes.iter().any(|it| it.kind == acls::KIND);
     let checks = stream::iter(changes).map(async |change| match change.check(target.admin).await {
-        // An older broker cannot check a new topic.
-        Err(problem) if problem.code == Code::NotFound && change.action == Action::Create => Ok(()),
+        // An older broker lacks some of the checks.
+        Err(problem) if problem.code == Code::NotFound => Ok(()),
         Err(problem) if problem.code == Code::Forbidden && changes_rights => Ok(()),
         checked => checked.with_context(|| {
             let Change { action, kind, name, line, .. } = change;
@@ -42,14 +42,17 @@ async fn check_counts(target: Target<'_>, file: &Declaration, changes: &[Change]
         let freed = of_kind().filter(|it| it.is_deletion() && it.stage == Stage::OldUsers).count();
         of_kind().filter(|it| it.action == Action::Create).count().saturating_sub(freed) as u64
     };
-    let adds = COUNTED.iter().any(|(kind, _)| added(kind) > 0);
+    let partitions = (Limit::Partitions, changes.iter().map(|it| it.partitions).sum());
+    let mut all = Vec::from(COUNTED.map(|(kind, limit)| (limit, added(kind))));
+    all.push(partitions);
+    let adds = all.iter().any(|(_, added)| *added > 0);
     let Some(tenant) = target.caller.tenant.clone().filter(|_| adds) else { return Ok(()) };
     let limits = match target.admin.call(GetTenant { tenant }).await {
         Err(problem) if problem.code == Code::Forbidden => return Ok(()),
         tenant => tenant.context("cannot read the limits of the tenant")?.limits,
     };
-    for (kind, limit) in COUNTED {
-        let (name, added) = (limit.to_string(), added(kind));
+    for (limit, added) in all {
+        let name = limit.to_string();
         let known = limits.iter().find(|it| it.name == name).and_then(|it| it.used.zip(it.limit));
         if let Some((used, most)) = known.filter(|(used, most)| added > 0 && used + added > *most) {
             bail!(

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use serde::Serialize;
-use strandline_admin_api::Problem;
-use strandline_admin_api::{Client, Http};
+use strandline_admin_api::types::GetIdentity;
+use strandline_admin_api::{Client, Http, Problem};
 use strandline_client::{Login, Security};
 use strandline_settings::ADMIN_VARIABLE;
 
@@ -44,7 +44,7 @@ impl AdminPort {
              `strandline profile set`",
             profile.bootstrap
         );
-        Self::at(address.unwrap_or_else(|| ADMIN.to_owned()), security)
+        Self::open(address.unwrap_or_else(|| ADMIN.to_owned()), security, config.tenant.clone())
     }
 
     /// The same, but refuses a port of another cluster than the one in `BOOTSTRAP_SERVERS`.
@@ -57,12 +57,24 @@ impl AdminPort {
     }
 
     pub(super) fn at(address: String, security: Security) -> Result<Self> {
+        Self::open(address, security, None)
+    }
+
+    fn open(address: String, security: Security, tenant: Option<String>) -> Result<Self> {
         let login = match &security.login {
             Some(Login::Password { user, .. }) => Some(user.clone()),
             _ => None,
         };
-        let http = Arc::new(Http::new(address, security)?);
+        let http = Arc::new(Http::new(address, security)?.inspecting(tenant));
         Ok(Self { client: Client::new(Arc::clone(&http) as _), http, login })
+    }
+
+    /// A Kafka client within the tenant that is inspected.
+    pub(super) async fn kafka(&self) -> Result<strandline_client::Client> {
+        // Its refusal names the cause, which a Kafka client would report as a lost connection.
+        self.call(GetIdentity {}).await?;
+        let forwarder = Arc::clone(&self.http).forwarder();
+        Ok(strandline_client::Client::forwarded(forwarder, Default::default()).await?)
     }
 
     /// The user whose password the requests have.

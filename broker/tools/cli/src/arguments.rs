@@ -203,6 +203,14 @@ pub(super) struct CommandConfig {
     /// Kafka client properties file with TLS and SASL settings, such as security.protocol
     #[arg(long, value_name = "FILE", global = true)]
     pub(super) command_config: Option<PathBuf>,
+    /// As the operator, show the state of this tenant; needs the admin port
+    #[arg(long, value_name = "NAME", global = true, value_parser = tenant_name)]
+    pub(super) tenant: Option<String>,
+}
+
+fn tenant_name(text: &str) -> Result<String, &'static str> {
+    let is_valid = strandline_security::Tenant::is_valid(text);
+    is_valid.then(|| text.to_owned()).ok_or("use ASCII letters, digits, `.`, `-` and `_`")
 }
 
 /// Where the subcommands of a command find the admin port, and how they log in.

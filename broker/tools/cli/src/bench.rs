@@ -23,6 +23,10 @@ pub(super) fn run(arguments: &Bench) -> Result<ExitCode> {
 
 async fn measure(arguments: &Bench) -> Result<ExitCode> {
     let plan = plan(arguments)?;
+    anyhow::ensure!(
+        arguments.bootstrap.config.tenant.is_none(),
+        "--tenant only shows state; log in as a user of the tenant"
+    );
     let (address, options) = arguments.bootstrap.resolve()?;
     let interrupt = CancellationToken::new();
     let status = cancel_on_signal(interrupt.clone())?;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use serde_json::json;
 use strandline_admin_api::Code;
-use strandline_admin_api::types::{CheckStop, StopCheck};
+use strandline_admin_api::types::{CheckStop, GetCluster, StopCheck};
 
 use super::admin::AdminPort;
 use super::arguments::{CanStop, DataFormat};
@@ -14,8 +14,12 @@ use super::output::{self, changed, note};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) async fn run(arguments: CanStop) -> Result<()> {
-    let CanStop { node: broker, wait, allow_unreplicated, output, config, admin } = arguments;
+    let CanStop { node, wait, allow_unreplicated, output, config, admin } = arguments;
     let (admin, started) = (AdminPort::find(admin, &config).await?, Instant::now());
+    let broker = match node {
+        Some(broker) => broker,
+        None => admin.call(GetCluster {}).await?.broker,
+    };
     let check = loop {
         let check = admin.call(CheckStop { broker }).await;
         let may_change = match &check {

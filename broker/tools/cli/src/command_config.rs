@@ -5,6 +5,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_client::{Client, ClientOptions, ClientProperties, Security};
+use strandline_security::Tenant;
+use strandline_settings::ADMIN_VARIABLE;
 use strandline_settings::translate::parse_properties;
 
 use super::admin::AdminPort;
@@ -49,13 +51,32 @@ impl CommandConfig {
     fn suggested(&self) -> String {
         let path = self.command_config.as_deref().map(Path::display);
         let path = path.map(|path| format!(" --command-config {path}")).unwrap_or_default();
+        let tenant =
+            self.tenant.as_ref().map(|name| format!(" --tenant {name}")).unwrap_or_default();
         let profile = self.profile.as_deref();
-        profile.map(|name| format!(" --profile {name}")).unwrap_or_default() + &path
+        profile.map(|name| format!(" --profile {name}")).unwrap_or_default() + &path + &tenant
     }
 }
 
 impl Bootstrap {
     pub(super) async fn connect(&self) -> Result<Client> {
+        if self.config.tenant.is_none() {
+            return self.connect_to_brokers().await;
+        }
+        let inspecting = async { self.admin(None).await?.kafka().await };
+        Box::pin(inspecting).await.with_context(|| {
+            format!("cannot inspect the tenant through the admin port of the profile, or of ${ADMIN_VARIABLE}")
+        })
+    }
+
+    /// The same cluster within the tenant of `name`, if that is `TENANT/NAME`, and the rest of it.
+    pub(super) fn within<'a>(&self, name: &'a str) -> Option<(Self, &'a str)> {
+        let (tenant, name) = name.split_once('/').filter(|_| self.config.tenant.is_none())?;
+        let config = CommandConfig { tenant: Some(tenant.to_owned()), ..self.config.clone() };
+        Tenant::is_valid(tenant).then(|| (Self { config, ..self.clone() }, name))
+    }
+
+    async fn connect_to_brokers(&self) -> Result<Client> {
         let (address, options) = self.resolve()?;
         Ok(Client::connect(&address, options).await?)
     }
@@ -96,7 +117,12 @@ impl Bootstrap {
             return Ok(admin);
         };
         let unknown = || format!("cannot identify the cluster of {brokers}; {NAME_THE_PORT}");
-        check_same_cluster(&there, &self.connect().await.with_context(unknown)?, &brokers).await?;
+        check_same_cluster(
+            &there,
+            &self.connect_to_brokers().await.with_context(unknown)?,
+            &brokers,
+        )
+        .await?;
         Ok(admin)
     }
 

@@ -3,17 +3,18 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use serde_json::{Value, json};
 pub(super) use strandline_admin::groups::delete;
 use strandline_admin::groups::{self, Description};
-use strandline_admin::lag;
 pub(super) use strandline_admin::offsets::committed;
 use strandline_admin::offsets::{self, Target};
+use strandline_admin::{answer, lag};
+use strandline_admin_api::Code;
 use strandline_client::Client;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 
-use super::arguments::{DataFormat, Group, GroupCommand};
+use super::arguments::{Bootstrap, DataFormat, Group, GroupCommand};
 use super::group_explain;
 use super::output::{
     changed, json as json_output, line, note, objects, printable, report_each, table,
@@ -28,11 +29,16 @@ pub(super) async fn run(arguments: Group) -> Result<()> {
     match arguments.command {
         GroupCommand::List => list(&bootstrap.connect().await?, format).await,
         GroupCommand::Describe { group } => {
-            describe(&bootstrap.connect().await?, format, &group).await
+            let show = async |at: &Bootstrap, group: &str| {
+                describe(&at.connect().await?, format, group).await
+            };
+            own_or_of_tenant(&bootstrap, &group, show).await
         }
         GroupCommand::Explain { group, admin } => {
-            let admin = bootstrap.admin(admin).await?;
-            group_explain::run(&admin, group, format).await
+            let show = async |at: &Bootstrap, group: &str| {
+                group_explain::run(&*at.admin(admin.clone()).await?, group.to_owned(), format).await
+            };
+            own_or_of_tenant(&bootstrap, &group, show).await
         }
         GroupCommand::Reset { group, topic, to, execute } => {
             reset(&bootstrap.connect().await?, format, &group, &topic, &to, execute).await
@@ -52,6 +58,22 @@ pub(super) async fn run(arguments: Group) -> Result<()> {
             report_each(format, expand(NameKind::Group, &groups, existing).await?, delete).await
         }
     }
+}
+
+/// A group's id may have a slash, so it means `TENANT/NAME` only if the user has no such group.
+async fn own_or_of_tenant(
+    bootstrap: &Bootstrap,
+    group: &str,
+    show: impl AsyncFn(&Bootstrap, &str) -> Result<()>,
+) -> Result<()> {
+    let Err(error) = Box::pin(show(bootstrap, group)).await else { return Ok(()) };
+    let is_missing = answer::problem(&error).code == Code::NotFound;
+    let Some((within, name)) = bootstrap.within(group).filter(|_| is_missing) else {
+        return Err(error);
+    };
+    Box::pin(show(&within, name))
+        .await
+        .map_err(|other| anyhow!("{error:#}; as TENANT/NAME: {other:#}"))
 }
 
 /// Id, state and protocol of all groups.

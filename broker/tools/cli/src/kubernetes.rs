@@ -28,6 +28,10 @@ pub(super) fn run(command: KubernetesCommand) -> Result<ExitCode> {
         }
         KubernetesCommand::Broker(pod) => broker::run(&pod),
         KubernetesCommand::Prepare(upgrade) => client(async {
+            // Argo CD also runs this hook before the first installation, when the Secret may not exist.
+            if !Api::of_pod()?.has_stateful_set(&upgrade.stateful_set).await? {
+                return Ok(());
+            }
             let (api, admin) = connect(&upgrade)?;
             rollout(&upgrade, &api, &admin).prepare().await
         }),

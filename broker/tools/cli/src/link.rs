@@ -29,8 +29,11 @@ use super::patterns::{NameKind, select};
 const IMPORT: &str = "import";
 
 pub(super) async fn run(arguments: Link) -> Result<()> {
-    let config =
-        CommandConfig { profile: arguments.profile, command_config: arguments.admin_config };
+    let config = CommandConfig {
+        profile: arguments.profile,
+        command_config: arguments.admin_config,
+        tenant: None,
+    };
     let admin = AdminPort::find(arguments.admin, &config).await?;
     let (format, tenant) = (arguments.output.output, arguments.tenant);
     match arguments.command {
@@ -120,8 +123,11 @@ fn secrets(properties: &ClientProperties) -> BTreeMap<String, Secret> {
 
 /// Running it again resumes an interrupted import.
 pub(super) async fn import(arguments: Import) -> Result<()> {
-    let config =
-        CommandConfig { profile: arguments.profile, command_config: arguments.admin_config };
+    let config = CommandConfig {
+        profile: arguments.profile,
+        command_config: arguments.admin_config,
+        tenant: None,
+    };
     let admin = AdminPort::find(arguments.admin, &config).await?;
     let link = definition(IMPORT, arguments.source, arguments.topics, arguments.groups)?;
     let verification = arguments.verification;

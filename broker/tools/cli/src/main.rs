@@ -26,7 +26,6 @@ mod drained;
 mod erasure;
 mod group;
 mod group_explain;
-mod heap;
 mod home;
 mod join;
 mod journal;

@@ -1,6 +1,6 @@
 //! `strandline operation`, and the display of every operation that another command starts.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -18,6 +18,9 @@ use super::{link, tier, tier_drill};
 
 /// Time between two updates for work in this process.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Work without any progress gets a hint after this time.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(arguments: arguments::Operation) -> Result<()> {
     let admin = AdminPort::of(&arguments.target).await?;
@@ -138,9 +141,15 @@ pub(super) async fn follow_here(
     work: impl Future<Output = Result<()>>,
 ) -> Result<()> {
     let (mut display, mut work) = (Display::default(), Box::pin(work));
+    let mut hint_at = Some(Instant::now() + SILENCE_MAX);
     loop {
         let done = tokio::time::timeout(UPDATE_INTERVAL, &mut work).await;
-        display.show(&reporter.read());
+        let operation = reporter.read();
+        display.show(&operation);
+        let is_late = hint_at.take_if(|at| *at < Instant::now()).is_some();
+        if is_late && done.is_err() && operation.progress.is_none() {
+            note("still waiting for the brokers; this command must reach the client port of each");
+        }
         if let Ok(done) = done {
             return done;
         }

@@ -55,7 +55,11 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
         let prepare = |record| {
             prepared(record, &arguments, &encoders).with_context(|| format!("record {}", sent + 1))
         };
-        let line = lines.next().and_then(|line| line.map(prepare).transpose());
+        let line = lines.next();
+        if matches!(&line, Ok(Some(record)) if encoders.skips(record)) {
+            continue;
+        }
+        let line = line.and_then(|line| line.map(prepare).transpose());
         if line.is_err() {
             batches.send_all().await?;
         }
@@ -88,8 +92,12 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     }
     batches.send_all().await?;
     drop(progress);
+    report(&arguments, sent, lines.uncommitted)
+}
+
+fn report(arguments: &Produce, sent: u64, uncommitted: u64) -> Result<()> {
+    let topic = &arguments.topic;
     note(format!("{sent} records written to {topic}"));
-    let uncommitted = lines.uncommitted;
     if uncommitted > 0 {
         note(format!("{uncommitted} records of aborted or open transactions were left out"));
     }

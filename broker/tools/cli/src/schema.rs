@@ -17,10 +17,11 @@ use super::arguments::{DataFormat, Schema, SchemaCommand, SchemaFile};
 use super::output::{self, line, note, table};
 use super::text_file;
 
-pub(super) async fn run(arguments: Schema) -> Result<()> {
+pub(super) async fn run(mut arguments: Schema) -> Result<()> {
+    // The registry has its own way into a tenant, which also allows changes.
+    let tenant = arguments.target.config.tenant.take();
     let admin = AdminPort::of(&arguments.target).await?;
-    let (client, format) =
-        (&Client::new(&admin, arguments.tenant.as_deref()), arguments.output.output);
+    let (client, format) = (&Client::new(&admin, tenant.as_deref()), arguments.output.output);
     match arguments.command {
         SchemaCommand::List { subject, deleted } => {
             list(client, subject.as_deref(), deleted, format).await

@@ -186,7 +186,8 @@ mod tests {
     #[test]
     fn certificates_belong_together_and_can_be_renewed() {
         let dir = tempfile::tempdir().unwrap();
-        let read = |file: &str| KeyStore::read(&PemSource::File(dir.path().join(file))).unwrap();
+        let read =
+            |file: &str| KeyStore::read(&PemSource::File(dir.path().join(file), None)).unwrap();
         create(dir.path(), &[], &["alice".to_owned()], 30, DataFormat::Text).unwrap();
         let authority = fs::read(dir.path().join(AUTHORITY)).unwrap();
         let first = read(BROKER);
@@ -197,7 +198,7 @@ mod tests {
         assert_ne!(first.chain, second.chain);
         let expired = validity(&second.chain[0]).unwrap().not_after;
         assert!(expired < OffsetDateTime::now_utc().unix_timestamp());
-        TrustStore::read(&PemSource::File(dir.path().join(AUTHORITY))).unwrap();
+        TrustStore::read(&PemSource::File(dir.path().join(AUTHORITY), None)).unwrap();
         assert!(create(dir.path(), &[], &["../x".to_owned()], 1, DataFormat::Text).is_err());
     }
 }

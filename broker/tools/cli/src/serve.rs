@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 
 use super::output::{bootstrap_option, line, note};
 use super::text_file::write_whole;
-use super::{descriptors, heap, profile, service};
+use super::{descriptors, profile, service};
 
 /// Runs a node while `attend` runs, or until a signal during its start. `stop` is created here
 /// unless the caller listens already.
@@ -66,7 +66,7 @@ impl Ended {
 
 fn prepare(settings: &Settings) -> Result<(Runtime, Warnings)> {
     let threads = usize::try_from(settings.get(&THREADS)).unwrap_or(1);
-    heap::limit_free_memory(threads);
+    strandline_resources::limit_free_memory(threads);
     let warnings = diagnostics::start(settings);
     end_on_panic();
     descriptors::make_room();

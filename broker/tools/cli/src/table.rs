@@ -36,7 +36,13 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
             describe(&details, format)?;
             waited
         }
-        TableCommand::Connect { engine } => connect(&admin, engine, format).await,
+        TableCommand::Connect { engine } => match &arguments.target.config.tenant {
+            None => connect(&admin, engine, format).await,
+            Some(tenant) => bail!(
+                "an engine cannot log in with --tenant; connect without it, and use the namespace \
+                 tenant_{tenant}"
+            ),
+        },
         TableCommand::Drop { topic, yes } => drop(&admin, topic, yes, format).await,
     }
 }

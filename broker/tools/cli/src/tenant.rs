@@ -118,7 +118,7 @@ async fn describe(admin: &AdminPort, tenant: String, format: DataFormat) -> Resu
         ))?;
     }
     for finding in &tenant.findings {
-        line(format!("problem         {finding}"))?;
+        line(format!("{:<16}{finding}", if finding.is_notice { "notice" } else { "problem" }))?;
     }
     line(format!("plan            {}", tenant.plan.as_deref().unwrap_or("-")))?;
     line(format!("administrators  {administrators}\n"))?;

@@ -44,7 +44,9 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
             tier_cost::run(&bootstrap.admin(admin).await?, format, retention).await
         }
         TierCommand::Setup(setup) => Box::pin(tier_setup::run(setup, format)).await,
-        TierCommand::Check(bucket) => Box::pin(tier_bucket::check(&bucket, format)).await,
+        TierCommand::Check { bucket, lifecycle_policy } => {
+            Box::pin(tier_bucket::check(&bucket, lifecycle_policy.as_deref(), format)).await
+        }
         TierCommand::Recover(recover) => Box::pin(tier_recover::run(recover, format)).await,
         TierCommand::Adopt { execute, admin } => {
             adopt(&bootstrap.admin(admin).await?, execute, format).await

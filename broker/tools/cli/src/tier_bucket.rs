@@ -1,17 +1,18 @@
 //! `strandline tier check`, and what it shares with `tier setup` and `tier recover`. They talk to
 //! the bucket, and need no broker.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_backup::transitions;
-use strandline_bucket::{Finding, S3Bucket, Severity};
+use strandline_bucket::{Finding, S3Bucket, Severity, check_azure_rules};
 use strandline_protocol::clock::SystemClock;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_URL;
 use strandline_tiering::store::{
-    BucketLocation, check_configuration, check_objects, open_s3_bucket,
+    BucketLocation, Cloud, check_configuration, check_objects, open_s3_bucket,
 };
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{StoreOptions, TierError};
@@ -19,9 +20,15 @@ use strandline_tiering::{StoreOptions, TierError};
 use super::arguments::{Approval, Bucket, DataFormat};
 use super::output::{self, changed, confirm};
 use super::restore::{explained, open};
+use super::text_file;
 
-pub(super) async fn check(arguments: &Bucket, format: DataFormat) -> Result<()> {
+pub(super) async fn check(
+    arguments: &Bucket,
+    policy: Option<&Path>,
+    format: DataFormat,
+) -> Result<()> {
     let (location, settings) = arguments.resolve()?;
+    let of_policy = check_policy(&location, policy)?;
     let mut found = Vec::from_iter(check_objects(&location).await);
     if found.iter().all(|finding| finding.code == "missing-right") {
         found.extend(check_configuration(&location, &transitions(&settings)).await?);
@@ -36,11 +43,33 @@ pub(super) async fn check(arguments: &Bucket, format: DataFormat) -> Result<()> 
             checked => checked.map_err(explained)?,
         }
     }
+    found.extend(of_policy);
     if format == DataFormat::Json {
         output::json(&json!(found))?;
     }
     report(&found, format)?;
     Ok(changed(format, format!("no problems were found in {location}"))?)
+}
+
+/// Only Azure's management API has the lifecycle rules, and a broker's credentials are not for it.
+fn check_policy(location: &BucketLocation, file: Option<&Path>) -> Result<Vec<Finding>> {
+    let Cloud::Azure { account } = &location.cloud else {
+        ensure!(file.is_none(), "--lifecycle-policy is only for az://");
+        return Ok(Vec::new());
+    };
+    let export = format!(
+        "`az storage account management-policy show --account-name {account} --resource-group GROUP`"
+    );
+    let Some(file) = file else {
+        let message = format!(
+            "lifecycle rules, which can delete the history, were not checked: pass the output of \
+             {export} as --lifecycle-policy"
+        );
+        return Ok(vec![Finding::note("not-checked", message)]);
+    };
+    let policy = serde_json::from_str(&text_file::read(file)?).unwrap_or_default();
+    check_azure_rules(&policy, &location.bucket, &location.stored_prefix())
+        .with_context(|| format!("{} is not the JSON that {export} prints", file.display()))
 }
 
 /// Prints findings for people, and fails if there is a problem among them.

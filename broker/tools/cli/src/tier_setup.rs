@@ -22,7 +22,8 @@ pub(super) async fn run(arguments: TierSetup, format: DataFormat) -> Result<()> 
     let (location, settings) = bucket.resolve()?;
     ensure!(
         kms_key.as_ref().is_none_or(|key| !key.is_empty() && !key.contains("alias/")),
-        "--kms-key needs the ARN or id of the key itself, because a policy cannot name an alias"
+        "--kms-key needs the ARN or id of the key itself, because S3 looks an alias up in the \
+         account of each caller"
     );
     let setup = Setup { old_version_days: keep_days, kms_key, transitions: transitions(&settings) };
     let bucket = open_s3(&location).await?;

@@ -20,7 +20,16 @@ use super::patterns::{NameKind, expand, is_pattern, select};
 use super::repair;
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
-    let Topic { bootstrap, output, command } = arguments;
+    let Topic { mut bootstrap, output, mut command } = arguments;
+    if let TopicCommand::List { names } | TopicCommand::Describe { names } = &mut command
+        && let Some((within, name)) = names.first().and_then(|name| bootstrap.within(name))
+    {
+        let prefix = names[0][..names[0].len() - name.len()].to_owned();
+        let own = names.iter().map(|name| name.strip_prefix(&prefix).map(str::to_owned));
+        let own = own.collect::<Option<_>>();
+        (bootstrap, *names) =
+            (within, own.ok_or_else(|| Error::msg("name the topics of one tenant at a time"))?);
+    }
     let format = output.output;
     let made = |made: StoredTopic| Ok(report(format, &json!(made), made.to_string())?);
     match command {

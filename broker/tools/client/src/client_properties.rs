@@ -1,14 +1,13 @@
 //! Kafka's client properties for TLS and SASL.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use rustls::client::WebPkiServerVerifier;
 use rustls::{ClientConfig, RootCertStore};
-use strandline_auth::{KeyStore, PemSource, Secret, TrustStore, provider};
+use strandline_auth::{KeyStore, PemSource, Role, Secret, TrustStore, provider};
 
 use crate::login_properties::login;
 use crate::skip_hostname_check::SkipHostnameCheck;
@@ -18,6 +17,8 @@ const TRUST_FILE: &str = "ssl.truststore.location";
 const TRUST_TEXT: &str = "ssl.truststore.certificates";
 const KEY_FILE: &str = "ssl.keystore.location";
 const KEY_TEXT: &str = "ssl.keystore.key";
+const TRUST_PASSWORDS: &[&str] = &["ssl.truststore.password"];
+const KEY_PASSWORDS: &[&str] = &["ssl.keystore.password", "ssl.key.password"];
 const CHAIN_TEXT: &str = "ssl.keystore.certificate.chain";
 
 /// Properties that refer to this machine, and what takes their place.
@@ -65,12 +66,11 @@ impl ClientProperties {
     /// they work on any machine. They stay as they are if this machine has no such certificates.
     #[must_use]
     pub fn with_trusted_certificates(mut self) -> Self {
-        let path = self.get(TRUST_FILE).filter(|_| self.get(TRUST_TEXT).is_none());
-        let text = path.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
+        let text = self.text(Role::Trust).filter(|_| self.get(TRUST_TEXT).is_none());
         // The file may hold a private key as well.
-        let certificates = pem_sections(&text, "CERTIFICATE");
+        let certificates = pem_sections(&text.unwrap_or_default(), "CERTIFICATE");
         if !certificates.is_empty() {
-            self.0.remove(TRUST_FILE);
+            self.0.retain(|name, _| name != TRUST_FILE && !TRUST_PASSWORDS.contains(&&**name));
             self.0.insert(TRUST_TEXT.to_owned(), certificates);
         }
         self
@@ -80,10 +80,11 @@ impl ClientProperties {
     /// `None` if this machine has no such file.
     #[must_use]
     pub fn with_key_store(mut self) -> Option<Self> {
-        let text = fs::read_to_string(self.get(KEY_FILE)?).ok()?;
+        let text = self.text(Role::Keys)?;
         let labels = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
         let key = labels.map(|label| pem_sections(&text, label)).concat();
         self.0.remove(KEY_FILE).filter(|_| !key.is_empty())?;
+        self.0.retain(|name, _| !KEY_PASSWORDS.contains(&&**name));
         self.0.insert(KEY_TEXT.to_owned(), key);
         self.0.insert(CHAIN_TEXT.to_owned(), pem_sections(&text, "CERTIFICATE"));
         Some(self)
@@ -126,7 +127,7 @@ impl ClientProperties {
     }
 
     fn tls(&self) -> Result<Arc<ClientConfig>> {
-        let roots = match self.store(TRUST_FILE, &[TRUST_TEXT]) {
+        let roots = match self.store(Role::Trust, &[TRUST_TEXT]) {
             Some(source) => TrustStore::read(&source).context(TRUST_FILE)?.roots,
             None => Arc::new(system_roots()?),
         };
@@ -144,7 +145,7 @@ impl ClientProperties {
         } else {
             builder.with_root_certificates(roots)
         };
-        let config = match self.store(KEY_FILE, &[KEY_TEXT, CHAIN_TEXT]) {
+        let config = match self.store(Role::Keys, &[KEY_TEXT, CHAIN_TEXT]) {
             Some(source) => {
                 let own = KeyStore::read(&source).context(KEY_FILE)?;
                 builder.with_client_auth_cert(own.chain, own.key)?
@@ -155,12 +156,26 @@ impl ClientProperties {
     }
 
     /// A file, or the texts of other properties.
-    fn store(&self, location: &str, texts: &[&str]) -> Option<PemSource> {
+    fn store(&self, role: Role, texts: &[&str]) -> Option<PemSource> {
         let inline: Vec<&str> = texts.iter().filter_map(|name| self.get(name)).collect();
         if !inline.is_empty() {
             return Some(PemSource::Text(Secret::new(inline.join("\n"))));
         }
-        self.get(location).map(|path| PemSource::File(PathBuf::from(path)))
+        self.file(role)
+    }
+
+    fn file(&self, role: Role) -> Option<PemSource> {
+        let (location, passwords) = match role {
+            Role::Keys => (KEY_FILE, KEY_PASSWORDS),
+            Role::Trust => (TRUST_FILE, TRUST_PASSWORDS),
+        };
+        let password = passwords.iter().find_map(|name| self.get(name)).map(Secret::new);
+        Some(PemSource::File(PathBuf::from(self.get(location)?), password))
+    }
+
+    /// The PEM text of a file, if this machine can read it.
+    fn text(&self, role: Role) -> Option<String> {
+        String::from_utf8(self.file(role)?.read(role).ok()?).ok()
     }
 }
 
@@ -185,6 +200,8 @@ fn system_roots() -> Result<RootCertStore> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test panics")]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::Login;
 

@@ -51,6 +51,14 @@ impl Api {
         Ok(self.send(Method::POST, &path, Some(&secret), StatusCode::CONFLICT).await?.is_some())
     }
 
+    pub async fn has_stateful_set(&self, name: &str) -> Result<bool> {
+        Ok(self.stateful_set::<Value>(name).await?.is_some())
+    }
+
+    pub(crate) async fn stateful_set<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+        self.get(&self.path("apis/apps/v1", &format!("statefulsets/{name}"))).await
+    }
+
     /// The path of something in this pod's namespace.
     pub(crate) fn path(&self, group: &str, rest: &str) -> String {
         format!("/{group}/namespaces/{}/{rest}", self.namespace)

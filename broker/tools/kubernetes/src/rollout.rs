@@ -220,8 +220,7 @@ impl Rollout<'_> {
     }
 
     async fn read_stateful_set(&self) -> Result<Option<StatefulSet>> {
-        let name = format!("statefulsets/{}", self.stateful_set);
-        self.api.get(&self.api.path("apis/apps/v1", &name)).await
+        self.api.stateful_set(self.stateful_set).await
     }
 }
 

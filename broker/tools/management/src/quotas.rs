@@ -85,13 +85,23 @@ pub fn check_name(name: &str) -> Result<()> {
 }
 
 pub async fn alter(client: &Client, entity: &Entity, ops: Vec<OpData>) -> Result<()> {
+    alter_or_check(client, entity, ops, false).await
+}
+
+/// With `validate_only`, it fails as [`alter`] would, but changes nothing.
+pub async fn alter_or_check(
+    client: &Client,
+    entity: &Entity,
+    ops: Vec<OpData>,
+    validate_only: bool,
+) -> Result<()> {
     let named = ENTITIES.iter().zip(entity).filter_map(|(kind, name)| {
         let name = name.as_deref()?;
         let entity_name = (name != DEFAULT).then(|| name.into());
         Some(EntityData { entity_type: (*kind).into(), entity_name })
     });
     let entry = EntryData { entity: named.collect(), ops };
-    let request = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
+    let request = AlterClientQuotasRequest { entries: vec![entry], validate_only };
     let answer = client.request(&request).await?;
     for entry in &answer.entries {
         check(entry.error_code, entry.error_message.as_deref(), "cannot change the quota")?;

@@ -28,6 +28,9 @@ use super::types::WalTypes;
 /// raft-log's record type of an entry.
 const TYPE_APPEND: u8 = 1;
 
+/// The highest record type. Padding has many of these in one flush, so they prove no later flush.
+const TYPE_CHECKPOINT: u8 = 5;
+
 /// Result of the check.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CheckReport {
@@ -134,8 +137,8 @@ fn valid_prefix(bytes: &[u8]) -> usize {
 fn whole_record_behind(bytes: &[u8], bad: usize) -> Option<usize> {
     let position = (bad + 1..bytes.len().saturating_sub(8)).find(|position| {
         let rest = &bytes[*position..];
-        // A record begins with its type, 0 to 5, as u32. Zeros are no record: their CRC is wrong.
-        rest[..3] == [0, 0, 0] && rest[3] <= 5 && is_record(rest).is_some()
+        // A record begins with its type as u32. Zeros are no record: their CRC is wrong.
+        rest[..3] == [0, 0, 0] && rest[3] < TYPE_CHECKPOINT && is_record(rest).is_some()
     })?;
     let rest = &bytes[position..];
     let same_flush = rest[3] == TYPE_APPEND && is_record(rest) == Some(rest.len());

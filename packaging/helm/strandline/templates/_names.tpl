@@ -4,15 +4,20 @@
 
 {{/* The host name of the service for all ready brokers. */}}
 {{- define "strandline.host" -}}
-{{ include "strandline.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "strandline.name" . }}.{{ include "strandline.serviceDomain" . }}
 {{- end }}
 
 {{/* The domain in which each pod has a name. */}}
 {{- define "strandline.podDomain" -}}
-{{ include "strandline.name" . }}-brokers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "strandline.name" . }}-brokers.{{ include "strandline.serviceDomain" . }}
 {{- end }}
 
-{{/* All host names within the cluster, as a YAML list. */}}
+{{/* The domain in which each service has a name. */}}
+{{- define "strandline.serviceDomain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The host names within the cluster, other than those of each broker's service, as a YAML list. */}}
 {{- define "strandline.hosts" -}}
 {{- $name := include "strandline.name" . -}}
 - {{ $name }}

@@ -22,6 +22,12 @@
 {{ $bucket.scheme | default "s3" }}://{{ $bucket.name }}/{{ $prefix }}/{{ index . 1 }}{{ with $query }}?{{ join "&" . }}{{ end }}
 {{- end }}
 
+{{/* The port of the schema registry and the table catalog. */}}
+{{- define "strandline.registryPort" -}}
+{{- $config := include "strandline.flatten" (list "" .Values.config) | fromYaml -}}
+{{ get $config "schema.registry.listener" | default "8081" | splitList ":" | last | int }}
+{{- end }}
+
 {{/*
 The configuration file. Beyond three brokers it does not depend on their number, so that scaling
 restarts nothing.
@@ -52,6 +58,7 @@ restarts nothing.
 {{- end -}}
 {{- $isCluster := ge (int .Values.brokers) 3 -}}
 {{- $defaults := dict "default.replication.factor" (ternary 3 1 $isCluster) "min.insync.replicas" (ternary 2 1 $isCluster) -}}
+{{- $_ := set $defaults "schema.registry.listener" (printf "0.0.0.0:%s" (include "strandline.registryPort" .)) -}}
 {{- if .Values.tls.enabled }}{{ $_ := set $defaults "ssl.keystore.location" "/etc/strandline/tls" }}{{ end -}}
 {{- if .Values.auth.enabled }}{{ $_ := set $defaults "authorizer.class.name" "acl" }}{{ end -}}
 {{- $_ := set $fixed "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") -}}

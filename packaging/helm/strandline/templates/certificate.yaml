@@ -10,6 +10,9 @@ spec:
   privateKey: {algorithm: ECDSA, encoding: PKCS8}
   dnsNames:
     {{- include "strandline.hosts" . | nindent 4 }}
+    {{- range until (int .Values.brokers) }}
+    - {{ include "strandline.name" $ }}-{{ . }}.{{ include "strandline.serviceDomain" $ }}
+    {{- end }}
     {{- with .Values.external.domain }}
     - "*.{{ . }}"
     {{- end }}

@@ -17,11 +17,16 @@ metadata:
   {{- include "strandline.hook" (list .events .weight) | nindent 2 }}
 spec:
   backoffLimit: 0
+  activeDeadlineSeconds: {{ $.Values.hooks.deadlineSeconds | default 3600 | int }}
   template:
     metadata:
       labels:
-        {{- include "strandline.releaseLabels" $ | nindent 8 }}
-        app.kubernetes.io/component: hook
+        {{- $labels := set (include "strandline.releaseLabels" $ | fromYaml) "app.kubernetes.io/component" "hook" }}
+        {{- merge $labels ($.Values.hooks.podLabels | default dict) $.Values.podLabels | toYaml | nindent 8 }}
+      {{- with merge (dict) ($.Values.hooks.podAnnotations | default dict) $.Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       {{- include "strandline.pod" $ | nindent 6 }}
       serviceAccountName: {{ include "strandline.name" $ }}-hooks
@@ -77,7 +82,7 @@ subjects:
   - {kind: ServiceAccount, name: {{ $name }}-hooks, namespace: {{ quote .Release.Namespace }}}
 
 {{- if not .Values.credentials.existingSecret }}
-{{- $args := list $secret "--host=localhost" "--host=127.0.0.1" }}
+{{- $args := list $secret "--host=localhost" "--host=127.0.0.1" (printf "--host=*.%s" (include "strandline.serviceDomain" .)) }}
 {{- range include "strandline.hosts" . | fromYamlArray }}{{ $args = append $args (printf "--host=%s" .) }}{{ end }}
 ---
 {{ include "strandline.job" (dict "root" . "command" "credentials" "events" "pre-install,pre-upgrade" "weight" "-1" "args" $args) }}
@@ -90,7 +95,8 @@ subjects:
   (printf "--timeout=%s" .Values.hooks.timeout)
   "--credentials=/etc/strandline/credentials"
 }}
-{{- $volumes := dict "/etc/strandline/credentials" (dict "secret" (dict "secretName" $secret)) }}
+{{- /* Argo CD also runs this hook before its first sync, which may be what creates the Secret. */}}
+{{- $volumes := dict "/etc/strandline/credentials" (dict "secret" (dict "secretName" $secret "optional" true)) }}
 ---
 {{ include "strandline.job" (dict "root" . "command" "prepare" "events" "pre-upgrade,pre-rollback" "weight" "0" "args" $args "volumes" $volumes) }}
 

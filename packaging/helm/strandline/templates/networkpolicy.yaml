@@ -14,6 +14,7 @@ spec:
             matchLabels:
               {{- include "strandline.brokerLabels" . | nindent 14 }}
       ports:
+        - {port: 9092, protocol: TCP}
         - {port: 9192, protocol: TCP}
         - {port: 9192, protocol: UDP}
         - {port: 9193, protocol: UDP}
@@ -34,6 +35,7 @@ spec:
         - {port: 9644, protocol: TCP}
     - ports:
         - {port: 9092, protocol: TCP}
+        - {port: {{ include "strandline.registryPort" . }}, protocol: TCP}
       {{- with .Values.networkPolicy.clientsFrom }}
       from:
         {{- toYaml . | nindent 8 }}

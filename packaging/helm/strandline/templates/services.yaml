@@ -8,6 +8,7 @@ spec:
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: admin, port: 9644, targetPort: admin}
+    - {name: registry, port: {{ include "strandline.registryPort" . }}, targetPort: registry}
 ---
 apiVersion: v1
 kind: Service
@@ -23,3 +24,19 @@ spec:
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: admin, port: 9644, targetPort: admin}
+{{- /* Clients cache addresses for up to a minute, and a pod gets a new one at each start. */}}
+{{- range until (int .Values.brokers) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "strandline.metadata" (list $ (printf "-%d" .)) | nindent 2 }}
+spec:
+  # A broker leads partitions before it has caught up in all of them.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "strandline.brokerLabels" $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ include "strandline.name" $ }}-{{ . }}
+  ports:
+    - {name: kafka, port: 9092, targetPort: kafka}
+{{- end }}

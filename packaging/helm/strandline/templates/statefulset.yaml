@@ -6,6 +6,9 @@
 {{- if and (ne $external.type "none") (not $asksForAddress) }}
 {{- $advertised = printf "%s,EXTERNAL://$(POD).%s:%d" $advertised $external.domain (int $external.port) }}
 {{- end }}
+{{- /* `helm upgrade --reuse-values` omits the values that an older chart did not have. */}}
+{{- $stopWait := ternary .Values.stopWaitSeconds 120 (hasKey .Values "stopWaitSeconds") | int }}
+{{- $hasFixedAddresses := ne (toString .Values.fixedAddresses) "false" }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -30,7 +33,7 @@ spec:
       {{- include "strandline.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: {{ or (not (empty .Values.racks.label)) $asksForAddress }}
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add $stopWait 60 }}
       {{- if .Values.racks.strict }}
       affinity:
         podAntiAffinity:
@@ -59,6 +62,9 @@ spec:
             - --credentials=/etc/strandline/credentials
             - --node=$(NODE)
             - --admin={{ include "strandline.host" . }}:9644
+            {{- if $hasFixedAddresses }}
+            - --client-host=$(POD).{{ include "strandline.serviceDomain" . }}
+            {{- end }}
             {{- with .Values.racks.label }}
             - {{ printf "--rack-label=%s" . | quote }}
             {{- end }}
@@ -105,6 +111,7 @@ spec:
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: admin, containerPort: 9644}
+            - {name: registry, containerPort: {{ include "strandline.registryPort" . }}}
             {{- if ne $external.type "none" }}
             - {name: external, containerPort: 9095}
             {{- end }}
@@ -114,6 +121,12 @@ spec:
             httpGet: {path: /readyz/synced, port: admin, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 3
+          # An update replaces a pod even while another is down. The broker stops after this wait,
+          # whatever its result.
+          lifecycle:
+            preStop:
+              exec:
+                command: [strandline, cluster, can-stop, --allow-unreplicated, --wait={{ $stopWait }}s]
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           # Without subPath, so that renewed certificates arrive.
@@ -126,6 +139,9 @@ spec:
             {{- end }}
             - {name: run, mountPath: /run/strandline}
             - {name: tmp, mountPath: /tmp}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
@@ -139,6 +155,9 @@ spec:
           emptyDir: {medium: Memory}
         - name: tmp
           emptyDir: {}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -26,6 +26,7 @@ pub fn containers() -> Result<()> {
 pub fn control_plane() -> Result<()> {
     containers()?;
     helm()?;
+    super::nft()?;
     ["etcd", "kubectl", "kube-apiserver"]
         .into_iter()
         .try_for_each(|name| kubernetes(name).map(drop))

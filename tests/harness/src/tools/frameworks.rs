@@ -11,7 +11,7 @@ use crate::command::Cmd;
 use crate::workspace;
 
 /// What Connect has itself: a second copy in a connector's folder does not fit to the first.
-const OF_CONNECT: &str = "com.fasterxml.jackson.core";
+pub(super) const OF_CONNECT: &str = "com.fasterxml.jackson.core";
 
 /// The class path of the programs in `tests/clients/java/frameworks`, which use Kafka Streams.
 ///

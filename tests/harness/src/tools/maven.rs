@@ -14,7 +14,7 @@ use crate::workspace;
 pub(crate) const CLASS_ARCHIVE: &str = "classes.jsa";
 
 /// Our client program.
-const JAVA_SOURCES: [&str; 3] = ["Client.java", "Copier.java", "Records.java"];
+const JAVA_SOURCES: [&str; 4] = ["Client.java", "Copier.java", "Records.java", "Waits.java"];
 
 /// `java`.
 ///
@@ -146,7 +146,8 @@ pub fn java_client_classes() -> Result<String> {
     Ok(format!("{}:{}/*", classes.display(), jars.display()))
 }
 
-/// A folder with the artifacts given and all they need at run time.
+/// A folder with the artifacts given and all they need at run time. A classifier follows its
+/// artifact after a colon.
 pub(super) fn jars(name: &str, artifacts: &[(&str, &str, &str)]) -> Result<PathBuf> {
     jars_without("", name, artifacts)
 }
@@ -184,9 +185,13 @@ fn pom(name: &str, artifacts: &[(&str, &str, &str)]) -> String {
     let dependencies: String = artifacts
         .iter()
         .map(|(group, artifact, version)| {
+            let (artifact, classifier) = match artifact.split_once(':') {
+                Some((artifact, of)) => (artifact, format!("<classifier>{of}</classifier>")),
+                None => (*artifact, String::new()),
+            };
             format!(
                 "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
-                 <version>{version}</version></dependency>\n"
+                 <version>{version}</version>{classifier}</dependency>\n"
             )
         })
         .collect();

@@ -36,7 +36,7 @@ pub fn deployment() -> Result<()> {
     for (program, pin) in programs {
         debian::program(program, pin)?;
     }
-    let others = [ip, prometheus, terraform, aws_bindings, provider_program];
+    let others = [ip, super::nft, prometheus, terraform, aws_bindings, provider_program];
     others.into_iter().try_for_each(|provide| provide().map(drop))
 }
 

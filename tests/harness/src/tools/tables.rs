@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
+use super::frameworks::OF_CONNECT;
+use super::install::folder;
 use super::scripts::environment;
-use super::{maven, versions};
+use super::{debian, maven, versions};
 use crate::command::Cmd;
 use crate::minio::Minio;
 use crate::workspace;
@@ -72,6 +74,60 @@ pub fn iceberg_sink_worker() -> Result<Cmd> {
     let java =
         Cmd::new(maven::java()?).arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
     Ok(java.args(["-cp", &classes, "org.apache.kafka.connect.cli.ConnectStandalone"]))
+}
+
+/// Apache Iceberg's REST catalog, which takes its ports as arguments.
+///
+/// # Errors
+/// When the jars cannot be downloaded.
+pub fn iceberg_catalog() -> Result<Cmd> {
+    let version = |name| versions()?.of("tables-java", name);
+    let artifacts = [
+        ("org.apache.iceberg", "iceberg-core", version("iceberg")?),
+        ("org.apache.iceberg", "iceberg-core:tests", version("iceberg")?),
+        ("org.eclipse.jetty.ee10", "jetty-ee10-servlet", version("jetty")?),
+    ];
+    let classes = format!("{}/*", maven::jars("iceberg-catalog", &artifacts)?.display());
+    let program = source("IcebergCatalog").with_extension("java");
+    Ok(Cmd::new(maven::java()?).args(["-cp", &classes]).arg(program))
+}
+
+/// The folder with Connect's plugin `AvroConverter`.
+///
+/// # Errors
+/// When it cannot be compiled.
+pub fn avro_converter() -> Result<PathBuf> {
+    let version = versions()?.of("tables-java", "apicurio")?;
+    let artifact = ("io.apicurio", "apicurio-registry-utils-converter", version);
+    let jars = maven::jars_without(OF_CONNECT, "apicurio", &[artifact])?;
+    let classes = format!("{}/*:{}/*", maven::kafka_jars()?.display(), jars.display());
+    let program = source("AvroConverter").with_extension("java");
+    let (javac, jar) = (debian::program("javac", "java")?, debian::program("jar", "java")?);
+    let pins = classes.clone() + &std::fs::read_to_string(&program)?;
+    let folder = folder("avro-converter", &pins, |folder| {
+        let (services, plugin) =
+            (folder.join("own/META-INF/services"), folder.join("plugins/avro"));
+        [&services, &plugin].into_iter().try_for_each(std::fs::create_dir_all)?;
+        std::fs::write(
+            services.join("org.apache.kafka.connect.storage.Converter"),
+            "AvroConverter",
+        )?;
+        Cmd::new(&javac)
+            .args(["-proc:none", "-d", "own", "-cp", &classes])
+            .arg(&program)
+            .dir(folder)
+            .output()?;
+        Cmd::new(&jar)
+            .args(["cf", "plugins/avro/own.jar", "-C", "own", "."])
+            .dir(folder)
+            .output()?;
+        for library in std::fs::read_dir(&jars)? {
+            let library = library?;
+            std::fs::copy(library.path(), plugin.join(library.file_name()))?;
+        }
+        Ok(())
+    })?;
+    Ok(folder.join("plugins"))
 }
 
 fn source(name: &str) -> PathBuf {

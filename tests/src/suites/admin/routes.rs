@@ -123,7 +123,7 @@ impl Examples<'_> {
             ("to", _) => json!("latest"),
             ("password" | "topic_id", _) => json!("other"),
             (_, Some("string")) => json!(self.name),
-            (_, Some("integer")) => json!(1),
+            (_, Some("integer" | "number")) => json!(1),
             (_, Some("boolean")) => json!(false),
             (_, Some("array")) => json!([self.value(field, &schema["items"])?]),
             (_, Some("object")) => {

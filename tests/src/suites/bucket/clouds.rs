@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 use strandline_harness::clouds::{Azure, Google, Store};
 use strandline_harness::minio::Minio;
 
@@ -44,9 +45,22 @@ pub(super) fn tour(dir: &Path, minio: &Minio, google: &Google, azure: &Azure) ->
     Ok(())
 }
 
+pub(super) fn lifecycle(dir: &Path, google: &Google, azure: &Azure) -> Result<()> {
+    google.configure("rules", "deleteAfter=30")?;
+    expect_problems(&Site::new(dir, google, "rules"), "", &["expires-objects"])?;
+    let (site, file) = (Site::new(dir, azure, "rules"), dir.join("policy.json"));
+    site.broker("azure").start()?.stop()?;
+    ensure!(site.tier("check")?.output()?.contains("--lifecycle-policy"), "it looks complete");
+    let delete = json!({ "baseBlob": { "delete": { "daysAfterModificationGreaterThan": 30 } } });
+    let rule = json!({ "name": "old", "enabled": true, "definition": { "actions": delete } });
+    std::fs::write(&file, format!("\u{feff}{:#}", json!({ "policy": { "rules": [rule] } })))?;
+    expect_problems(&site, &format!("--lifecycle-policy {}", file.display()), &["expires-objects"])
+}
+
 pub(super) fn soft_delete(dir: &Path, google: &Google) -> Result<()> {
-    google.configure("soft", "versioning=1&softDelete=1")?;
-    let broker = Site::new(dir, google, "soft").broker("data").start()?;
+    google.configure("soft", "versioning=1&softDelete=15")?;
+    let site = Site::new(dir, google, "soft");
+    let mut broker = site.broker("data").start()?;
     create(&broker, "gone", &TIERED, "secret\n")?;
     admin(&broker, "tier snapshot")?.output()?;
     wait_until_tiered(&broker, "gone")?;
@@ -54,7 +68,10 @@ pub(super) fn soft_delete(dir: &Path, google: &Google) -> Result<()> {
     let erasure = wait_for_erasure(&broker, "blocked")?;
     ensure!(erasure["store_reason"].to_string().contains("soft delete"), "{erasure}");
     ensure!(!google.search("soft", "secret")?.is_empty(), "the search finds nothing");
+    // The objects stay, and can no longer be listed. A new process must still know of them.
     google.configure("soft", "versioning=1")?;
+    broker.kill()?;
+    let broker = site.broker("data").start()?;
     wait_for_erasure(&broker, "completed")?;
     let found = google.search("soft", "secret")?;
     ensure!(found.is_empty(), "the records are still in {found}");

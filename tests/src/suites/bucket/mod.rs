@@ -62,6 +62,7 @@ fn run_clouds(run: &mut Run) -> Result<()> {
     let (google, azure) = (&Google::start()?, &Azure::start(&dir.join("azure"))?);
     run.check("the scrub passes cold and archived objects", classes::scrub(dir, azure));
     run.check("move, replica and restore on each cloud", clouds::tour(dir, minio, google, azure));
+    run.check("check finds rules that delete", clouds::lifecycle(dir, google, azure));
     run.check("soft delete blocks an erasure", clouds::soft_delete(dir, google));
     run.check("an erasure removes uncommitted blocks", clouds::uncommitted(dir, azure));
     Ok(())

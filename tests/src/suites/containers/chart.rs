@@ -18,10 +18,12 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
-const REQUIRED: &str = "image.repository=example/strandline,bucket.name=history";
+pub(super) const DIR: &str = "packaging/helm/strandline";
+
+pub(super) const REQUIRED: &str = "image.repository=example/strandline,bucket.name=history";
 
 /// Values, and a part of what they render. The first ones need no custom resources.
-pub(super) const VARIANTS: [(&str, &str); 8] = [
+pub(super) const VARIANTS: [(&str, &str); 12] = [
     ("config.log.retention.ms=604800000,config.super.users=User:x", "= \"User:admin;User:x\""),
     ("brokers=1,racks.label=,networkPolicy.enabled=false", "automountServiceAccountToken: false"),
     ("external.type=NodePort,auth.enabled=true,racks.strict=true", "EXTERNAL:SASL_PLAINTEXT"),
@@ -35,9 +37,22 @@ pub(super) const VARIANTS: [(&str, &str); 8] = [
         "/secrets/users",
     ),
     (
+        "extraVolumes[0].name=ca,extraVolumes[0].secret.secretName=ca,\
+         extraVolumeMounts[0].name=ca,extraVolumeMounts[0].mountPath=/ca",
+        "mountPath: /ca",
+    ),
+    ("podLabels.mesh=joined,hooks.podLabels.mesh=left,hooks.podAnnotations.a=b", "mesh: left"),
+    ("config.schema.registry.listener=:8082,fixedAddresses=false", "{port: 8082, protocol: TCP}"),
+    (
         "external.type=TLSRoute,external.domain=example.com,external.parentRefs[0].name=gateway,\
          auth.enabled=true,tls.enabled=true,tls.issuerRef.name=issuer",
         "strandline-2.example.com",
+    ),
+    // What `--reuse-values` leaves of a release of an older chart.
+    (
+        "fixedAddresses=null,stopWaitSeconds=null,extraVolumes=null,extraVolumeMounts=null,\
+         hooks.deadlineSeconds=null,hooks.podLabels=null,hooks.podAnnotations=null",
+        "--wait=120s",
     ),
     ("monitoring.enabled=true", "strandline_brokers{job=\"default/strandline\",state=\"fenced\"}"),
     ("bucket.scheme=az,bucket.account=acme", "az://history/default/strandline/tier?account=acme"),
@@ -75,9 +90,7 @@ fn run(run: &mut Run) -> Result<()> {
 /// A command of Helm for the chart, with the values that it requires.
 pub(super) fn helm(words: &str, values: &str) -> Result<Cmd> {
     let helm = Cmd::new(tools::helm()?).args(words.split(' '));
-    Ok(helm
-        .arg(workspace::root().join("packaging/helm/strandline"))
-        .args(["--set", REQUIRED, "--set", values]))
+    Ok(helm.arg(workspace::root().join(DIR)).args(["--set", REQUIRED, "--set", values]))
 }
 
 fn check_variant(run: &Run, values: &str, part: &str) -> Result<()> {

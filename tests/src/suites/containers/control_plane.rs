@@ -1,11 +1,12 @@
 //! The real etcd, API server, controller manager and scheduler, and a stand-in for the kubelet.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use serde_json::{Value, json};
 use strandline_harness::command::Cmd;
-use strandline_harness::machine::HUB;
+use strandline_harness::machine::{HUB, HUB_V6};
 use strandline_harness::process::Process;
 use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
@@ -14,6 +15,27 @@ use super::engine::{Engine, Script, TIMEOUT};
 
 const TOKEN: &str = "administrator";
 
+/// The one address family of a cluster.
+#[derive(Clone, Copy)]
+pub(super) struct Family {
+    name: &'static str,
+    hub: &'static str,
+    pod_prefix: &'static str,
+    service_range: &'static str,
+}
+
+pub(super) const IPV4: Family =
+    Family { name: "ipv4", hub: HUB, pod_prefix: "10.77.0.", service_range: "10.96.0.0/24" };
+pub(super) const IPV6: Family =
+    Family { name: "ipv6", hub: HUB_V6, pod_prefix: "fd77::", service_range: "fd96::/112" };
+
+impl Family {
+    /// `HOST:PORT` of a server at the hub.
+    pub(super) fn address(self, port: u16) -> Result<String> {
+        Ok(SocketAddr::new(self.hub.parse()?, port).to_string())
+    }
+}
+
 /// Fields are dropped in this order.
 pub(super) struct ControlPlane {
     _kubelet: Script,
@@ -21,23 +43,27 @@ pub(super) struct ControlPlane {
     pub(super) kubeconfig: PathBuf,
     /// Has the output of each pod.
     pub(super) logs: PathBuf,
+    /// Stands for the cluster's DNS.
+    pub(super) hosts: PathBuf,
+    pub(super) family: Family,
 }
 
 impl ControlPlane {
-    pub(super) fn start(engine: &Engine) -> Result<Self> {
-        let dir = engine.dir.join("control-plane");
+    pub(super) fn start(engine: &Engine, family: Family) -> Result<Self> {
+        let Family { name, hub, pod_prefix, service_range } = family;
+        let dir = engine.dir.join(name);
         std::fs::create_dir(&dir)?;
-        let (address, kubeconfig) = (format!("{HUB}:6443"), write_credentials(&dir)?);
+        let (address, kubeconfig) = (family.address(6443)?, write_credentials(&dir, family)?);
         let start = |name: &str, options: &str| {
             let command = Cmd::new(tools::kubernetes(name)?).args(options.split_whitespace());
             let process = Process::start(name, command.dir(&dir))?;
             process.log_to(&dir.join(format!("{name}.log"))).map(|()| process)
         };
         let api_server = format!(
-            "--etcd-servers=http://127.0.0.1:2379 --bind-address={HUB} --advertise-address={HUB}
+            "--etcd-servers=http://127.0.0.1:2379 --bind-address={hub} --advertise-address={hub}
             --tls-cert-file=server.crt --tls-private-key-file=server.key --token-auth-file=tokens
             --service-account-key-file=accounts.pub --service-account-signing-key-file=accounts.key
-            --service-account-issuer=https://{address} --service-cluster-ip-range=10.96.0.0/24
+            --service-account-issuer=https://{address} --service-cluster-ip-range={service_range}
             --authorization-mode=RBAC --disable-admission-plugins=TaintNodesByCondition"
         );
         let mut servers =
@@ -52,17 +78,21 @@ impl ControlPlane {
         servers.push(start("kube-controller-manager", &format!("{common} {controllers}"))?);
         servers.push(start("kube-scheduler", common)?);
         let spec = json!({
-            "dir": engine.dir.join("kubelet"),
+            "dir": dir,
+            "pod_prefix": pod_prefix,
+            "service_range": service_range,
             "api": { "address": address, "authority": dir.join("ca.crt"), "token": TOKEN },
-            "engine": engine.fields(&engine.unpack("strandline", "image")?),
+            "engine": engine.fields(&engine.unpack("strandline", &format!("{name}-image"))?),
         });
-        let kubelet = engine.script("kubelet.py", "kubelet", &spec)?;
+        let kubelet = engine.script("kubelet.py", &format!("{name}-kubelet"), &spec)?;
         kubelet.0.wait_for("it had registered", TIMEOUT, |line| (line == "ready").then_some(()))?;
         Ok(Self {
             _kubelet: kubelet,
             _servers: servers,
             kubeconfig,
-            logs: engine.dir.join("kubelet/logs"),
+            logs: dir.join("logs"),
+            hosts: dir.join("hosts"),
+            family,
         })
     }
 
@@ -82,16 +112,16 @@ fn kubectl(kubeconfig: &Path, words: &str) -> Result<Cmd> {
 }
 
 /// Returns the path of the kubeconfig.
-fn write_credentials(dir: &Path) -> Result<PathBuf> {
+fn write_credentials(dir: &Path, family: Family) -> Result<PathBuf> {
     let mut authority = rcgen::CertificateParams::default();
     authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     authority.key_usages = vec![rcgen::KeyUsagePurpose::KeyCertSign];
     authority.distinguished_name.push(rcgen::DnType::CommonName, "authority");
     let authority = rcgen::CertifiedIssuer::self_signed(authority, rcgen::KeyPair::generate()?)?;
     let (key, accounts) = (rcgen::KeyPair::generate()?, rcgen::KeyPair::generate()?);
-    let mut server = rcgen::CertificateParams::new([HUB.to_owned()])?;
+    let mut server = rcgen::CertificateParams::new([family.hub.to_owned()])?;
     server.use_authority_key_identifier_extension = true;
-    let cluster = json!({ "server": format!("https://{HUB}:6443"), "certificate-authority": dir.join("ca.crt") });
+    let cluster = json!({ "server": format!("https://{}", family.address(6443)?), "certificate-authority": dir.join("ca.crt") });
     let kubeconfig = json!({
         "apiVersion": "v1",
         "kind": "Config",

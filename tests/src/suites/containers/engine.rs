@@ -76,6 +76,12 @@ impl Engine {
         Ok(Script(process))
     }
 
+    /// Has runc `pause` or `resume` a container.
+    pub(super) fn control(&self, verb: &str, container: &str) -> Result<()> {
+        let runc = Cmd::new(&self.runc).arg("--root").arg(self.dir.join("runc"));
+        runc.args([verb, container]).output().map(drop)
+    }
+
     /// A command in a running container, with words that are separated by spaces.
     pub(super) fn exec(&self, container: &str, words: &str) -> Cmd {
         let runc = Cmd::new(&self.runc).arg("--root").arg(self.dir.join("runc"));

@@ -12,10 +12,10 @@ use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
-use super::chart;
-use super::control_plane::ControlPlane;
+use super::control_plane::{ControlPlane, IPV4};
 use super::engine::{Engine, TIMEOUT};
 use super::release::Release;
+use super::{chart, network};
 use crate::suite::{Class, Need, Run, Suite, When};
 use crate::suites::witnesses::Witnesses;
 
@@ -24,7 +24,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "the Helm chart under load: install, upgrade, scale, lose a volume, stop, restore",
     when: When::Full,
     class: Class::Cpu,
-    budget_seconds: 900,
+    budget_seconds: 1_100,
     needs: &[Need::Root, Need::Git, Need::Java, Need::Python, Need::Minio, Need::Kubernetes],
     inputs: &["packaging", "tests/containers"],
     run,
@@ -37,8 +37,9 @@ const RATE: u32 = 100;
 
 type Step = fn(&Release<'_>) -> Result<()>;
 
-const UNDER_LOAD: [(&str, Step); 8] = [
-    ("upgrade, one pod at a time", |it| one_at_a_time(it, || it.upgrade("image.tag=next"))),
+const UNDER_LOAD: [(&str, Step); 9] = [
+    ("applications reach the registry and the catalog, but not the admin port", network::policy),
+    ("a pod waits to stop while another is down", network::second_stop),
     ("roll back before the upgrade is finalized", |it| {
         one_at_a_time(it, || it.helm("rollback strandline"))
     }),
@@ -53,15 +54,29 @@ const UNDER_LOAD: [(&str, Step); 8] = [
 fn run(run: &mut Run) -> Result<()> {
     [Client::Java, Client::Confluent].into_iter().try_for_each(Client::install)?;
     let engine = Engine::open(run.dir())?;
+    life(run, &engine)?;
+    step(run, "install with IPv6 alone", || network::ipv6(&engine));
+    Ok(())
+}
+
+fn life(run: &mut Run, engine: &Engine) -> Result<()> {
     let _store = Minio::start_in(&run.dir().join("store"), &engine.network)?;
-    let cluster = ControlPlane::start(&engine)?;
-    let release = Release::prepare(&engine, &cluster)?;
+    let cluster = ControlPlane::start(engine, IPV4)?;
+    let release = Release::prepare(engine, &cluster)?;
     run.check("the API server accepts the variants", dry_runs(&cluster));
-    if !step(run, "install", || install(&release)) {
+    run.check("hooks before Argo CD's first sync", first_sync(&cluster));
+    if !step(run, "install the released chart", || install(&release)) {
         return Ok(());
     }
     let witnesses =
         Witnesses::start_at_rate(&release.bootstrap()?, TOPIC, &[("retention.ms", "-1")], RATE)?;
+    step(run, "upgrade to this chart", || one_at_a_time(&release, || release.upgrade("brokers=3")));
+    let update = || one_at_a_time(&release, || release.upgrade("image.tag=next"));
+    if let Some(ms) =
+        run.attempt("upgrade, one pod at a time", network::longest_wait(&release, update))
+    {
+        run.note(format_args!("a Java producer within the cluster waited at most {ms} ms"));
+    }
     let is_done = UNDER_LOAD.iter().all(|(name, work)| {
         step(run, name, || work(&release).and_then(|()| witnesses.wait_for_all_partitions(TIMEOUT)))
     });
@@ -80,7 +95,7 @@ fn step(run: &mut Run, name: &str, work: impl FnOnce() -> Result<()>) -> bool {
 }
 
 fn dry_runs(cluster: &ControlPlane) -> Result<()> {
-    for (values, _) in &chart::VARIANTS[..5] {
+    for (values, _) in &chart::VARIANTS[..8] {
         let rendered = chart::helm("template strandline", values)?.output()?;
         let apply = cluster.kubectl("apply --dry-run=server --warnings-as-errors --filename -")?;
         apply.input(rendered).output().context(*values)?;
@@ -88,8 +103,20 @@ fn dry_runs(cluster: &ControlPlane) -> Result<()> {
     Ok(())
 }
 
+/// Argo CD runs the hooks of an upgrade before it has created anything, such as the Secret.
+fn first_sync(cluster: &ControlPlane) -> Result<()> {
+    let words = "template first --show-only templates/hooks.yaml";
+    let hooks = chart::helm(words, "credentials.existingSecret=later")?.output()?;
+    let before = hooks.split("\n---").filter(|part| !part.contains("first-strandline-finish"));
+    let before = before.collect::<Vec<_>>().join("\n---");
+    cluster.kubectl("apply --filename -")?.input(before.as_str()).output()?;
+    let wait = "wait --for condition=complete job/first-strandline-prepare --timeout 90s";
+    cluster.kubectl(wait)?.output()?;
+    cluster.kubectl("delete --filename -")?.input(before).output().map(drop)
+}
+
 fn install(release: &Release<'_>) -> Result<()> {
-    release.upgrade("brokers=3")?;
+    release.install_released()?;
     release.brokers(3)?;
     let status = release.json("cluster status")?;
     let racks: BTreeSet<_> =
@@ -113,7 +140,7 @@ fn one_at_a_time(release: &Release<'_>, change: impl FnOnce() -> Result<()>) -> 
     change()?;
     ensure!(before.is_disjoint(&uids()?), "a pod was not replaced");
     let counts = BTreeSet::from_iter(watch.lines());
-    ensure!(counts == ["ready=2", "ready=3"].map(str::to_owned).into(), "{counts:?}");
+    ensure!(counts == ["ready=2", "ready=3"].map(str::to_owned).into(), "{:?}", watch.lines());
     release.brokers(3).map(drop)
 }
 

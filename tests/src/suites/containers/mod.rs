@@ -6,6 +6,7 @@ mod control_plane;
 mod dockerfile;
 mod engine;
 mod kubernetes;
+mod network;
 mod release;
 mod testcontainers;
 

@@ -6,16 +6,18 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::command::{Cmd, Finished};
-use strandline_harness::machine::HUB;
 use strandline_harness::minio::{ACCESS_KEY, SECRET_KEY};
-use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
+use strandline_harness::{tools, workspace};
 
 use super::chart;
 use super::control_plane::ControlPlane;
 use super::engine::{Engine, TIMEOUT};
 
 const HELM_TIMEOUT: Duration = Duration::from_secs(400);
+
+/// The last commit that counts as released.
+const RELEASED: &str = "3d9bda2";
 
 const RESOURCES: &str = "
 topics:
@@ -44,7 +46,7 @@ impl<'a> Release<'a> {
             cluster.kubectl(words)?.output()?;
         }
         let values = json!({
-            "bucket": { "endpoint": format!("http://{HUB}:9000"), "region": "us-east-1", "existingSecret": "bucket" },
+            "bucket": { "endpoint": format!("http://{}", cluster.family.address(9000)?), "region": "us-east-1", "existingSecret": "bucket" },
             "config": {
                 "journal.prealloc": "32MiB",
                 "memory": "256MiB",
@@ -62,8 +64,23 @@ impl<'a> Release<'a> {
 
     /// `helm upgrade --install` with these values in addition to the common ones.
     pub(super) fn try_upgrade(&self, values: &str) -> Result<Finished> {
-        let upgrade = chart::helm("upgrade --install --timeout 6m strandline", values)?;
+        let values = format!("stopWaitSeconds=30,{values}");
+        let upgrade = chart::helm("upgrade --install --timeout 6m strandline", &values)?;
         self.in_cluster(upgrade.arg("--values").arg(self.engine.dir.join("values.json"))).finish()
+    }
+
+    /// Installs the chart as it was released.
+    pub(super) fn install_released(&self) -> Result<()> {
+        let dir = self.engine.dir.join("released");
+        std::fs::create_dir(&dir)?;
+        let export =
+            format!("git archive {RELEASED} packaging/helm docs/operations | tar -xC \"$0\"");
+        Cmd::new("sh").args(["-ec", &export]).arg(&dir).dir(workspace::root()).output()?;
+        let install = Cmd::new(tools::helm()?).args(["install", "strandline"]);
+        let install =
+            install.arg(dir.join(chart::DIR)).args(["--set", chart::REQUIRED, "--values"]);
+        let installed = self.in_cluster(install.arg(self.engine.dir.join("values.json"))).output();
+        installed.map(drop).with_context(|| self.hook_logs())
     }
 
     pub(super) fn upgrade(&self, values: &str) -> Result<()> {

@@ -11,6 +11,7 @@ use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
 
 use super::packages::Packages;
+use super::terraform::Instance;
 
 const BUCKET: &str = "strandline";
 const MACHINES: u8 = 3;
@@ -117,7 +118,7 @@ impl Site {
     }
 
     /// Boots a machine for each script and runs it there, as cloud-init does.
-    pub(super) fn run_scripts(&self, scripts: &[String]) -> Result<Vec<Machine>> {
+    pub(super) fn run_scripts(&self, scripts: &[Instance]) -> Result<Vec<Machine>> {
         ensure!(scripts.len() == usize::from(MACHINES), "{} scripts", scripts.len());
         let next = std::sync::atomic::AtomicUsize::new(0);
         let machines = self.boot(FIRST_SCRIPTED, |machine| {
@@ -131,8 +132,9 @@ impl Site {
 }
 
 /// Runs a script as cloud-init does at the first boot.
-fn run_script(machine: &Machine, script: &str) -> Result<()> {
-    machine.write("/tmp/user-data", script)?;
+fn run_script(machine: &Machine, instance: &Instance) -> Result<()> {
+    machine.filter(&instance.firewall)?;
+    machine.write("/tmp/user-data", instance.script.as_str())?;
     machine.run("chmod +x user-data; ./user-data").output().map(drop)
 }
 
@@ -169,7 +171,7 @@ pub(super) fn stop_and_start(machines: &[Machine]) -> Result<()> {
 }
 
 /// A broker that Terraform has marked gives its partitions to another one, leaves the cluster and ends its machine.
-pub(super) fn replace(site: &Site, machines: &mut Vec<Machine>, script: &str) -> Result<()> {
+pub(super) fn replace(site: &Site, machines: &mut Vec<Machine>, script: &Instance) -> Result<()> {
     machines.push(site.boot_one(FIRST_SCRIPTED + MACHINES, |machine| run_script(machine, script))?);
     let mut leaving = machines.remove(0);
     let mark = "sed -n 's/^ExecStart=.* //p' /etc/systemd/system/strandline-leave.service";
@@ -185,6 +187,16 @@ pub(super) fn replace(site: &Site, machines: &mut Vec<Machine>, script: &str) ->
     ensure!(status.matches(" up ").count() == machines.len(), "{status}");
     ensure!(!status.contains(leaving.address()), "{status}");
     check_replicas(&machines[0], "history")
+}
+
+/// Clients reach the schema registry, and a broker does not reach the admin port of another.
+pub(super) fn firewall(site: &Site, machines: &[Machine]) -> Result<()> {
+    let (get, host) = ("--fail --silent --noproxy * --connect-timeout 2", machines[0].address());
+    let registry = site.network.command("curl").args(get.split(' '));
+    ensure!(registry.arg(format!("{host}:8081/subjects")).output()? == "[]");
+    let admin = machines[1].run(&format!("set -f; curl {get} {host}:9644/healthz")).finish()?;
+    ensure!(!admin.is_success(), "nothing is filtered");
+    Ok(())
 }
 
 /// Writes a record and reads it again.

@@ -1,17 +1,31 @@
 //! The Terraform module, checked against the arguments of the AWS provider and applied with mocked resources.
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail};
+use serde_json::Value;
 use strandline_harness::command::Cmd;
+use strandline_harness::machine::HUB;
 use strandline_harness::{tools, workspace};
 
 use super::cluster::Site;
 use crate::suite::Run;
 
-/// Checks the module and gives the first script of each instance, with the package and the bucket of `site`.
-pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<String>> {
+/// The security group of the clients and of Prometheus, which run at the hub.
+const OF_HUB: &str = "sg-hub";
+
+/// What the module makes of an instance.
+pub(super) struct Instance {
+    /// Its user data.
+    pub(super) script: String,
+    /// Its security group, for nftables.
+    pub(super) firewall: String,
+}
+
+/// Checks the module and returns its instances, with the package and the bucket of `site`.
+pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<Instance>> {
     let (module, mirror) = (run.dir().join("terraform"), run.dir().join("mirror"));
     let sources = workspace::root().join("terraform");
     Cmd::new("cp").arg("--recursive").args([&sources, &module]).output()?;
@@ -36,7 +50,7 @@ pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<String>> {
         run.check(format_args!("terraform validate {dir}"), validate(&module.join(dir)));
     }
     run.check("terraform test", terraform(&module)?.arg("test").output().map(drop));
-    let scripts = render(site, &module, terraform(&module)?)?;
+    let instances = render(site, &module, terraform(&module)?)?;
     // The checks above can fail.
     std::fs::write(
         module.join("wrong.tf"),
@@ -45,7 +59,7 @@ pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<String>> {
     let wrong = terraform(&module)?.arg("validate").finish()?;
     let found = wrong.all().contains("colour");
     run.check("an unknown argument", found.then_some(()).context("it was accepted"));
-    Ok(scripts)
+    Ok(instances)
 }
 
 /// The AWS resources and data sources in the files of `module`.
@@ -60,8 +74,7 @@ fn resources(module: &Path) -> Result<Vec<String>> {
     Ok(names.into_iter().collect())
 }
 
-/// What Terraform gives to instances as user data.
-fn render(site: &Site, module: &Path, terraform: Cmd) -> Result<Vec<String>> {
+fn render(site: &Site, module: &Path, terraform: Cmd) -> Result<Vec<Instance>> {
     let tests = std::fs::read_to_string(module.join("tests/module.tftest.hcl"))?;
     let mocks = tests.split("variables {").next().context("mocks come first")?;
     let sum = Cmd::new("sha256sum").arg(site.package()).output()?;
@@ -73,6 +86,8 @@ fn render(site: &Site, module: &Path, terraform: Cmd) -> Result<Vec<String>> {
   brokers  = {{ a1 = "subnet-a", b1 = "subnet-b", c1 = "subnet-c" }}
   package  = {{ url = "{url}", sha256 = "{sum}" }}
   settings = {{ "cluster.join" = "{store}cluster{end}", "tier.url" = "{store}tier{end}" }}
+  client_security_groups     = {{ tests = "{OF_HUB}" }}
+  monitoring_security_groups = {{ tests = "{OF_HUB}" }}
 }}
 run "render" {{}}
 "#
@@ -80,14 +95,40 @@ run "render" {{}}
     std::fs::write(module.join("tests/render.tftest.hcl"), format!("{mocks}{variables}"))?;
     let filter = "-filter=tests/render.tftest.hcl";
     let lines = terraform.args(["test", "-json", "-verbose", filter]).output()?;
-    let lines =
-        lines.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+    let lines = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let state = lines.into_iter().find(|line| line["type"] == "test_state");
     let state = state.context("terraform shows no state")?;
     let resources = state["test_state"]["root_module"]["resources"].as_array();
-    let instances = resources.into_iter().flatten().filter(|item| item["type"] == "aws_instance");
-    let scripts = instances.filter_map(|item| item["values"]["user_data"].as_str());
-    let scripts: Vec<String> = scripts.map(str::to_owned).collect();
-    ensure!(scripts.len() == 3, "{} instances", scripts.len());
-    Ok(scripts)
+    let of_type = |kind: &str| {
+        let found = resources.into_iter().flatten().filter(|item| item["type"] == kind);
+        found.map(|item| &item["values"]).collect::<Vec<_>>()
+    };
+    let group = of_type("aws_security_group").first().map(|group| &group["id"]);
+    let rules = of_type("aws_vpc_security_group_ingress_rule");
+    let firewall = firewall(&rules, group.context("there is no security group")?)?;
+    let scripts = of_type("aws_instance").into_iter().filter_map(|it| it["user_data"].as_str());
+    let instance = |script: &str| Instance { script: script.into(), firewall: firewall.clone() };
+    Ok(scripts.map(instance).collect())
+}
+
+/// As in AWS, members of the group have no access to each other without a rule.
+fn firewall(rules: &[&Value], group: &Value) -> Result<String> {
+    let mut text = "table inet group {\nchain input {\n\
+        type filter hook input priority 0; policy drop;\n\
+        iif lo accept\nct state established,related accept\n"
+        .to_owned();
+    for rule in rules {
+        let source = match &rule["referenced_security_group_id"] {
+            id if id == group => format!("!= {HUB}"),
+            id if id == OF_HUB => HUB.to_owned(),
+            _ => bail!("a rule has an unknown source: {rule}"),
+        };
+        let protocol = rule["ip_protocol"].as_str().context("a rule has no protocol")?;
+        let (from, to) = (&rule["from_port"], &rule["to_port"]);
+        writeln!(
+            text,
+            "ip saddr {source} {protocol} dport >= {from} {protocol} dport <= {to} accept"
+        )?;
+    }
+    Ok(text + "}\n}\n")
 }

@@ -106,7 +106,12 @@ pub(super) fn levels(Site { registry, .. }: &Site) -> Result<()> {
     };
     registry.register("default", &schema(None))?;
     let invalid = json!({ "schema": schema(Some("string")).to_string() });
-    registry.refuses("POST /subjects/default/versions", &invalid, 40901, "default of its type")?;
+    registry.refuses(
+        "POST /subjects/default/versions",
+        &invalid,
+        42201,
+        "is not a valid string",
+    )?;
     // Whether long after int passes, int after long, and the two with a version in between.
     for (level, expected) in [
         ("NONE", [true, true, true, true]),

@@ -3,6 +3,7 @@
 
 mod api;
 mod avro_oracle;
+mod java;
 mod manual;
 mod moving;
 mod rights;
@@ -30,13 +31,16 @@ pub(crate) const SUITE: Suite = Suite {
 
 type Check = fn(&Site) -> Result<()>;
 
-const CHECKS: [(&str, Check); 10] = [
+const CHECKS: [(&str, Check); 13] = [
     ("versions, ids and look-up", api::versions),
     ("deletion", api::deletion),
     ("references", api::references),
     ("contexts and modes", api::contexts),
     ("all seven levels", api::levels),
     ("bad schemas", api::bad_input),
+    ("what Java's serializers send", java::texts),
+    ("data contracts and further options", java::contracts),
+    ("strict validation", java::formats),
     ("validation by id and in full", validation::depths),
     ("validation with ids in headers", validation::headers),
     ("validation by record name", validation::strategies),

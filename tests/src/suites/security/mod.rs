@@ -4,6 +4,7 @@ mod authentication;
 mod authorization;
 mod exchanges;
 mod identity;
+mod keystores;
 mod manual;
 mod quotas;
 mod rights;
@@ -26,6 +27,7 @@ pub(crate) const SUITE: Suite = Suite {
 
 fn run(run: &mut Run) -> Result<()> {
     authentication::run(run)?;
+    run.check("key stores of keytool", keystores::run(&run.dir().join("keystores")));
     authorization::run(run)?;
     rights::run(run)?;
     quotas::run(run)?;

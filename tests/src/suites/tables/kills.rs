@@ -18,7 +18,7 @@ use super::site::{Site, TIMEOUT, options};
 use crate::suites::admin::Api;
 
 /// With the configs that turn their tables on.
-const TOPICS: [(&str, &str); 7] = [
+const TOPICS: [(&str, &str); 9] = [
     ("avro", "table.mode=schema"),
     ("proto", "table.mode=schema table.partition.by=bucket(4,id)"),
     ("json", "table.mode=schema table.partition.by=hour(timestamp),select"),
@@ -26,6 +26,8 @@ const TOPICS: [(&str, &str); 7] = [
     ("latest", "table.mode=latest table.partition.by=none"),
     ("avro-upsert", "table.mode=schema table.upsert=true"),
     ("raw-upsert", "table.mode=raw table.upsert=true"),
+    ("avro-upsert-deletes", "table.mode=schema table.upsert=true table.upsert.deletes=true"),
+    ("raw-upsert-topic", "table.mode=raw table.upsert=true table.upsert.scope=topic"),
 ];
 
 const WRITER: &str = "strandline-table-writer";

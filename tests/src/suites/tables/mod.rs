@@ -2,14 +2,18 @@
 //! committed records of their topics.
 
 mod bad_days;
+mod catalogs;
 mod election;
 mod external;
 mod history;
+mod keys;
 mod kills;
 mod manual;
+mod mirror;
 mod rights;
 mod site;
 mod upkeep;
+mod values;
 
 use std::path::Path;
 
@@ -24,7 +28,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "Iceberg tables equal their topics under kills and schema changes; bad days, rights, the manual",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 150,
+    budget_seconds: 200,
     needs: &[Need::Tables, Need::Minio],
     inputs: &["docs/operations/tables.md"],
     run,
@@ -41,15 +45,23 @@ const THREADS: usize = 4;
 struct Setting<'a> {
     dir: &'a Path,
     seed: u64,
+    is_full: bool,
     /// The names that `strandline table connect` has for them.
     engines: &'a [&'a str],
 }
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 20] = [
+const CHECKS: [(&str, Check); 27] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
+    ("random schemas and values", values::random),
+    ("times before 1970 and without a zone, and several types of events", values::edges),
+    ("keys across partitions, with delete files", keys::run),
+    ("an older record does not revive a key", keys::late_record),
+    ("a rebuild after compaction does not revive a key", keys::rebuild),
+    ("a mock of the catalog Glue", catalogs::glue),
+    ("a mock of the catalog Polaris", catalogs::polaris),
     ("an unclean election loses markers", election::run),
     ("an external catalog", external::run),
     ("a restore to before the table's end", history::restore),
@@ -70,15 +82,22 @@ const CHECKS: [(&str, Check); 20] = [
     ("the manual", manual::run),
 ];
 
+const FULL_CHECKS: [(&str, Check); 2] = [
+    ("a mirror of PostgreSQL through Debezium", mirror::run),
+    ("Apache Iceberg's REST catalog", catalogs::apache),
+];
+
 fn run(run: &mut Run) -> Result<()> {
     let engines = run.amount(&["pyiceberg"][..], &["pyiceberg", "duckdb", "spark"]);
     let part = std::env::var(PARTS).unwrap_or_default();
-    let checks: Vec<_> = (0..).zip(CHECKS).filter(|(_, (name, _))| name.contains(&part)).collect();
+    let is_full = run.amount(false, true);
+    let all = FULL_CHECKS.into_iter().filter(|_| is_full).chain(CHECKS);
+    let checks: Vec<_> = (0..).zip(all).filter(|(_, (name, _))| name.contains(&part)).collect();
     let (dir, seed) = (run.dir().to_owned(), run.seed());
     let results = parallel::map(&checks, THREADS, |(number, (_, check))| {
         let dir = dir.join(format!("check-{number:02}"));
         std::fs::create_dir_all(&dir)?;
-        check(Setting { dir: &dir, seed, engines })
+        check(Setting { dir: &dir, seed, is_full, engines })
     });
     for ((_, (name, _)), result) in checks.iter().zip(results) {
         run.check(name, result);

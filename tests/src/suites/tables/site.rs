@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::command::Cmd;
 use strandline_harness::tools::table_program;
@@ -12,6 +12,7 @@ use strandline_harness::wait::wait_until;
 
 use super::Setting;
 use crate::suites::admin::Api;
+use crate::suites::registry::Registry;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -80,14 +81,38 @@ impl Site {
             .map(|(name, value)| (name.to_owned(), value.into()))
             .collect();
         let line = format!("PATCH /v1/topics/{topic}/configs");
-        Api::new(&self.admin)
-            .expect(204, &line, &serde_json::json!({ "configs": configs }))
-            .map(drop)
+        Api::new(&self.admin).expect(204, &line, &json!({ "configs": configs })).map(drop)
     }
 
     /// Writes lines of the form `KEY:VALUE`.
     pub(super) fn produce(&self, topic: &str, lines: &str) -> Result<()> {
         self.command(&format!("produce {topic} --key-separator :"))?.input(lines).output().map(drop)
+    }
+
+    /// Returns the id. Any change is allowed.
+    pub(super) fn register(&self, subject: &str, format: &str, text: &str) -> Result<i64> {
+        let registry = Registry(Api::new(&self.admin));
+        registry.call(&format!("PUT /config/{subject}"), &json!({ "compatibility": "NONE" }))?;
+        registry.register_document(subject, &json!({ "schemaType": format, "schema": text }))
+    }
+
+    /// Writes lines of JSON with the latest schema of the topic's values. `options` begin with a space.
+    pub(super) fn produce_json(&self, topic: &str, options: &str, lines: &str) -> Result<()> {
+        let words =
+            format!("produce {topic} --schema {topic}-value --admin {}{options}", self.admin);
+        self.command(&words)?.input(lines).output().map(drop)
+    }
+
+    /// The rows of a decoded table by their offsets, after it has caught up with its topic.
+    pub(super) fn rows(&self, engine: &str, topic: &str) -> Result<Vec<Value>> {
+        let table = self.caught_up(topic)?;
+        let name = format!("topics.{}", table["name"].as_str().context("no name")?);
+        let dump = table_program("check", engine)?.args(["-", engine, &name]);
+        let printed = dump.input(self.run(&format!("table connect --for {engine}"))?).output()?;
+        let mut rows = serde_json::from_str::<Vec<Vec<Value>>>(&printed)?.concat();
+        ensure!(table["rows"] == rows.len(), "{engine} reads {} rows of {table}", rows.len());
+        rows.sort_by_key(|row| row["kafka_offset"].as_i64());
+        Ok(rows)
     }
 
     pub(super) fn workload(

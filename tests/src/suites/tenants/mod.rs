@@ -2,6 +2,7 @@
 //!
 //! `STRANDLINE_TEST_PARTS=NAME,NAME tests/run plans` runs only these of its [`PARTS`].
 
+mod apply;
 mod bucket;
 mod commands;
 mod customer;
@@ -16,6 +17,9 @@ mod rates;
 mod search;
 mod self_service;
 mod site;
+mod support;
+mod tables;
+mod traces;
 
 use anyhow::{Result, ensure};
 
@@ -39,7 +43,7 @@ pub(crate) const PLANS_SUITE: Suite = Suite {
     about: "limits, rates, bills, self-service and erasure of tenants, one by one; their manual",
     when: When::Changed,
     class: Class::Waiting,
-    budget_seconds: 300,
+    budget_seconds: 420,
     needs: &[Need::Minio, Need::Faketime],
     inputs: &["docs/operations/tenants.md"],
     run: run_parts,
@@ -60,6 +64,10 @@ const PARTS: &[Part] = &[
     ("commands", commands::run),
     ("self_service", self_service::run),
     ("limits", limits::run),
+    ("traces", traces::run),
+    ("support", support::run),
+    ("tables", tables::run),
+    ("apply", apply::run),
 ];
 
 fn run_parts(run: &mut Run) -> Result<()> {

@@ -85,7 +85,7 @@ pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T>
 }
 
 /// The program with words that are separated by spaces, and with access to MinIO.
-fn strandline(words: &str) -> Result<Cmd> {
+pub(super) fn strandline(words: &str) -> Result<Cmd> {
     let command = Broker::command_line()?.args(words.split(' ')).timeout(TIMEOUT);
     Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
 }
@@ -297,7 +297,7 @@ impl Site {
         self.live().next().unwrap_or(1)
     }
 
-    fn properties(&self, user: &str) -> Result<PathBuf> {
+    pub(super) fn properties(&self, user: &str) -> Result<PathBuf> {
         let file = self.dir.join(format!("{}.properties", user.replace('/', "-")));
         let text = format!(
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=\

@@ -82,7 +82,7 @@ impl Versions for S3Bucket {
         let next =
             Position { key: listed.next_key_marker, id: listed.next_version_id_marker, ..from };
         let next = (listed.is_truncated == Some(true)).then(|| from.advance(ACTION, next));
-        Ok(Page { versions, next: next.transpose()? })
+        Ok(Page { versions, next: next.transpose()?, hides_soft_deleted: false })
     }
 
     async fn delete(&self, version: &Version) -> Result<(), BucketError> {

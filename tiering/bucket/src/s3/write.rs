@@ -115,10 +115,34 @@ impl S3Bucket {
             .map(|of| (of.rules.unwrap_or_default(), of.transition_default_minimum_object_size));
         let (mut rules, minimum_size) = former.unwrap_or_default();
         rules.retain(|other| other.id != rule.id);
+        rules.iter_mut().for_each(move_prefix_into_filter);
         let all = BucketLifecycleConfiguration::builder().set_rules(Some(rules)).rules(rule);
         let request = self.client.put_bucket_lifecycle_configuration().bucket(&self.bucket);
         let request = request.set_transition_default_minimum_object_size(minimum_size);
         let request = request.lifecycle_configuration(all.build().map_err(invalid)?);
         request.send().await.map(drop).map_err(|error| failure(ACTION, &error))
+    }
+}
+
+/// S3 rejects rules with a filter beside rules of the older form.
+#[expect(deprecated, reason = "it converts the deprecated form")]
+fn move_prefix_into_filter(rule: &mut LifecycleRule) {
+    if let Some(prefix) = rule.prefix.take_if(|_| rule.filter.is_none()) {
+        rule.filter = Some(LifecycleRuleFilter::builder().prefix(prefix).build());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(deprecated, reason = "it converts the deprecated form")]
+    fn an_old_rule_keeps_its_prefix() {
+        let rule = || LifecycleRule::builder().status(ExpirationStatus::Enabled);
+        let mut old = rule().prefix("logs/").build().unwrap();
+        move_prefix_into_filter(&mut old);
+        let filter = LifecycleRuleFilter::builder().prefix("logs/").build();
+        assert_eq!(old, rule().filter(filter).build().unwrap());
     }
 }

@@ -81,6 +81,7 @@ pub(crate) fn respond(cx: &Context<'_>, mut frame: Frame, page: Result<Page>) ->
                     @for action in &page.actions { (action) }
                 }
             }
+            (crate::inspection::banner(cx))
             p #stale .notice.warn role="status" hidden { "This page is out of date: the broker does not respond, or your session has ended." }
             @if let Some(done) = &frame.done {
                 div.notice.good role="status" {
@@ -112,7 +113,9 @@ fn sidebar(cx: &Context<'_>, has_session: bool) -> Markup {
             } }
             div.account {
                 span { "Broker " (cx.console.options.usages.metadata.broker_id()) }
-                @if user.principal != strandline_security::Principal::anonymous() {
+                @if let Some(operator) = user.principal.inspector() {
+                    strong { (name(operator.name())) " in " (user.tenant) }
+                } @else if user.principal != strandline_security::Principal::anonymous() {
                     strong { @if !user.tenant.is_none() { (user.tenant) "/" } (name(user.principal.name())) }
                 }
                 @if has_session {

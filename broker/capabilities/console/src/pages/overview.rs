@@ -69,6 +69,7 @@ async fn own(cx: &Context<'_>) -> Result<Page> {
     };
     let body = html! {
         (findings(&health.findings, health.time_ms))
+        (findings(&health.notices, health.time_ms))
         (figures([
             ("Your topics", html! { a href="/console/topics" { (count(topics.len())) } }),
             ("Your groups", html! { a href="/console/groups" { (count(groups.groups.len())) } }),
@@ -90,6 +91,7 @@ fn banner(status: &Cluster) -> Markup {
             (notice("good", html! { "All brokers are up, and every replica is in sync." @if let Some(backup) = backup { (backup) } }))
         }
         (findings(&health.findings, health.time_ms))
+        (findings(&health.notices, health.time_ms))
         @if !status.level.is_final() {
             (notice("warn", format!("An upgrade is not finalized: {}", status.level)))
         }

@@ -106,6 +106,11 @@ pub(super) async fn describe(cx: &Context<'_>) -> Result<Page> {
     let is_active = tenant.state == TenantState::Active;
     Ok(Page::new(name, body)
         .below("Tenants", LIST)
+        .action(
+            tenant.state != TenantState::Deleted,
+            "Inspect",
+            &url(crate::inspection::PATH, &[("tenant", name)]),
+        )
         .action(true, "Usage", &address("/usage", name))
         .action(may_change, "Change plan or limits", &address("/alter", name))
         .action(may_change && is_active, "Suspend", &address("/suspend", name))

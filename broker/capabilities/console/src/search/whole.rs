@@ -29,7 +29,7 @@ pub(crate) async fn read(
     offsets: &[i64],
     bytes_left: &mut usize,
 ) -> Result<Vec<Whole>> {
-    let _place = cx.console.searches.enter(&cx.user.tenant).await;
+    let _place = cx.console.searches.enter(&cx.user.share()).await;
     let (mut found, mut next) = (Vec::new(), 0);
     while *bytes_left > 0
         && let wanted @ [offset, ..] = &offsets[offsets.partition_point(|offset| *offset < next)..]

@@ -156,7 +156,7 @@ impl Import<'_, '_> {
         }
         let parsed = parsed.and_then(Result::ok);
         let record =
-            document.record(context, parsed.as_ref().map_or(text.1, |of| of.normalized()))?;
+            document.record(context, parsed.as_ref().map_or(text.1, |of| of.identity()))?;
         let guid = document.guid.as_deref().and_then(parse_guid).unwrap_or(record.guid);
         Ok(Arc::new(SchemaRecord { id, guid, ..record }))
     }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strandline_metadata::records::SchemaRecord;
 use strandline_metadata::{Version, resource_type, split_subject};
-use strandline_schema::{Part, Schema};
+use strandline_schema::{Format, Part, Schema};
 use strandline_security::{Operation, Resource};
 
 use super::context::Cx;
@@ -14,7 +14,7 @@ use crate::copy::URL_PROPERTY;
 use crate::document::{guid_text, read_json, write_json};
 use crate::error::refuse;
 use crate::subject::{self, context_of, qualify};
-use crate::{Code, Document, Result};
+use crate::{Code, Document, Result, contracts};
 
 /// The versions of one subject. A transitive check parses all of them.
 pub(super) const VERSIONS_MAX: usize = 10_000;
@@ -30,6 +30,8 @@ struct Candidate {
     schema: Schema,
     /// The metadata and the rule set as the request has them.
     given: [bytes::Bytes; 2],
+    /// The text as the request has it.
+    sent: String,
     config: Config,
 }
 
@@ -82,7 +84,13 @@ pub(super) fn look_up(cx: &mut Cx<'_>, subject: &str) -> Result<Value> {
         record.length as usize == request.schema.len() && record.text() == request.schema
     };
     let literal = cx.catalog.versions(&subject, cx.with_deleted()).rfind(is_literal);
-    let found = match Candidate::new(cx, &subject, request, false) {
+    let normalizes = cx.request.flag("normalize");
+    let found = match Candidate::new(cx, &subject, request.clone(), normalizes) {
+        // Java spells out the maps of a schema that was registered from its `.proto` file.
+        Ok(candidate) if candidate.schema.depends_on_spelling() => {
+            let short = Candidate::new(cx, &subject, request, true)?;
+            [candidate, short].iter().find_map(|of| of.find(cx, &subject, cx.with_deleted()))
+        }
         Ok(candidate) => candidate.find(cx, &subject, cx.with_deleted()),
         Err(error) if literal.is_none() || error.is(Code::Forbidden) => return Err(error),
         Err(_) => literal,
@@ -138,12 +146,15 @@ impl Candidate {
             document.schema_type = latest.schema_type;
         }
         resolve_references(cx, context, &mut document)?;
-        let schema = cx.catalog.parse(
-            context,
-            (document.format()?, &document.schema),
-            &document.references,
-        )?;
-        document.schema = match normalizes || config.normalizes() {
+        let (format, sent) = (document.format()?, std::mem::take(&mut document.schema));
+        let mut schema = cx.catalog.parse(context, (format, &sent), &document.references)?;
+        // Only a client that asks for the normalized text counts its messages in that text.
+        if normalizes && schema.depends_on_spelling() {
+            schema =
+                cx.catalog.parse(context, (format, schema.normalized()), &document.references)?;
+        }
+        document.schema = match normalizes || (config.normalizes() && !schema.depends_on_spelling())
+        {
             true => {
                 document.references.sort_unstable();
                 schema.normalized().to_owned()
@@ -152,33 +163,53 @@ impl Candidate {
         };
         document.check_size()?;
         stringify_properties(&mut document.metadata);
+        document.version = contracts::requested_number(document.metadata.as_ref())?;
         let given =
             [write_json(document.metadata.as_ref())?, write_json(document.rule_set.as_ref())?];
         if effective_mode(cx.schemas(), subject) != IMPORT {
             document.metadata = config.merged("Metadata", document.metadata.or(latest.metadata));
             document.rule_set = config.merged("RuleSet", document.rule_set.or(latest.rule_set));
+            contracts::number(&mut document.metadata, next_number(cx, subject));
         }
-        let record = document.record(context, schema.normalized())?;
-        Ok(Self { document, record, schema, given, config })
+        let record = document.record(context, schema.identity())?;
+        Ok(Self { document, record, schema, given, sent, config })
     }
 
     /// The version of a subject that it is. What the request leaves out matches anything.
     fn find(&self, cx: &Cx<'_>, subject: &str, with_deleted: bool) -> Option<(i32, Version)> {
         let stored = |version: &Version| cx.schemas().schema_of(subject, version);
-        let matches = |(_, version): &(i32, Version)| {
+        let has_extras = |(number, version): &(i32, Version)| {
             let (stored, new) = (stored(version), &self.record);
             let extras = [(&stored.metadata, &new.metadata), (&stored.rule_set, &new.rule_set)];
-            let mut extras = extras.into_iter().zip(&self.given);
-            stored.digest == new.digest
-                && extras.all(|((stored, merged), given)| {
-                    given.is_empty() || stored == given || stored == merged
+            self.document.version.is_none_or(|wanted| wanted == *number)
+                && extras.into_iter().zip(&self.given).all(|((stored, merged), given)| {
+                    given.is_empty()
+                        || [given, merged].iter().any(|of| contracts::is_same(stored, of))
                 })
         };
+        let versions = || cx.catalog.versions(subject, with_deleted);
+        let equal = versions().filter(|(_, of)| stored(of).digest == self.record.digest);
         // An import can have brought several spellings of one schema.
-        let matching = cx.catalog.versions(subject, with_deleted).filter(matches);
-        matching.max_by_key(|(number, of)| {
+        let best = equal.filter(has_extras).max_by_key(|(number, of)| {
             (!of.is_deleted, stored(of).guid == self.record.guid, *number)
+        });
+        best.or_else(|| {
+            versions().rfind(|of| self.is_spelling_of(cx, stored(&of.1)) && has_extras(of))
         })
+    }
+
+    /// Whether it is a stored schema although their digests differ.
+    fn is_spelling_of(&self, cx: &Cx<'_>, stored: &SchemaRecord) -> bool {
+        if stored.format != self.record.format {
+            return false;
+        }
+        if stored.references == self.record.references {
+            return stored.length as usize == self.sent.len() && stored.text() == self.sent;
+        }
+        // Generated Java classes send an Avro schema with its references inlined.
+        self.record.references.is_empty()
+            && self.schema.format() == Format::Avro
+            && cx.catalog.parsed(stored).is_ok_and(|stored| stored.is_inlined_as(&self.schema))
     }
 
     /// The number and the schema of the new version, if the subject may have it.
@@ -190,11 +221,7 @@ impl Candidate {
     ) -> Result<(i32, SchemaRecord)> {
         cx.require_writable(subject)?;
         check_open(cx, subject)?;
-        let next = cx
-            .schemas()
-            .versions(subject)
-            .last_key_value()
-            .map_or(Some(1), |(of, _)| of.checked_add(1));
+        let next = next_number(cx, subject);
         let Some(next) = next.filter(|_| cx.schemas().versions(subject).len() < VERSIONS_MAX)
         else {
             refuse!(
@@ -210,10 +237,15 @@ impl Candidate {
                 refuse!(NotPermitted, "Subject '{subject}' is in import mode, which needs an id")
             }
             (false, Some(_)) => refuse!(NotPermitted, "Subject '{subject}' is not in import mode"),
-            (false, None) if number.is_some_and(|number| number != next) => {
+            (false, None)
+                if [number, self.document.version].iter().flatten().any(|of| *of != next) =>
+            {
                 refuse!(InvalidSchema, "the next version of the subject '{subject}' is {next}")
             }
             (false, None) => self.schema.check_new()?,
+        }
+        if self.config.flag("validateRules") != Some(false) {
+            contracts::check_rules(self.document.rule_set.as_ref())?;
         }
         let messages = self.incompatibilities(cx, subject, None);
         if !messages.is_empty() {
@@ -237,11 +269,14 @@ impl Candidate {
         }
         let contexts = cx.schemas().contexts();
         let mut same_guid = contexts.flat_map(|context| cx.schemas().with_hash(context, new.guid));
-        if same_guid.any(|other| other.format != new.format || other.text() != self.document.schema)
-        {
+        let differs = |other: &SchemaRecord| {
+            (&other.format, &other.references) != (&new.format, &new.references)
+                || other.text() != self.document.schema
+        };
+        if same_guid.any(|other| differs(other)) {
             refuse!(
                 InvalidSchema,
-                "a schema of another type or text has the same GUID; add a description to this one"
+                "another schema has the same GUID; add a description to this one"
             );
         }
         match cx.catalog.registries.next_id(&cx.catalog.tenant, context) {
@@ -290,6 +325,15 @@ impl Candidate {
             let metadata = || read_json(&cx.schemas().schema_of(subject, version).metadata);
             group.is_none() || self.config.group(metadata().as_ref()) == group
         };
+        if self.config.flag("validateFields") == Some(true) {
+            let latest = cx.catalog.versions(subject, false).next_back();
+            let former = latest
+                .and_then(|(_, of)| read_json(&cx.schemas().schema_of(subject, &of).metadata));
+            let metadata = [former.as_ref(), self.document.metadata.as_ref()];
+            if let Some(conflict) = contracts::reserved_conflict(&self.schema, metadata) {
+                return vec![conflict];
+            }
+        }
         let versions = only.unwrap_or_else(|| cx.catalog.versions(subject, false).rev().collect());
         for (number, version) in versions.into_iter().filter(is_in_group).take(level.versions()) {
             let name = format!("version {number}");
@@ -306,6 +350,10 @@ impl Candidate {
         }
         Vec::new()
     }
+}
+
+fn next_number(cx: &Cx<'_>, subject: &str) -> Option<i32> {
+    cx.schemas().versions(subject).last_key_value().map_or(Some(1), |(last, _)| last.checked_add(1))
 }
 
 /// Checks that the caller may read the references, and gives each one a fixed version.

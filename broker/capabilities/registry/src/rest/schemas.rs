@@ -17,7 +17,7 @@ use crate::document::parse_guid;
 use crate::error::refuse;
 use crate::records::name_of;
 use crate::subject::{context_of, join, qualify};
-use crate::{Code, Document, Result};
+use crate::{Code, Document, Result, contracts};
 
 /// The texts in one response of `/schemas`.
 const LIST_BYTES_MAX: usize = 16 << 20;
@@ -98,7 +98,16 @@ fn find_guid(cx: &mut Cx<'_>, guid: &str) -> Result<Arc<SchemaRecord>> {
 pub(super) fn by_id(cx: &mut Cx<'_>, id: &str) -> Result<Document> {
     let record = find_id(cx, id)?;
     let max_id = cx.request.flag("fetchMaxId").then(|| cx.schemas().used_id(&record.context));
-    Ok(Document { max_id, ..cx.schema(&record)? })
+    let subjects = cx.request.flag("includeSubjects").then(|| subjects_of(cx, &record));
+    let document = Document { max_id, subjects, ..cx.schema(&record)? };
+    let wanted = qualify(&cx.request.context, cx.request.value("subject").unwrap_or_default());
+    let visible = cx.schemas().uses(&record, "").filter(|(subject, ..)| cx.sees(subject));
+    Ok(match visible.min_by_key(|(subject, _, of)| (*subject != wanted, of.is_deleted)) {
+        Some((subject, number, version)) => {
+            Document { id: None, deleted: false, ..document.at(subject, number, version) }
+        }
+        None => document,
+    })
 }
 
 pub(super) fn by_guid(cx: &mut Cx<'_>, guid: &str) -> Result<Value> {
@@ -114,21 +123,26 @@ pub(super) fn ids(cx: &mut Cx<'_>, guid: &str) -> Result<Value> {
 }
 
 pub(super) fn subjects(cx: &mut Cx<'_>, id: &str) -> Result<Value> {
-    let subjects: BTreeSet<_> = uses(cx, id)?.into_iter().map(|(subject, _)| subject).collect();
-    Ok(json!(cx.request.page(subjects)?))
+    let record = find_id(cx, id)?;
+    Ok(json!(cx.request.page(subjects_of(cx, &record))?))
 }
 
 pub(super) fn versions(cx: &mut Cx<'_>, id: &str) -> Result<Value> {
-    let uses = cx.request.page(uses(cx, id)?)?.into_iter();
+    let record = find_id(cx, id)?;
+    let uses = cx.request.page(uses(cx, &record))?.into_iter();
     Ok(uses.map(|(subject, version)| json!({ "subject": subject, "version": version })).collect())
 }
 
-fn uses(cx: &mut Cx<'_>, id: &str) -> Result<Vec<(String, i32)>> {
-    let record = find_id(cx, id)?;
-    let uses = cx.schemas().uses(&record, "");
+fn subjects_of(cx: &Cx<'_>, record: &SchemaRecord) -> Vec<String> {
+    let subjects: BTreeSet<_> = uses(cx, record).into_iter().map(|(subject, _)| subject).collect();
+    subjects.into_iter().collect()
+}
+
+fn uses(cx: &Cx<'_>, record: &SchemaRecord) -> Vec<(String, i32)> {
+    let uses = cx.schemas().uses(record, "");
     let shown =
         uses.filter(|(subject, _, of)| (cx.with_deleted() || !of.is_deleted) && cx.sees(subject));
-    Ok(shown.map(|(subject, number, _)| (subject.to_owned(), number)).collect())
+    shown.map(|(subject, number, _)| (subject.to_owned(), number)).collect()
 }
 
 /// `withText=false` is our addition, for lists that show no schemas.
@@ -138,6 +152,10 @@ pub(super) fn list(cx: &Cx<'_>) -> Result<Value> {
         let latest: Vec<_> =
             cx.catalog.versions(subject, cx.with_deleted()).rev().take(count).collect();
         latest.into_iter().rev().map(move |version| (subject, version))
+    });
+    let versions = versions.filter(|(subject, (_, version))| {
+        let rule_set = &cx.schemas().schema_of(subject, version).rule_set;
+        cx.request.value("ruleType").is_none_or(|wanted| contracts::has_rule_type(rule_set, wanted))
     });
     let (mut documents, mut bytes) = (Vec::new(), 0);
     for (subject, (number, version)) in cx.request.page(versions)? {

@@ -113,10 +113,19 @@ pub(super) fn delete_mode(cx: &mut Cx<'_>, name: Option<&&str>) -> Result<Value>
     let subject = scope(cx, AlterConfigs, name)?;
     let former = match own_mode(cx.schemas(), &subject) {
         Some(own) => own,
-        None if name.is_none() => READWRITE.to_owned(),
+        None if name.is_none() || (is_context(&subject) && cx.request.flag("recursive")) => {
+            READWRITE.to_owned()
+        }
         None => refuse!(SubjectNotFound, "Subject '{subject}' has no mode"),
     };
     set(cx, SettingKind::Mode, &subject, Bytes::new());
+    if is_context(&subject) && cx.request.flag("recursive") {
+        for (other, _) in cx.snapshot().settings(SettingKind::Mode, "") {
+            if !is_context(other) && context_of(other) == context_of(&subject) {
+                set(cx, SettingKind::Mode, other, Bytes::new());
+            }
+        }
+    }
     Ok(json!({ "mode": former }))
 }
 

@@ -41,6 +41,8 @@ pub(super) fn selected<'a>(cx: &'a Cx<'_>) -> impl Iterator<Item = &'a str> {
 pub(super) fn contexts(cx: &Cx<'_>) -> Result<Value> {
     let visible = cx.schemas().subjects().filter(|(subject, _)| cx.sees(subject));
     let contexts = visible.map(|(subject, _)| context_of(subject)).chain([DEFAULT_CONTEXT]);
+    let prefix = cx.request.value("contextPrefix").unwrap_or_default();
+    let contexts = contexts.filter(|context| context.starts_with(prefix));
     Ok(json!(cx.request.page(contexts.collect::<BTreeSet<_>>())?))
 }
 

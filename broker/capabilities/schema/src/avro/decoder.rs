@@ -2,13 +2,13 @@
 
 use std::fmt::{self, Write as _};
 
-use super::{Avro, Field, Kind, Type, decimal};
-use crate::Result;
+use super::{Avro, Field, Kind, Type};
 use crate::error::refuse;
 use crate::limits::{Budget, JSON_BYTES_MAX, deeper};
 use crate::ordered_json::write_text;
 use crate::schema::json_too_large;
 use crate::wire::{read_zigzag, take, utf8};
+use crate::{Result, decimal};
 
 /// The values that a record may have: a base, and so many for each of its bytes. Nulls and empty
 /// records take no bytes, so a few bytes could otherwise stand for billions of them.
@@ -223,7 +223,7 @@ impl<'a> Decoder<'a> {
     /// As in Avro's JSON encoding, each byte is the character with its number.
     fn print_bytes(&mut self, bytes: &[u8], of_type: &Type) -> Result<()> {
         self.write(bytes.len(), |out| {
-            let number = of_type.scale.and_then(|scale| decimal::to_text(bytes, scale));
+            let number = of_type.decimal.and_then(|of| decimal::to_text(bytes, of.scale.into()));
             write_text(
                 &number.unwrap_or_else(|| bytes.iter().copied().map(char::from).collect()),
                 out,

@@ -1,14 +1,16 @@
 //! Writes JSON in Avro's binary encoding. It takes what the decoder prints, Avro's own JSON
 //! encoding, and values of unions without the name of their branch.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use super::{Avro, Field, Kind, Type, decimal, split_name};
+use super::{Avro, Field, Kind, Type, split_name};
+use crate::decimal::Number;
 use crate::error::refuse;
-use crate::json_schema::read_document;
+use crate::json_schema::read_exactly;
 use crate::limits::{Budget, deeper};
+use crate::ordered_json::Json;
 use crate::wire::write_zigzag;
 use crate::{Error, Result};
 
@@ -26,7 +28,7 @@ struct Encoder<'a> {
 
 impl Avro {
     pub(crate) fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<()> {
-        let (value, _) = read_document(json)?;
+        let value = read_exactly(json)?;
         let attempts = Budget(ATTEMPTS_BASE + ATTEMPTS_PER_BYTE * json.len());
         let mut encoder = Encoder { schema: self, out, attempts, is_default: false };
         let root = &self.types[self.root];
@@ -41,20 +43,20 @@ impl Avro {
 }
 
 impl Encoder<'_> {
-    fn value(&mut self, at: usize, value: &Value, depth: usize) -> Result<()> {
+    fn value(&mut self, at: usize, value: &Json, depth: usize) -> Result<()> {
         if !self.attempts.spend(1) {
             refuse!("too many branches of unions were tried; name them, as in {{\"TYPE\": VALUE}}");
         }
         let of_type = &self.schema.types[at];
         match (&of_type.kind, value) {
             (Kind::Union(branches), _) => self.union(branches, value, depth),
-            (Kind::Record { fields, .. }, Value::Object(members)) => {
+            (Kind::Record { fields, .. }, Json::Object(members)) => {
                 self.record(of_type, fields, members, deeper(depth)?)
             }
-            (Kind::Array(of), Value::Array(items)) => {
+            (Kind::Array(of), Json::List(items)) => {
                 self.blocks(*of, items.iter().map(|item| (None, item)), deeper(depth)?)
             }
-            (Kind::Map(of), Value::Object(members)) => {
+            (Kind::Map(of), Json::Object(members)) => {
                 let entries = members.iter().map(|(key, value)| (Some(key), value));
                 self.blocks(*of, entries, deeper(depth)?)
             }
@@ -62,18 +64,18 @@ impl Encoder<'_> {
         }
     }
 
-    fn scalar(&mut self, of_type: &Type, value: &Value) -> Option<()> {
-        let float = || value.as_f64().or_else(|| value.as_str()?.parse().ok().filter(is_special));
+    fn scalar(&mut self, of_type: &Type, value: &Json) -> Option<()> {
+        let integer = || value.as_number()?.parse::<i64>().ok();
         match &of_type.kind {
-            Kind::Null => value.as_null()?,
-            Kind::Boolean => self.out.push(value.as_bool()?.into()),
-            Kind::Int => write_zigzag(i32::try_from(value.as_i64()?).ok()?.into(), self.out),
-            Kind::Long => write_zigzag(value.as_i64()?, self.out),
-            Kind::Float => {
-                let fits = |number: &f64| !number.is_finite() || (*number as f32).is_finite();
-                self.out.extend((float().filter(fits)? as f32).to_le_bytes());
+            Kind::Null => (*value == Json::Scalar(Value::Null)).then_some(())?,
+            Kind::Boolean => {
+                let Json::Scalar(Value::Bool(value)) = value else { return None };
+                self.out.push((*value).into());
             }
-            Kind::Double => self.out.extend(float()?.to_le_bytes()),
+            Kind::Int => write_zigzag(i32::try_from(integer()?).ok()?.into(), self.out),
+            Kind::Long => write_zigzag(integer()?, self.out),
+            Kind::Float => self.out.extend(self.float::<f32>(value)?.to_le_bytes()),
+            Kind::Double => self.out.extend(self.float::<f64>(value)?.to_le_bytes()),
             Kind::String => self.sized(value.as_str()?.as_bytes()),
             Kind::Bytes => self.sized(&self.bytes(of_type, value, None)?),
             Kind::Fixed(size) => {
@@ -81,7 +83,7 @@ impl Encoder<'_> {
                 self.out.extend(bytes);
             }
             Kind::Enum { symbols, .. } => {
-                let index = symbols.iter().position(|symbol| value == symbol)?;
+                let index = symbols.iter().position(|symbol| value.as_str() == Some(symbol))?;
                 write_zigzag(index as i64, self.out);
             }
             Kind::Array(_) | Kind::Map(_) | Kind::Union(_) | Kind::Record { .. } => return None,
@@ -89,10 +91,24 @@ impl Encoder<'_> {
         Some(())
     }
 
-    fn bytes(&self, of_type: &Type, value: &Value, size: Option<usize>) -> Option<Vec<u8>> {
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        if let Some(scale) = of_type.scale.filter(|_| !self.is_default) {
-            return decimal::from_text(&text, scale, size);
+    /// A fraction is rounded to the nearest float, but a whole number must keep its value.
+    fn float<F: Float>(&self, value: &Json) -> Option<F> {
+        let Some(text) = value.as_number() else {
+            return value
+                .as_str()?
+                .parse()
+                .ok()
+                .filter(|special: &F| !(*special).into().is_finite());
+        };
+        let is_whole = !text.contains(['.', 'e', 'E']) && !self.is_default;
+        let number: F = text.parse().ok()?;
+        (number.into().is_finite() && (!is_whole || is_exact::<F>(&text))).then_some(number)
+    }
+
+    fn bytes(&self, of_type: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
+        if let Some(decimal) = of_type.decimal.filter(|_| !self.is_default) {
+            return decimal
+                .encode(&value.as_number().or_else(|| Some(value.as_str()?.into()))?, size);
         }
         let bytes: Vec<u8> =
             value.as_str()?.chars().map(|of| of.try_into().ok()).collect::<Option<_>>()?;
@@ -104,10 +120,10 @@ impl Encoder<'_> {
         self.out.extend_from_slice(bytes);
     }
 
-    /// Takes the first branch that accepts the value.
-    fn union(&mut self, branches: &[usize], value: &Value, depth: usize) -> Result<()> {
+    /// Takes the first branch that accepts the value, and one that rounds it only as a last resort.
+    fn union(&mut self, branches: &[usize], value: &Json, depth: usize) -> Result<()> {
         let types = &self.schema.types;
-        let only = value.as_object().filter(|of| of.len() == 1).and_then(|of| of.iter().next());
+        let only = value.members().first().filter(|_| value.members().len() == 1);
         let named = only.and_then(|(name, inner)| {
             let position =
                 |has: &dyn Fn(&str) -> bool| branches.iter().position(|of| has(types[*of].label()));
@@ -116,6 +132,13 @@ impl Encoder<'_> {
             Some((index, inner))
         });
         let mut attempts: Vec<_> = (0..branches.len()).map(|index| (index, value)).collect();
+        if let Json::Number(text) = value {
+            attempts.sort_by_key(|(index, _)| match types[branches[*index]].kind {
+                Kind::Float if !is_exact::<f32>(text) => 2,
+                Kind::Double if !is_exact::<f64>(text) => 1,
+                _ => 0,
+            });
+        }
         // The decoder names a branch only where it must, so a record or map whose only key looks
         // like a branch is otherwise meant as it is.
         let place = if self.schema.needs_branch_name(branches) { 0 } else { attempts.len() };
@@ -140,12 +163,13 @@ impl Encoder<'_> {
         &mut self,
         record: &Type,
         fields: &[Field],
-        members: &Map<String, Value>,
+        members: &[(String, Json)],
         depth: usize,
     ) -> Result<()> {
+        let members: HashMap<_, _> = members.iter().map(|(name, value)| (name, value)).collect();
         if fields.iter().filter(|field| members.contains_key(&field.name)).count() < members.len() {
             let names: HashSet<_> = fields.iter().map(|field| &field.name).collect();
-            let unknown = members.keys().find(|name| !names.contains(name));
+            let unknown = members.into_keys().filter(|name| !names.contains(name)).min();
             refuse!("`{}` has no field `{}`", record.label(), unknown.map_or("", String::as_str));
         }
         for field in fields {
@@ -153,7 +177,7 @@ impl Encoder<'_> {
                 (Some(value), _) => self.value(field.of_type, value, depth),
                 (None, Some(default)) => {
                     let was_default = std::mem::replace(&mut self.is_default, true);
-                    let written = self.value(field.of_type, &default.to_value(), depth);
+                    let written = self.value(field.of_type, default, depth);
                     self.is_default = was_default;
                     written
                 }
@@ -167,7 +191,7 @@ impl Encoder<'_> {
     fn blocks<'b>(
         &mut self,
         of_type: usize,
-        entries: impl ExactSizeIterator<Item = (Option<&'b String>, &'b Value)>,
+        entries: impl ExactSizeIterator<Item = (Option<&'b String>, &'b Json)>,
         depth: usize,
     ) -> Result<()> {
         if entries.len() > 0 {
@@ -184,17 +208,61 @@ impl Encoder<'_> {
     }
 }
 
-/// Whether JSON has no number for it.
-fn is_special(number: &f64) -> bool {
-    !number.is_finite()
+trait Float: Copy + std::str::FromStr + std::fmt::LowerExp + Into<f64> {}
+
+impl Float for f32 {}
+impl Float for f64 {}
+
+/// Whether the nearest float is the same number, or is printed as it.
+fn is_exact<F: Float>(text: &str) -> bool {
+    let (Ok(float), wanted) = (text.parse::<F>(), Number::parse(text)) else { return false };
+    // No whole number in a double has more digits.
+    [format!("{float:e}"), format!("{float:.309e}")].iter().any(|of| Number::parse(of) == wanted)
 }
 
-fn mismatch(of_type: &Type, value: &Value) -> Error {
-    Error::new(match (&of_type.kind, of_type.scale) {
-        (Kind::Bytes | Kind::Fixed(_), Some(scale)) => {
-            format!("expected a decimal with at most {scale} digits after the point, found {value}")
+fn mismatch(of_type: &Type, value: &Json) -> Error {
+    Error::new(match (&of_type.kind, of_type.decimal) {
+        (Kind::Bytes | Kind::Fixed(_), Some(decimal)) => {
+            let digits =
+                decimal.precision.map(|of| format!("{of} digits, and ")).unwrap_or_default();
+            let scale = decimal.scale;
+            format!(
+                "expected a decimal with at most {digits}{scale} digits after the point, found {value}"
+            )
+        }
+        (Kind::Float | Kind::Double, _) if value.as_number().is_some() => {
+            format!("a {} cannot hold {value}", of_type.label())
         }
         (Kind::Enum { symbols, .. }, _) => format!("{value} is not one of {}", symbols.join(", ")),
         _ => format!("expected {}, found {value}", of_type.label()),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Format, Framed, Part, Schema};
+
+    #[test]
+    fn a_number_keeps_its_value_or_is_refused() {
+        let decimal =
+            r#"{"type": "bytes", "logicalType": "decimal", "precision": 38, "scale": 18}"#;
+        for (of_type, number, read) in [
+            (decimal, "1.123456789012345678", Some(r#""1.123456789012345678""#)),
+            (decimal, "1e-6", Some(r#""0.000001000000000000""#)),
+            (decimal, "1e20", None),
+            (r#"["double", "long"]"#, "9007199254740993", Some(r#"{"long":9007199254740993}"#)),
+            (r#"["float", "double"]"#, "0.123456789012", Some(r#"{"double":0.123456789012}"#)),
+            (r#"["float", "double"]"#, "0.1", Some(r#"{"float":0.1}"#)),
+            (r#""double""#, "9007199254740993", None),
+            (r#""double""#, "1152921504606846976", Some("1.152921504606847e18")),
+            (r#""float""#, "3.14159265358979", Some("3.1415927")),
+            (r#""float""#, "1e39", None),
+        ] {
+            let schema = Schema::parse(Format::Avro, of_type, &[]).unwrap();
+            let decoded = schema.encode(1, None, number.as_bytes()).ok().map(|record| {
+                schema.decode(&Framed::read(Part::Value, &record, [].into_iter()).unwrap()).unwrap()
+            });
+            assert_eq!(decoded.as_deref(), read, "{number} as {of_type}");
+        }
+    }
 }

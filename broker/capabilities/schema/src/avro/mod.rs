@@ -2,13 +2,15 @@
 //! which the suite `registry` compares them with.
 
 mod compatibility;
-mod decimal;
 mod decoder;
+mod defaults;
 mod encoder;
+mod logical;
 mod parser;
 mod printer;
 mod rows;
 
+use crate::decimal::Decimal;
 use crate::ordered_json::Json;
 use crate::wire::read_zigzag;
 use crate::{Error, Result};
@@ -35,8 +37,7 @@ struct Type {
     aliases: Vec<String>,
     /// The attributes that have no meaning for the encoding, such as `logicalType`.
     properties: Vec<(String, Json)>,
-    /// The scale of a decimal.
-    scale: Option<u32>,
+    decimal: Option<Decimal>,
 }
 
 #[derive(Debug, Default)]
@@ -77,26 +78,8 @@ struct Field {
 }
 
 impl Avro {
-    /// Whether a field has a default of its type. The items and members of the default are not checked.
-    fn has_valid_default(&self, field: &Field) -> bool {
-        use serde_json::Value;
-        let Some(default) = field.default.as_ref().map(Json::to_value) else { return false };
-        let fits = |at: &usize| match (&self.types[*at].kind, &default) {
-            (Kind::Int | Kind::Long, value) => value.is_i64(),
-            (Kind::Float | Kind::Double, Value::String(text)) => text.parse::<f64>().is_ok(),
-            (Kind::Enum { symbols, .. }, Value::String(symbol)) => symbols.contains(symbol),
-            (Kind::Null, Value::Null)
-            | (Kind::Boolean, Value::Bool(_))
-            | (Kind::Float | Kind::Double, Value::Number(_))
-            | (Kind::String | Kind::Bytes | Kind::Fixed(_), Value::String(_))
-            | (Kind::Array(_), Value::Array(_))
-            | (Kind::Map(_) | Kind::Record { .. }, Value::Object(_)) => true,
-            _ => false,
-        };
-        match &self.types[field.of_type].kind {
-            Kind::Union(branches) => branches.iter().any(fits),
-            _ => fits(&field.of_type),
-        }
+    pub(crate) fn has_field(&self, name: &str) -> bool {
+        matches!(&self.types[self.root].kind, Kind::Record { fields, .. } if fields.iter().any(|of| of.name == name))
     }
 
     pub(crate) fn check_names(&self) -> Result<()> {

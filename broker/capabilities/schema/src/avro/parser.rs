@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{Avro, Field, Kind, Type, split_name};
+use crate::decimal::Decimal;
 use crate::error::refuse;
 use crate::ordered_json::Json;
 use crate::schema::{Texts, in_reference};
@@ -49,7 +50,7 @@ impl Parser {
             Json::Text(name) => self.by_name(name, namespace),
             Json::List(branches) => self.union(branches, namespace),
             Json::Object(_) => self.object(json, namespace),
-            Json::Scalar(value) => refuse!("{value} is not a type; the null type is \"null\""),
+            value => refuse!("{value} is not a type; the null type is \"null\""),
         }
     }
 
@@ -93,8 +94,8 @@ impl Parser {
                 None => return self.by_name(word, namespace),
             },
         };
-        let (properties, scale) = (properties(json, &OF_TYPE), decimal_scale(json));
-        Ok(self.add(Type { kind, properties, scale, ..Type::default() }))
+        let (properties, decimal) = (properties(json, &OF_TYPE), decimal(json));
+        Ok(self.add(Type { kind, properties, decimal, ..Type::default() }))
     }
 
     fn named(&mut self, json: &Json, word: &str, outer: &str) -> Result<usize> {
@@ -122,7 +123,7 @@ impl Parser {
             doc: json.get("doc").and_then(Json::as_str).map(str::to_owned),
             aliases: aliases.iter().map(|alias| full_name(alias, namespace)).collect(),
             properties,
-            scale: decimal_scale(json),
+            decimal: decimal(json),
         });
         self.named.insert(name.clone(), at);
         self.schema.types[at].kind = match word {
@@ -229,9 +230,10 @@ fn properties(json: &Json, reserved: &[&str]) -> Vec<(String, Json)> {
     json.members().iter().filter(|(key, _)| !reserved.contains(&key.as_str())).cloned().collect()
 }
 
-fn decimal_scale(json: &Json) -> Option<u32> {
+fn decimal(json: &Json) -> Option<Decimal> {
     let is_decimal = json.get("logicalType").and_then(Json::as_str) == Some("decimal");
-    is_decimal.then(|| number(json, "scale").unwrap_or(0)).filter(|scale| *scale <= 38)
+    is_decimal
+        .then(|| Decimal::new(number(json, "precision"), number(json, "scale").unwrap_or(0)))?
 }
 
 /// Replaces comments, which Java's parser allows, by spaces, so that errors keep their positions.

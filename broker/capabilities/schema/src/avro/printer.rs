@@ -25,12 +25,12 @@ struct Printer<'a> {
 impl Avro {
     pub(super) fn texts(&self) -> Texts {
         let print = |is_normalized| self.print(self.first_own, is_normalized).unwrap_or_default();
-        Texts { canonical: print(false), normalized: print(true) }
+        Texts { canonical: print(false), normalized: print(true), identity: None }
     }
 
     /// `None` if the result is nested too deeply.
-    pub(crate) fn resolved(&self) -> Option<String> {
-        self.print(0, false)
+    pub(crate) fn resolved(&self, is_normalized: bool) -> Option<String> {
+        self.print(0, is_normalized)
     }
 
     fn print(&self, first: usize, is_normalized: bool) -> Option<String> {

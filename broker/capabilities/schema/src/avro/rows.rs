@@ -3,15 +3,11 @@
 use std::borrow::Cow;
 
 use super::decoder::Decoder;
-use super::{Avro, Kind, Type, decimal, split_name};
+use super::{Avro, Field, Kind, Type, split_name};
 use crate::Result;
 use crate::error::refuse;
-use crate::ordered_json::Json;
-use crate::rows::{self, Datum, MICROS_PER_DAY, Member, SHAPE_DEPTH_MAX, Shape, Types, Values};
+use crate::rows::{self, Datum, Member, SHAPE_DEPTH_MAX, Shape, Types, Values};
 use crate::wire::{read_zigzag, take, utf8};
-
-/// The digits of the largest decimal that a table can hold.
-const PRECISION_MAX: u32 = 38;
 
 struct Reader<'a, 'b> {
     schema: &'a Avro,
@@ -28,7 +24,7 @@ impl Avro {
     fn shape_of(&self, at: usize, outer: &mut Vec<usize>, types: &mut Types) -> Result<Shape> {
         types.count()?;
         let of_type = &self.types[at];
-        if let Some(scalar) = of_type.scalar() {
+        if let Some(scalar) = self.scalar(of_type, types) {
             return Ok(scalar);
         }
         if let Some(only) = self.optional(of_type) {
@@ -44,14 +40,11 @@ impl Avro {
             Kind::Map(values) => Err(Shape::Map(Box::new(inner(*values)?))),
             Kind::Record { fields, .. } => Ok(fields
                 .iter()
-                .map(|field| {
-                    let member = Member::new(&field.name, inner(field.of_type)?);
-                    Ok(Member { aliases: field.aliases.clone(), ..member })
-                })
+                .map(|field| Ok(self.field_member(of_type, field, inner(field.of_type)?)))
                 .collect::<Result<Vec<_>>>()?),
             _ => Ok(self
                 .choices(of_type)
-                .map(|at| Ok(Member::new(split_name(self.types[at].label()).1, inner(at)?)))
+                .map(|at| Ok(self.branch_member(of_type, at, inner(at)?)))
                 .collect::<Result<Vec<_>>>()?),
         };
         outer.pop();
@@ -60,6 +53,28 @@ impl Avro {
             Ok(members) => Shape::Struct(members),
             Err(container) => container,
         })
+    }
+
+    fn field_member(&self, record: &Type, field: &Field, shape: Shape) -> Member {
+        let of_type = &self.types[field.of_type];
+        let of_type = self.optional(of_type).map_or(of_type, |only| &self.types[only]);
+        let unit = of_type.connect_name().filter(|_| matches!(shape, Shape::Int | Shape::Long));
+        Member {
+            aliases: field.aliases.clone(),
+            owner: Some(record.full_name.clone()),
+            unit: unit.map(str::to_owned),
+            ..Member::new(&field.name, shape)
+        }
+    }
+
+    /// It has the short name of its type, unless another branch has that too.
+    fn branch_member(&self, union: &Type, at: usize, shape: Shape) -> Member {
+        let (short, branch) = (|at: usize| split_name(self.types[at].label()).1, &self.types[at]);
+        let is_unique = self.choices(union).all(|other| other == at || short(other) != short(at));
+        Member {
+            branch: [&[branch.label().to_owned()], &branch.aliases[..]].concat(),
+            ..Member::new(if is_unique { short(at) } else { branch.label() }, shape)
+        }
     }
 
     /// The branches of a union, without null.
@@ -82,49 +97,11 @@ impl Avro {
     ) -> Result<Datum<'a>> {
         // Serializers write such a record without a length.
         if matches!(self.types[self.root].kind, Kind::Bytes) {
-            return bytes(body, shape);
+            return bytes(body, &self.types[self.root], shape);
         }
         let mut reader = Reader { schema: self, decoder: Decoder::new(self, body, None), values };
         let row = reader.value(self.root, shape)?;
         reader.decoder.check_end().map(|()| row)
-    }
-}
-
-impl Type {
-    fn property(&self, name: &str) -> Option<&Json> {
-        self.properties.iter().find(|(key, _)| key == name).map(|(_, value)| value)
-    }
-
-    fn logical_type(&self) -> &str {
-        self.property("logicalType").and_then(Json::as_str).unwrap_or_default()
-    }
-
-    /// Nanoseconds stay numbers, because a table's timestamps would round them.
-    fn scalar(&self) -> Option<Shape> {
-        Some(match (&self.kind, self.logical_type()) {
-            (Kind::Boolean, _) => Shape::Boolean,
-            (Kind::Int, "date") => Shape::Date,
-            (Kind::Int, "time-millis") | (Kind::Long, "time-micros") => Shape::Time,
-            (Kind::Int, _) => Shape::Int,
-            (Kind::Long, "timestamp-millis" | "timestamp-micros") => Shape::Timestamp,
-            (Kind::Long, "local-timestamp-millis" | "local-timestamp-micros") => {
-                Shape::LocalTimestamp
-            }
-            (Kind::Long, _) => Shape::Long,
-            (Kind::Float, _) => Shape::Float,
-            (Kind::Double, _) => Shape::Double,
-            (Kind::Bytes | Kind::Fixed(_), _) => self.decimal().unwrap_or(Shape::Bytes),
-            (Kind::Null | Kind::String | Kind::Enum { .. }, _) => Shape::Text,
-            _ => return None,
-        })
-    }
-
-    fn decimal(&self) -> Option<Shape> {
-        let scale = self.scale?;
-        let precision = u32::try_from(self.property("precision")?.to_value().as_u64()?).ok()?;
-        (scale.max(1)..=PRECISION_MAX)
-            .contains(&precision)
-            .then_some(Shape::Decimal { precision, scale })
     }
 }
 
@@ -144,6 +121,10 @@ impl<'a> Reader<'a, '_> {
                 }
                 Datum::Struct(row)
             }
+            (Kind::Record { .. }, Shape::DecimalText) => {
+                let scale = decoder.int()?;
+                rows::decimal(decoder.sized()?, scale.into(), shape)?
+            }
             (Kind::Array(items), Shape::List(item)) => {
                 Datum::List(self.blocks(|reader| reader.value(*items, item))?)
             }
@@ -152,13 +133,16 @@ impl<'a> Reader<'a, '_> {
             })?),
             (Kind::Boolean, _) => Datum::Boolean(decoder.boolean()?),
             (Kind::Int, Shape::Int) => Datum::Int(decoder.int()?),
-            (Kind::Int, Shape::Date) => rows::date(decoder.int()?)?,
             (Kind::Long, Shape::Long) => Datum::Long(read_zigzag(&mut decoder.rest)?),
-            (Kind::Int | Kind::Long, _) => time(read_zigzag(&mut decoder.rest)?, of_type, shape)?,
+            (Kind::Int | Kind::Long, _) => match of_type.temporal() {
+                Some(temporal) => temporal.read(read_zigzag(&mut decoder.rest)?, shape)?,
+                None => refuse!("the shape is not that of this schema"),
+            },
             (Kind::Float, _) => Datum::Float(f32::from_le_bytes(decoder.array()?)),
             (Kind::Double, _) => Datum::Double(f64::from_le_bytes(decoder.array()?)),
-            (Kind::Bytes, _) => bytes(decoder.sized()?, shape)?,
-            (Kind::Fixed(size), _) => bytes(take(&mut decoder.rest, *size)?, shape)?,
+            (Kind::Bytes, _) => bytes(decoder.sized()?, of_type, shape)?,
+            (Kind::Fixed(size), _) => bytes(take(&mut decoder.rest, *size)?, of_type, shape)?,
+            (Kind::String, Shape::Timestamp) => rows::parse_timestamp(utf8(decoder.sized()?)?)?,
             (Kind::String, _) => Datum::Text(utf8(decoder.sized()?)?.into()),
             (Kind::Enum { symbols, .. }, _) => {
                 Datum::Text(Cow::Borrowed(decoder.choice(symbols, "symbol")?.as_str()))
@@ -195,20 +179,9 @@ impl<'a> Reader<'a, '_> {
     }
 }
 
-fn time(number: i64, of_type: &Type, shape: &Shape) -> Result<Datum<'static>> {
-    let is_millis = of_type.logical_type().ends_with("millis");
-    match (number.checked_mul(if is_millis { 1_000 } else { 1 }), shape) {
-        (Some(micros @ 0..MICROS_PER_DAY), Shape::Time) => Ok(Datum::Long(micros)),
-        (_, Shape::Time) => refuse!("{number} is not a time of day"),
-        (micros, _) => rows::timestamp(micros),
-    }
-}
-
-fn bytes<'a>(bytes: &'a [u8], shape: &Shape) -> Result<Datum<'a>> {
-    let Shape::Decimal { precision, .. } = shape else { return Ok(Datum::Bytes(bytes.into())) };
-    match decimal::unscaled(bytes).filter(|number| number.unsigned_abs() < 10_u128.pow(*precision))
-    {
-        Some(number) => Ok(Datum::Decimal(number)),
-        None => refuse!("the bytes are not a decimal of at most {precision} digits"),
+fn bytes<'a>(bytes: &'a [u8], of_type: &Type, shape: &Shape) -> Result<Datum<'a>> {
+    match (*shape != Shape::Bytes).then(|| of_type.any_decimal()).flatten() {
+        Some(decimal) => rows::decimal(bytes, decimal.scale.into(), shape),
+        None => Ok(Datum::Bytes(bytes.into())),
     }
 }

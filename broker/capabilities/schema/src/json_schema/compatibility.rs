@@ -1,8 +1,8 @@
 //! Whether one JSON Schema accepts the documents of another.
 //!
 //! A schema is a conjunction of [`Part`]s. The reader is compatible if the writer implies each of
-//! its parts. As in Confluent's registry, conditionals, `contains`, `propertyNames`, `format` and
-//! the `unevaluated` keywords are not compared.
+//! its parts. As in Confluent's registry, conditionals, `propertyNames` and `format` are not
+//! compared.
 
 use std::collections::{HashMap, HashSet};
 
@@ -199,6 +199,14 @@ impl<'a> Check<'a> {
 
     /// The reader may exclude only what the writer excludes.
     fn negations(&mut self, reader: usize, writer: usize) -> Vec<Issue> {
+        match self.is_subset(reader, writer) {
+            true => Vec::new(),
+            false => issue("NOT_TYPE_EXTENDED", "`not` excludes more values"),
+        }
+    }
+
+    /// Whether a node of the writer accepts all that one of the reader does.
+    pub(super) fn is_subset(&mut self, reader: usize, writer: usize) -> bool {
         let swap = |check: &mut Self| {
             (check.reader, check.writer) = (check.writer, check.reader);
             check.is_swapped = !check.is_swapped;
@@ -206,11 +214,7 @@ impl<'a> Check<'a> {
         swap(self);
         let is_subset = self.nodes(writer, reader).is_empty();
         swap(self);
-        if is_subset {
-            Vec::new()
-        } else {
-            issue("NOT_TYPE_EXTENDED", "`not` excludes more values")
-        }
+        is_subset
     }
 
     fn typed(

@@ -3,12 +3,12 @@
 //! A content model is open if it allows any other property or item, closed if it allows none, and
 //! otherwise partially open.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde_json::Value;
 
 use super::compatibility::{Check, issue, within};
-use super::graph::{ANYTHING, Graph, Node};
+use super::graph::{Graph, Node};
 use crate::{Issue, Policy};
 
 /// The rules for a member that only the reader declares, and for one that only the writer does.
@@ -39,14 +39,25 @@ struct Member {
 
 impl Check<'_> {
     pub(super) fn objects(&mut self, reader: &Node, writer: &Node) -> Vec<Issue> {
-        let declared = [reader, writer].map(|node| node.by_name("properties"));
+        let declared = [visible(self.reader, reader), visible(self.writer, writer)];
         let mut issues = self.required(reader, writer);
         for name in declared.iter().flat_map(|of| of.keys()).collect::<BTreeSet<_>>() {
-            let is_in_both = declared.iter().all(|of| of.contains_key(name));
             let cost = 1 + self.reader.patterns.len() + self.writer.patterns.len();
-            if self.budget.spend(cost) && (is_in_both || self.policy == Policy::Strict) {
-                let (wanted, given) =
-                    (property(self.reader, reader, name), property(self.writer, writer, name));
+            if !self.budget.spend(cost) {
+                break;
+            }
+            let (wanted, given) = (
+                property(self.reader, (reader, &declared[0]), name),
+                property(self.writer, (writer, &declared[1]), name),
+            );
+            // The lenient policy overlooks only that the other side is open or closed.
+            let is_overlooked = |graph: &Graph, of: Member| {
+                !of.is_declared
+                    && (graph.nodes[of.node].is_nothing || is_empty(&graph.nodes[of.node]))
+            };
+            if self.policy == Policy::Strict
+                || !(is_overlooked(self.reader, wanted) || is_overlooked(self.writer, given))
+            {
                 let mut found = self.members(wanted, given, &PROPERTIES);
                 // A new pattern applies to the declared properties too.
                 for (pattern, node) in reader.by_name("patternProperties") {
@@ -59,7 +70,7 @@ impl Check<'_> {
             }
         }
         let patterns = [reader, writer].map(|node| node.by_name("patternProperties"));
-        let other = [reader, writer].map(|node| undeclared(node.child("additionalProperties")));
+        let other = [reader, writer].map(|node| undeclared(other_properties(node)));
         for pattern in patterns.iter().flat_map(|of| of.keys()).collect::<BTreeSet<_>>() {
             let [wanted, given] = [0, 1]
                 .map(|side| patterns[side].get(pattern).map_or(other[side], |of| declared_as(*of)));
@@ -81,6 +92,32 @@ impl Check<'_> {
             issues.extend(within(&format!("/items/{at}"), found));
         }
         issues.extend(within("/items", self.members(wanted_rest, given_rest, &ITEMS)));
+        issues.extend(within("/contains", self.contained(reader, writer)));
+        issues
+    }
+
+    fn contained(&mut self, reader: &Node, writer: &Node) -> Vec<Issue> {
+        let bounds = |node: &Node| {
+            let bound = |keyword| node.keywords.get(keyword).and_then(Value::as_u64);
+            match node.has("contains") {
+                true => {
+                    (bound("minContains").unwrap_or(1), bound("maxContains").unwrap_or(u64::MAX))
+                }
+                false => (0, u64::MAX),
+            }
+        };
+        let [wanted, given] = [reader, writer].map(bounds);
+        if wanted.0 > given.0 || wanted.1 < given.1 {
+            return issue(
+                "CONTAINS_NARROWED",
+                "the data can have another number of matching items",
+            );
+        }
+        let nodes = (reader.child("contains"), writer.child("contains"));
+        let mut issues = if wanted.0 > 0 { self.nodes(nodes.0, nodes.1) } else { Vec::new() };
+        if wanted.1 < u64::MAX && !self.is_subset(nodes.0, nodes.1) {
+            issues.extend(issue("CONTAINS_EXTENDED", "more items count towards `maxContains`"));
+        }
         issues
     }
 
@@ -89,7 +126,7 @@ impl Check<'_> {
         let is_closed = !reader.is_declared && self.reader.nodes[reader.node].is_nothing;
         match (reader.is_declared, writer.is_declared) {
             _ if issues.is_empty() => issues,
-            (true, false) if self.accepts_anything_in_writer(writer.node) => issue(
+            (true, false) if is_empty(&self.writer.nodes[writer.node]) => issue(
                 rules.added_to_open,
                 "the content model of the data is open, so it can have any value here",
             ),
@@ -102,11 +139,6 @@ impl Check<'_> {
             }
             _ => issues,
         }
-    }
-
-    fn accepts_anything_in_writer(&self, at: usize) -> bool {
-        let Node { is_nothing, keywords, single, lists, named } = &self.writer.nodes[at];
-        !is_nothing && keywords.len() + single.len() + lists.len() + named.len() == 0
     }
 
     fn required(&mut self, reader: &Node, writer: &Node) -> Vec<Issue> {
@@ -155,13 +187,34 @@ fn undeclared(node: usize) -> Member {
     Member { node, is_declared: false }
 }
 
-fn property(graph: &Graph, object: &Node, name: &str) -> Member {
-    if let Some(node) = object.by_name("properties").get(name) {
+fn is_empty(Node { is_nothing, keywords, single, lists, named }: &Node) -> bool {
+    !is_nothing && keywords.len() + single.len() + lists.len() + named.len() == 0
+}
+
+/// The declared properties that [`other_properties`] does not apply to.
+fn visible<'a>(graph: &'a Graph, object: &'a Node) -> BTreeMap<&'a str, usize> {
+    if object.has("unevaluatedProperties") && !object.has("additionalProperties") {
+        return graph.declared(object);
+    }
+    object.by_name("properties").iter().map(|(name, at)| (&**name, *at)).collect()
+}
+
+fn other_properties(object: &Node) -> usize {
+    let additional = object.single.get("additionalProperties").copied();
+    additional.unwrap_or_else(|| object.child("unevaluatedProperties"))
+}
+
+fn property(
+    graph: &Graph,
+    (object, declared): (&Node, &BTreeMap<&str, usize>),
+    name: &str,
+) -> Member {
+    if let Some(node) = declared.get(name) {
         return declared_as(*node);
     }
     let mut patterns = object.by_name("patternProperties").iter();
     let by_pattern = patterns.find(|(pattern, _)| is_match(graph, pattern, name));
-    undeclared(by_pattern.map_or_else(|| object.child("additionalProperties"), |(_, at)| *at))
+    undeclared(by_pattern.map_or_else(|| other_properties(object), |(_, at)| *at))
 }
 
 fn is_match(graph: &Graph, pattern: &str, name: &str) -> bool {
@@ -171,13 +224,12 @@ fn is_match(graph: &Graph, pattern: &str, name: &str) -> bool {
 
 /// The schemas of the first items by position, and that of all others.
 fn items(array: &Node) -> (&[usize], Member) {
-    match array.lists.get("items") {
-        Some(tuple) => (tuple, undeclared(array.child("additionalItems"))),
-        None => {
-            let rest = array.single.get("items").copied().unwrap_or(ANYTHING);
-            (array.list("prefixItems"), undeclared(rest))
-        }
-    }
+    let (tuple, keyword) = match array.lists.get("items") {
+        Some(tuple) => (&tuple[..], "additionalItems"),
+        None => (array.list("prefixItems"), "items"),
+    };
+    let rest = array.single.get(keyword).copied();
+    (tuple, undeclared(rest.unwrap_or_else(|| array.child("unevaluatedItems"))))
 }
 
 fn names(list: Option<&Value>) -> Vec<&str> {

@@ -47,6 +47,10 @@ const NAMED: [&str; 4] = ["dependencies", "dependentSchemas", "patternProperties
 const IN_PLACE: [&str; 9] =
     ["allOf", "anyOf", "dependencies", "dependentSchemas", "else", "if", "not", "oneOf", "then"];
 
+/// The keywords that drafts before 2019-09 ignore.
+const NEWER_KEYWORDS: [&str; 4] =
+    ["maxContains", "minContains", "unevaluatedItems", "unevaluatedProperties"];
+
 const REFERENCE_KEYWORDS: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 
 #[derive(Debug)]
@@ -101,6 +105,14 @@ impl Graph {
         Ok(graph)
     }
 
+    /// The properties that a schema declares itself, or in the subschemas that apply to its value.
+    pub(super) fn declared<'a>(&'a self, node: &'a Node) -> BTreeMap<&'a str, usize> {
+        let children = IN_PLACE.iter().filter(|keyword| **keyword != "not");
+        let children = children.flat_map(|keyword| node.children(keyword));
+        let inner = children.flat_map(|at| self.declared(&self.nodes[at]));
+        inner.chain(node.by_name("properties").iter().map(|(name, at)| (&**name, *at))).collect()
+    }
+
     /// The number of subschemas that apply to one value, and the longest chain of them.
     fn combinations(
         &self,
@@ -112,13 +124,9 @@ impl Graph {
         if let Some(size) = known.get(&at) {
             return Ok(*size);
         }
-        let children = IN_PLACE.iter().flat_map(|keyword| {
-            let named = node.named.get(keyword).into_iter().flat_map(BTreeMap::values);
-            node.single.get(keyword).into_iter().chain(node.list(keyword)).chain(named)
-        });
-        for child in children {
+        for child in IN_PLACE.iter().flat_map(|keyword| node.children(keyword)) {
             let (count, chain) = match depth < COMBINATION_DEPTH_MAX {
-                true => self.combinations(*child, depth + 1, known)?,
+                true => self.combinations(child, depth + 1, known)?,
                 false => (0, depth),
             };
             size = (size.0 + count, size.1.max(chain + 1));
@@ -145,6 +153,12 @@ impl Node {
     pub(super) fn by_name(&self, keyword: &str) -> &BTreeMap<String, usize> {
         static NONE: BTreeMap<String, usize> = BTreeMap::new();
         self.named.get(keyword).unwrap_or(&NONE)
+    }
+
+    /// The subschemas of a keyword, whatever its form.
+    fn children(&self, keyword: &str) -> impl Iterator<Item = usize> {
+        let single = self.single.get(keyword).into_iter();
+        single.chain(self.list(keyword)).chain(self.by_name(keyword).values()).copied()
     }
 
     pub(super) fn child(&self, keyword: &str) -> usize {
@@ -191,9 +205,9 @@ impl Builder {
         draft: Draft,
     ) -> Result<Node> {
         let mut node = Node::default();
+        let is_old = matches!(draft, Draft::Draft4 | Draft::Draft6 | Draft::Draft7);
         // The older drafts ignore what stands beside a `$ref`.
-        let is_only_reference = members.contains_key("$ref")
-            && matches!(draft, Draft::Draft4 | Draft::Draft6 | Draft::Draft7);
+        let is_only_reference = is_old && members.contains_key("$ref");
         for (keyword, value) in members {
             let among =
                 |keywords: &[&'static str]| keywords.iter().copied().find(|of| of == keyword);
@@ -202,7 +216,9 @@ impl Builder {
                     resolver.lookup(reference).map_err(Error::new)?.into_inner();
                 let target = self.node(target, &resolver, draft)?;
                 node.lists.entry("allOf").or_default().push(target);
-            } else if is_only_reference && keyword != "default" {
+            } else if (is_only_reference && keyword != "default")
+                || (is_old && among(&NEWER_KEYWORDS).is_some())
+            {
                 continue;
             } else if let Some((keyword, items)) = among(&LISTS).zip(value.as_array()) {
                 let children = items.iter().map(|item| self.child(item, resolver, draft));

@@ -3,6 +3,7 @@
 mod compatibility;
 mod containers;
 mod graph;
+mod lenient;
 mod metered;
 mod rows;
 mod scalars;
@@ -54,9 +55,16 @@ const STACK_PER_LEVEL: usize = 24 << 10;
 #[derive(Debug)]
 pub(crate) struct JsonSchema {
     graph: Graph,
-    /// `None` only while it is dropped.
-    validator: Option<Validator<Metered>>,
+    /// The first ignores `format`. The last checks it, if the schema has any.
+    validators: Vec<Validator<Metered>>,
     title: Option<String>,
+}
+
+/// Whether `format` is an assertion, or only an annotation as by default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Formats {
+    Ignored,
+    Checked,
 }
 
 /// The documents of the references by name. It is the only source of other documents.
@@ -67,12 +75,14 @@ impl JsonSchema {
     pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts)> {
         let json = Json::parse(text)?;
         let document = |source: &Source| {
-            let value = Json::parse(&source.text).map_err(in_reference(source))?.to_value();
-            Ok((source.name.clone(), value))
+            let mut value = Json::parse(&source.text).map_err(in_reference(source))?.to_value();
+            lenient::repair(&mut value);
+            Ok((lenient::escaped_uri(&source.name), value))
         };
         let references =
             References(Arc::new(references.iter().map(document).collect::<Result<_>>()?));
         let mut root = json.to_value();
+        lenient::repair(&mut root);
         let draft = match Draft::Draft7.detect(&root) {
             Draft::Unknown => {
                 root.as_object_mut().and_then(|members| members.remove("$schema"));
@@ -81,17 +91,27 @@ impl JsonSchema {
             known => known,
         };
         let graph = Graph::build(&root, draft, references.clone())?;
-        let patterns = PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX);
-        let options = jsonschema::options_for::<Metered>()
-            .with_draft(draft)
-            .with_retriever(references)
-            .should_validate_formats(false)
-            .with_pattern_options(patterns.size_limit(PATTERN_BYTES_MAX));
-        let validator = with_levels(graph.nodes.len(), || options.build(&root))
-            .map_err(|error| Error::new(format!("at `#{}`: {error}", error.instance_path())))?;
+        let build = |checks_formats| {
+            let patterns = PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX);
+            let options = jsonschema::options_for::<Metered>()
+                .with_draft(draft)
+                .with_retriever(references.clone())
+                .should_validate_formats(checks_formats)
+                .with_pattern_options(patterns.size_limit(PATTERN_BYTES_MAX));
+            with_levels(graph.nodes.len(), || options.build(&root))
+                .map_err(|error| Error::new(format!("at `#{}`: {error}", error.instance_path())))
+        };
+        let mut validators = vec![build(false)?];
+        if graph.nodes.iter().any(|node| node.has("format")) {
+            validators.push(build(true)?);
+        }
         let title = root["title"].as_str().map(str::to_owned);
-        let texts = Texts { canonical: json.to_string(), normalized: json.sorted().to_string() };
-        Ok((Self { graph, validator: Some(validator), title }, texts))
+        let texts = Texts {
+            canonical: json.to_string(),
+            normalized: json.sorted().to_string(),
+            identity: None,
+        };
+        Ok((Self { graph, validators, title }, texts))
     }
 
     pub(crate) fn title(&self) -> Option<&str> {
@@ -99,12 +119,17 @@ impl JsonSchema {
     }
 
     pub(crate) fn pattern_memory(&self) -> usize {
-        self.graph.patterns.len() * PATTERN_MEMORY
+        self.graph.patterns.len() * self.validators.len() * PATTERN_MEMORY
     }
 
-    pub(crate) fn validate(&self, body: &[u8]) -> Result<()> {
+    pub(crate) fn has_field(&self, name: &str) -> bool {
+        self.graph.declared(&self.graph.nodes[self.graph.root]).contains_key(name)
+    }
+
+    pub(crate) fn validate(&self, body: &[u8], formats: Formats) -> Result<()> {
         let (document, depth) = read_document(body)?;
-        let validator = self.validator.as_ref().expect("it is not being dropped");
+        let validator = &self.validators
+            [if formats == Formats::Checked { self.validators.len() - 1 } else { 0 }];
         with_levels((depth + 1) * self.graph.combination_depth, || {
             let reads = Cell::new(READS_BASE + READS_PER_BYTE * body.len());
             let is_valid = validator.is_valid(MeteredNode::new(&document, &reads));
@@ -137,7 +162,7 @@ impl JsonSchema {
 impl Drop for JsonSchema {
     fn drop(&mut self) {
         // The validator is as deep as the longest chain of `$ref`.
-        with_levels(self.graph.nodes.len(), || drop(self.validator.take()));
+        with_levels(self.graph.nodes.len(), || self.validators.clear());
     }
 }
 
@@ -165,9 +190,20 @@ fn with_levels<T>(levels: usize, work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(bytes, bytes + STACK_PER_LEVEL, work)
 }
 
-/// Parses a record that is JSON, unless it is nested too deeply or would take too much memory.
-/// Returns its depth too.
+/// Parses a record that is JSON, within the limits. Returns its depth too.
 pub(crate) fn read_document(bytes: &[u8]) -> Result<(Value, usize)> {
+    let depth = checked_depth(bytes)?;
+    Ok((serde_json::from_slice(bytes).map_err(invalid_json)?, depth))
+}
+
+/// The same with all digits of its numbers.
+pub(crate) fn read_exactly(bytes: &[u8]) -> Result<Json> {
+    checked_depth(bytes)?;
+    serde_json::from_slice(bytes).and_then(Json::parse_exactly).map_err(invalid_json)
+}
+
+/// The depth of a document, unless it is nested too deeply or would take too much memory.
+fn checked_depth(bytes: &[u8]) -> Result<usize> {
     let (mut depth, mut deepest, mut memory) = (0, 0, bytes.len());
     let (mut in_string, mut is_escaped) = (false, false);
     for byte in bytes {
@@ -188,8 +224,7 @@ pub(crate) fn read_document(bytes: &[u8]) -> Result<(Value, usize)> {
         }
     }
     debug_assert!(deepest <= DEPTH_MAX);
-    check_memory(memory)?;
-    Ok((serde_json::from_slice(bytes).map_err(invalid_json)?, deepest))
+    check_memory(memory).map(|()| deepest)
 }
 
 fn invalid_json(error: serde_json::Error) -> Error {

@@ -6,8 +6,6 @@ use std::fmt::{self, Write as _};
 use serde::Deserialize;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Unexpected, Visitor};
 use serde_json::value::RawValue;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use super::shape::OTHER_PROPERTIES;
 use crate::ordered_json::write_text;
@@ -60,13 +58,8 @@ impl Seed<'_> {
     fn text<'de, E: de::Error>(self, text: Cow<'de, str>) -> Result<Datum<'de>, E> {
         match self.shape {
             Shape::Text => Ok(Datum::Text(text)),
-            Shape::Timestamp => match OffsetDateTime::parse(&text, &Rfc3339) {
-                Ok(time) => {
-                    let micros = time.unix_timestamp_nanos().div_euclid(1_000);
-                    rows::timestamp(micros.try_into().ok()).map_err(E::custom)
-                }
-                Err(_) => self.mismatch(Unexpected::Other("other text")),
-            },
+            Shape::Timestamp => rows::parse_timestamp(&text)
+                .map_err(|error| E::custom(format_args!("{}: {error}", self.name))),
             _ => self.mismatch(Unexpected::Other("string")),
         }
     }

@@ -42,9 +42,21 @@ const KEYWORDS: [(Type, &[&str]); 4] = [
             "maxProperties",
             "dependentRequired",
             "dependentSchemas",
+            "unevaluatedProperties",
         ],
     ),
-    (Type::Array, &["items", "prefixItems", "minItems", "maxItems", "uniqueItems"]),
+    (
+        Type::Array,
+        &[
+            "items",
+            "prefixItems",
+            "minItems",
+            "maxItems",
+            "uniqueItems",
+            "unevaluatedItems",
+            "contains",
+        ],
+    ),
     (Type::String, &["minLength", "maxLength", "pattern"]),
     (Type::Number, &["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"]),
 ];

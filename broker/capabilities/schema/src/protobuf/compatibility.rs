@@ -79,28 +79,23 @@ impl Check {
     }
 
     fn oneof(&mut self, oneof: &OneofDescriptor, writer: &MessageDescriptor) {
-        let moved = oneof.fields().filter_map(|field| writer.get_field(field.number()));
-        let Some(former) =
-            writer.oneofs().find(|of| !of.is_synthetic() && of.name() == oneof.name())
-        else {
-            // Fields that come from one oneof exclude each other already.
-            let origin = |field: FieldDescriptor| match field.containing_oneof() {
-                Some(oneof) => oneof.full_name().to_owned(),
-                None => field.full_name().to_owned(),
-            };
-            if moved.map(origin).collect::<HashSet<_>>().len() > 1 {
+        let moved = || oneof.fields().filter_map(|field| writer.get_field(field.number()));
+        let own = |field: FieldDescriptor| field.containing_oneof().filter(|of| !of.is_synthetic());
+        let same_name = writer.oneofs().find(|of| !of.is_synthetic() && of.name() == oneof.name());
+        // A oneof that was renamed is known by its fields.
+        let Some(former) = same_name.or_else(|| moved().find_map(own)) else {
+            if moved().count() > 1 {
                 let detail = "the data can have several fields of this oneof";
                 self.report("MULTIPLE_FIELDS_MOVED_TO_ONEOF", oneof.full_name(), detail);
             }
             return;
         };
-        for field in moved.filter(|field| field.containing_oneof().as_ref() != Some(&former)) {
+        for field in moved().filter(|field| field.containing_oneof().as_ref() != Some(&former)) {
             let detail = format!("the data can have it beside a field of `{}`", oneof.name());
             self.report("FIELD_MOVED_TO_EXISTING_ONEOF", field.full_name(), detail);
         }
         for field in former.fields() {
-            let now = oneof.parent_message().get_field(field.number());
-            if now.and_then(|now| now.containing_oneof()).as_ref() != Some(oneof) {
+            if oneof.parent_message().get_field(field.number()).is_none() {
                 let detail = format!("the oneof `{}` lacks this field", oneof.name());
                 self.report("ONEOF_FIELD_REMOVED", field.full_name(), detail);
             }

@@ -9,7 +9,8 @@ use prost_reflect::{
     DescriptorError, DescriptorPool, DynamicMessage, FileDescriptor, ReflectMessage as _, Value,
 };
 
-use super::printer::print;
+use super::indexes::{Counting, NOTICE, is_disputed};
+use super::printer::{Maps, print};
 use super::{Protobuf, built_in};
 use crate::error::refuse;
 use crate::schema::{Texts, in_reference};
@@ -17,6 +18,8 @@ use crate::{Error, Result, Source};
 
 /// The name of the file of a schema itself.
 const OWN_NAME: &str = "default";
+
+const META: &str = "confluent/meta.proto";
 
 /// The brackets that may be open, and the parts that a name may have. The libraries recurse for
 /// each of them in the values and names of options.
@@ -33,23 +36,37 @@ impl Protobuf {
                 add(&mut imports, &source.name, &source.text).map_err(in_reference(source))?;
             }
         }
-        let (mut file, written) = add(&mut imports.clone(), OWN_NAME, text)?;
-        let canonical = print(&file, Some(&written));
-        if canonical != text {
+        let Added { mut file, written, spells_out_maps } =
+            add(&mut imports.clone(), OWN_NAME, text)?;
+        let is_disputed = is_disputed(&file);
+        let maps = if is_disputed && spells_out_maps { Maps::SpelledOut } else { Maps::Short };
+        let mut canonical = print(&file, Some(&written), maps);
+        if canonical != text.strip_suffix(NOTICE).unwrap_or(text) {
             // Only that text is stored, so it must be valid too.
-            file = add(&mut imports, OWN_NAME, &canonical)?.0;
+            file = add(&mut imports, OWN_NAME, &canonical)?.file;
         }
-        let normalized = print(&file, None);
-        Ok((Self { file }, Texts { canonical, normalized }))
+        let mut normalized = print(&file, None, Maps::Short);
+        let is_either =
+            is_disputed && maps == Maps::Short && text != canonical && text != normalized;
+        let identity = is_disputed.then(|| print(&file, None, maps));
+        if is_disputed {
+            normalized += NOTICE;
+            canonical += if maps == Maps::Short { NOTICE } else { "" };
+        }
+        let counting = if is_either { Counting::Either } else { Counting::WithEntries };
+        Ok((Self { file, counting }, Texts { canonical, normalized, identity }))
     }
 }
 
-fn add(
-    pool: &mut DescriptorPool,
-    name: &str,
-    text: &str,
-) -> Result<(FileDescriptor, WrittenTypes)> {
-    let mut written = WrittenTypes::new();
+struct Added {
+    file: FileDescriptor,
+    written: WrittenTypes,
+    /// Whether the source has the entries of its maps as messages.
+    spells_out_maps: bool,
+}
+
+fn add(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<Added> {
+    let (mut written, mut spells_out_maps) = (WrittenTypes::new(), true);
     let added = match descriptor(text)? {
         Some(mut message) => {
             message.set_field_by_name("name", Value::String(name.to_owned()));
@@ -60,15 +77,33 @@ fn add(
             pool.decode_file_descriptor_proto(&message.encode_to_vec()[..])
         }
         None => {
-            let file = syntax_tree(name, text)?;
+            let mut file = syntax_tree(name, text)?;
             add_built_in(pool, &file.dependency)?;
             collect_types(file.package(), &file.message_type, &mut written);
-            pool.add_file_descriptor_proto(file).map_err(|error| error.with_source_code(text))
+            spells_out_maps = file.message_type.iter().any(has_written_entry);
+            let mut added = pool.add_file_descriptor_proto(file.clone());
+            // Kafka Connect uses these options without importing them.
+            if added.is_err()
+                && text.contains("confluent.")
+                && !file.dependency.contains(&META.into())
+            {
+                file.dependency.push(META.into());
+                add_built_in(pool, &file.dependency)?;
+                added = pool.add_file_descriptor_proto(file);
+            }
+            added.map_err(|error| error.with_source_code(text))
         }
     };
     added.map_err(|error| located(&error))?;
     let file = pool.get_file_by_name(name).ok_or_else(|| Error::new("the file has no name"))?;
-    Ok((file, written))
+    Ok(Added { file, written, spells_out_maps })
+}
+
+/// The parser leaves the options that are in the text uninterpreted, unlike those that it adds.
+fn has_written_entry(message: &DescriptorProto) -> bool {
+    let options = message.options.iter().flat_map(|options| &options.uninterpreted_option);
+    options.flat_map(|option| &option.name).any(|name| name.name_part == "map_entry")
+        || message.nested_type.iter().any(has_written_entry)
 }
 
 fn add_built_in(pool: &mut DescriptorPool, imports: &[String]) -> Result<()> {

@@ -3,22 +3,23 @@
 mod built_in;
 mod compatibility;
 mod compiler;
+mod indexes;
+mod json;
 mod printer;
 mod rows;
 mod walker;
 
-use std::io;
-
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
-use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor, SerializeOptions};
+use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
 
+use self::indexes::Counting;
+use self::json::to_json;
 pub(crate) use self::rows::{read_row, shape};
 use crate::error::refuse;
 use crate::json_schema::read_document;
-use crate::limits::{JSON_BYTES_MAX, check_memory};
+use crate::limits::check_memory;
 use crate::rows::MessageChoice;
-use crate::schema::json_too_large;
 use crate::wire::write_indexes;
 use crate::{Error, Framed, Result};
 
@@ -28,6 +29,7 @@ const DESCRIPTOR_MEMORY: usize = 512 << 10;
 #[derive(Debug)]
 pub(crate) struct Protobuf {
     file: FileDescriptor,
+    counting: Counting,
 }
 
 impl Protobuf {
@@ -40,55 +42,66 @@ impl Protobuf {
         BASE64_STANDARD.encode(self.file.encode_to_vec())
     }
 
+    pub(crate) fn has_field(&self, name: &str) -> bool {
+        self.file.messages().any(|message| message.get_field_by_name(name).is_some())
+    }
+
+    /// The indexes that a record's message has in the descriptor, and its payload.
+    pub(crate) fn payload<'a>(&self, record: &Framed<'a>) -> Result<(Vec<usize>, &'a [u8])> {
+        let (indexes, payload) = record.indexes()?;
+        Ok(match self.counting {
+            Counting::WithEntries => (indexes, payload),
+            Counting::Either => {
+                (indexes::with_entries(&self.message_of(&indexes, payload)?), payload)
+            }
+        })
+    }
+
     pub(crate) fn record_name(&self, record: &Framed<'_>) -> Result<String> {
-        self.message_of(record).map(|(message, _)| message.full_name().to_owned())
+        let (indexes, payload) = record.indexes()?;
+        Ok(self.candidates(&indexes, payload)?.0.full_name().to_owned())
     }
 
     pub(crate) fn validate(&self, record: &Framed<'_>) -> Result<()> {
-        let (message, payload) = self.message_of(record)?;
-        walker::walk(&message, payload, false).map(drop)
+        let (indexes, payload) = record.indexes()?;
+        let (message, other) = self.candidates(&indexes, payload)?;
+        let walk = |message: &MessageDescriptor| walker::walk(message, payload, false).map(drop);
+        walk(&message).or_else(|error| other.as_ref().map_or(Err(error), walk))
     }
 
     pub(crate) fn decode(&self, record: &Framed<'_>) -> Result<String> {
-        let (message, payload) = self.message_of(record)?;
+        let (indexes, payload) = record.indexes()?;
+        let message = self.message_of(&indexes, payload)?;
         check_memory(walker::walk(&message, payload, true)?)?;
         to_json(&DynamicMessage::decode(message, payload).map_err(Error::new)?)
     }
 
     pub(crate) fn encode(&self, name: Option<&str>, json: &[u8], out: &mut Vec<u8>) -> Result<()> {
         let message = self.message_named(name)?;
-        let value = DynamicMessage::deserialize(message.clone(), read_document(json)?.0);
+        let document = read_document(json)?.0;
+        // A number that has become a double may be rounded. As a string, only a float accepts it.
+        let mut quoted = document.clone();
+        if json::quote_large_doubles(&mut quoted) {
+            DynamicMessage::deserialize(message.clone(), quoted).map_err(|error| {
+                Error::new(format!(
+                    "an integer is out of range, or has a point or an exponent: {error}"
+                ))
+            })?;
+        }
+        let value = DynamicMessage::deserialize(message.clone(), document);
         let payload = value.map_err(Error::new)?.encode_to_vec();
         walker::walk(&message, &payload, false)?;
-        // The path alternates between the number of a descriptor's field and an index in it.
-        let indexes = message.path().iter().skip(1).step_by(2);
-        write_indexes(&indexes.map(|index| *index as usize).collect::<Vec<_>>(), out);
+        let indexes = self.indexes_of(&message);
+        self.message_of(&indexes, &payload)?;
+        write_indexes(&indexes, out);
         out.extend(payload);
         Ok(())
-    }
-
-    fn message_of<'a>(&self, record: &Framed<'a>) -> Result<(MessageDescriptor, &'a [u8])> {
-        let (indexes, payload) = record.indexes()?;
-        Ok((self.message_at(&indexes)?, payload))
     }
 
     pub(crate) fn message(&self, choice: MessageChoice<'_>) -> Result<MessageDescriptor> {
         match choice {
             MessageChoice::Indexes(indexes) => self.message_at(indexes),
             MessageChoice::Named(name) => self.message_named(name),
-        }
-    }
-
-    fn message_at(&self, indexes: &[usize]) -> Result<MessageDescriptor> {
-        let nested = |outer: MessageDescriptor, index: &usize| {
-            // Serializers that work from the text of a schema do not count the entries of maps.
-            let found = outer.child_messages().nth(*index).filter(|of| !of.is_map_entry());
-            found.or_else(|| outer.child_messages().filter(|of| !of.is_map_entry()).nth(*index))
-        };
-        let outermost = indexes.first().and_then(|first| self.file.messages().nth(*first));
-        match outermost.and_then(|outermost| indexes[1..].iter().try_fold(outermost, nested)) {
-            Some(message) => Ok(message),
-            None => refuse!("the schema has no message with the indexes {indexes:?}"),
         }
     }
 
@@ -113,30 +126,5 @@ impl Protobuf {
             },
             Ok,
         )
-    }
-}
-
-fn to_json(message: &DynamicMessage) -> Result<String> {
-    let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
-    let mut serializer = serde_json::Serializer::new(Bounded(Vec::new()));
-    message
-        .serialize_with_options(&mut serializer, &options)
-        .map_err(|error| if error.is_io() { json_too_large() } else { Error::new(error) })?;
-    String::from_utf8(serializer.into_inner().0).map_err(Error::new)
-}
-
-/// Output that fails above [`JSON_BYTES_MAX`].
-struct Bounded(Vec<u8>);
-
-impl io::Write for Bounded {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.0.len() + bytes.len() > JSON_BYTES_MAX {
-            return Err(io::ErrorKind::FileTooLarge.into());
-        }
-        self.0.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }

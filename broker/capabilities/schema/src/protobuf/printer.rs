@@ -24,6 +24,15 @@ struct Printer<'a> {
     syntax: Syntax,
     /// `None` for the normalized text, which has full type names, and sorts imports and fields.
     written: Option<&'a WrittenTypes>,
+    maps: Maps,
+}
+
+/// How map fields are printed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Maps {
+    Short,
+    /// As a repeated field and the message of its entries.
+    SpelledOut,
 }
 
 /// A field or an extension.
@@ -37,8 +46,9 @@ struct Declaration<'a> {
 /// The nested messages that are not printed yet. `None` stands for a generated one.
 type Nested = VecDeque<Option<MessageDescriptor>>;
 
-pub(super) fn print(file: &FileDescriptor, written: Option<&WrittenTypes>) -> String {
-    let mut printer = Printer { out: String::new(), depth: 0, syntax: file.syntax(), written };
+pub(super) fn print(file: &FileDescriptor, written: Option<&WrittenTypes>, maps: Maps) -> String {
+    let mut printer =
+        Printer { out: String::new(), depth: 0, syntax: file.syntax(), written, maps };
     printer.file(file);
     printer.out
 }
@@ -93,7 +103,7 @@ impl Printer<'_> {
         self.options(&file.options());
         self.paragraph();
         let extensions: Vec<_> = file.extensions().collect();
-        let mut nested = declared(file.messages(), &[], &extensions);
+        let mut nested = declared(file.messages(), &[], &extensions, self.maps);
         self.definitions(&mut nested, file.enums(), &extensions);
         file.services().for_each(|service| self.service(&service));
     }
@@ -142,7 +152,7 @@ impl Printer<'_> {
         self.options(&message.options());
         let fields = self.in_order(message.fields());
         let extensions: Vec<_> = message.child_extensions().collect();
-        let mut nested = declared(message.child_messages(), &fields, &extensions);
+        let mut nested = declared(message.child_messages(), &fields, &extensions, self.maps);
         let (mut plain, mut oneofs) = (Vec::new(), BTreeMap::<_, (_, Vec<_>)>::new());
         for field in fields {
             let Some(oneof) = field.containing_oneof().filter(|of| !of.is_synthetic()) else {
@@ -156,7 +166,7 @@ impl Printer<'_> {
             self.paragraph();
         }
         for field in &plain {
-            if field.is_map() || field.is_group() {
+            if (field.is_map() && self.maps == Maps::Short) || field.is_group() {
                 self.messages_before_generated(&mut nested);
             }
             self.member(field);
@@ -208,7 +218,7 @@ impl Printer<'_> {
                 let head = format!("{label}group {} {rest}", group.name());
                 self.block(head, |this| this.body(group));
             }
-            Kind::Message(entry) if entry.is_map_entry() => {
+            Kind::Message(entry) if entry.is_map_entry() && self.maps == Maps::Short => {
                 let types: Vec<_> =
                     entry.fields().map(|of| self.type_name(&Declaration::of(&of))).collect();
                 self.line(format_args!("map<{}> {} {rest};", types.join(", "), proto.name()));
@@ -299,12 +309,14 @@ fn declared(
     messages: impl Iterator<Item = MessageDescriptor>,
     fields: &[FieldDescriptor],
     extensions: &[ExtensionDescriptor],
+    maps: Maps,
 ) -> Nested {
     let groups = fields.iter().filter(|of| of.is_group()).map(FieldDescriptor::kind);
     let groups = groups.chain(extensions.iter().filter(|of| of.is_group()).map(|of| of.kind()));
     let groups: HashSet<String> = groups.map(|kind| kind_name(&kind)).collect();
-    let is_declared =
-        |of: &MessageDescriptor| !of.is_map_entry() && !groups.contains(of.full_name());
+    let is_declared = |of: &MessageDescriptor| {
+        (!of.is_map_entry() || maps == Maps::SpelledOut) && !groups.contains(of.full_name())
+    };
     messages.map(|message| Some(message).filter(is_declared)).collect()
 }
 

@@ -1,12 +1,17 @@
 //! Protobuf's messages as shapes and rows.
 
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value};
+use time::{Date, Month};
 
 use super::{to_json, walker};
+use crate::connect::{self, Temporal};
 use crate::error::refuse;
 use crate::limits::check_memory;
 use crate::rows::{self, Datum, Member, SHAPE_DEPTH_MAX, Shape, Types, Values};
 use crate::{Error, Result};
+
+/// The Julian day of 1 January 1970.
+const JULIAN_1970: i32 = 2_440_588;
 
 pub(crate) fn shape(message: &MessageDescriptor, types: &mut Types) -> Result<Shape> {
     message_shape(message, &mut Vec::new(), types)
@@ -33,17 +38,45 @@ fn message_shape(
     outer.push(message.clone());
     let mut members = Vec::new();
     for field in message.fields() {
-        let shape = kind_shape(&item_kind(&field), outer, types)?;
+        let shape = match types.typing.of_connect.then(|| connect_shape(&field, types)).flatten() {
+            Some(shape) => types.count().map(|()| shape)?,
+            None => kind_shape(&item_kind(&field), outer, types)?,
+        };
         let shape = match (field.is_map(), field.is_list()) {
             (true, _) => Shape::Map(Box::new(shape)),
             (_, true) => Shape::List(Box::new(shape)),
             _ => shape,
         };
-        let tag = Some((name.to_owned(), field.number()));
-        members.push(Member { tag, ..Member::new(field.name(), shape) });
+        let (owner, number) = (Some(name.to_owned()), Some(field.number()));
+        members.push(Member { owner, number, ..Member::new(field.name(), shape) });
     }
     outer.pop();
     Ok(Shape::Struct(members))
+}
+
+/// The shape of a field that Connect's converter has made from a date, a time or a decimal.
+fn connect_shape(field: &FieldDescriptor, types: &Types) -> Option<Shape> {
+    let kind = item_kind(field);
+    Some(match kind.as_message()?.full_name() {
+        "google.type.Date" => Temporal::Days.shape(types),
+        "google.type.TimeOfDay" => types.time(),
+        "confluent.type.Decimal" => {
+            let number = |name| parameter(field, name)?.parse().ok();
+            let precision = number("precision").or_else(|| number(connect::PRECISION));
+            number("scale")
+                .map_or(Shape::DecimalText, |scale| rows::decimal_shape(precision, scale))
+        }
+        _ => return None,
+    })
+}
+
+/// One of the `params` in a field's option `confluent.field_meta`.
+fn parameter(field: &FieldDescriptor, name: &str) -> Option<String> {
+    let options = field.options();
+    let (_, meta) =
+        options.extensions().find(|(of, _)| of.full_name() == "confluent.field_meta")?;
+    let parameters = meta.as_message()?.get_field_by_name("params")?;
+    Some(parameters.as_map()?.get(&MapKey::String(name.to_owned()))?.as_str()?.to_owned())
 }
 
 /// The kind of a field, of its items, or of the values of its map.
@@ -87,11 +120,31 @@ fn of_message(
 ) -> Result<Datum<'static>> {
     let descriptor = prost_reflect::ReflectMessage::descriptor(message);
     let field = |number| message.get_field_by_number(number);
+    let number = |of| field(of).and_then(|value| value.as_i32()).unwrap_or(0);
     match shape {
+        Shape::Date => {
+            let month = u8::try_from(number(2)).ok().and_then(|month| Month::try_from(month).ok());
+            let day = month.zip(u8::try_from(number(3)).ok());
+            match day.and_then(|(month, day)| Date::from_calendar_date(number(1), month, day).ok())
+            {
+                Some(date) => rows::date(date.to_julian_day() - JULIAN_1970),
+                None => refuse!("the message is not a whole date"),
+            }
+        }
+        Shape::Time | Shape::TimeText => {
+            let [hours, minutes, seconds, nanos] = [1, 2, 3, 4].map(|of| i64::from(number(of)));
+            rows::time(((hours * 60 + minutes) * 60 + seconds) * 1_000_000 + nanos / 1_000, shape)
+        }
+        Shape::Decimal { .. } | Shape::DecimalText
+            if descriptor.package_name() == "confluent.type" =>
+        {
+            let bytes = field(1).and_then(|value| value.as_bytes().cloned()).unwrap_or_default();
+            rows::decimal(if bytes.is_empty() { &[0] } else { &bytes }, number(3).into(), shape)
+        }
         Shape::Json => Ok(Datum::Text(to_json(message)?.into())),
         Shape::Timestamp => {
             let seconds = field(1).and_then(|value| value.as_i64()).unwrap_or(0);
-            let nanos = field(2).and_then(|value| value.as_i32()).unwrap_or(0);
+            let nanos = number(2);
             let micros = seconds.checked_mul(1_000_000);
             rows::timestamp(micros.and_then(|whole| whole.checked_add(i64::from(nanos / 1_000))))
         }
@@ -149,7 +202,7 @@ fn of_value(
     })
 }
 
-fn key_text(key: &MapKey) -> String {
+pub(super) fn key_text(key: &MapKey) -> String {
     match key {
         MapKey::Bool(key) => key.to_string(),
         MapKey::I32(key) => key.to_string(),

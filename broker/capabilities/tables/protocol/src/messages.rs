@@ -1,12 +1,13 @@
 //! The calls of the writer, and their results.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 /// Raise it with every change of this file.
-pub const PROTOCOL: u32 = 2;
+pub const PROTOCOL: u32 = 4;
 
 /// The answer to a call. An error is expected to pass.
 pub type Answer = Result<serde_json::Value, String>;
@@ -23,6 +24,8 @@ pub enum Call {
     Time,
     /// Returns a [`FoundSchema`].
     Schema { topic_id: String, selector: Selector },
+    /// Returns the [`Problem`] that keeps a tenant's tables from growing, if there is one.
+    Limit { tenant: String },
     /// Returns [`Stored`].
     Load(Box<Assignment>),
     /// Returns nothing. It fails if the assignment is outdated.
@@ -37,6 +40,8 @@ pub struct Setup {
     pub catalog: Option<ExternalCatalog>,
     /// How long removed rows stay in the store.
     pub trash_retention: Duration,
+    /// Where the indexes of keys go, as files without a name.
+    pub scratch: PathBuf,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -48,6 +53,8 @@ pub struct ExternalCatalog {
     pub credential: Option<String>,
     pub oauth_url: Option<String>,
     pub oauth_scope: String,
+    /// The region and the service that requests are signed for.
+    pub sigv4: Option<(String, String)>,
 }
 
 impl fmt::Debug for ExternalCatalog {
@@ -77,7 +84,11 @@ pub struct Assignment {
     /// The directory of the topic's tables: its key in the store, and its URL for engines.
     pub prefix: String,
     pub location: String,
-    /// `None` for a table that is off, and only has to be found again after a restore or a move.
+    /// The age at which rows are deleted, and the time for which replaced snapshots stay.
+    pub retention: Option<Duration>,
+    pub snapshot_retention: Duration,
+    /// `None` for a table that is off. It is found again after a restore or a move, and its
+    /// retention continues.
     pub definition: Option<Definition>,
 }
 
@@ -85,12 +96,15 @@ pub struct Assignment {
 pub struct Definition {
     pub mode: Mode,
     pub is_upsert: bool,
+    pub has_topic_keys: bool,
+    pub writes_deletes: bool,
+    pub is_debezium: bool,
     pub decodes_keys: bool,
+    /// `None` leaves it to the columns that the table has.
+    pub times_as_text: Option<bool>,
     /// Transforms as Iceberg writes them, each with its column.
     pub partition_by: Vec<(String, String)>,
     pub commit_interval: Duration,
-    pub retention: Option<Duration>,
-    pub snapshot_retention: Duration,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,6 +137,8 @@ pub enum FoundSchema {
     Missing(String),
     /// It is missing, but a link may still copy it.
     Awaited(String),
+    /// No ACL decides whether the table may read it. The text has the remedy.
+    Forbidden(String),
 }
 
 /// What the metadata says about a table.

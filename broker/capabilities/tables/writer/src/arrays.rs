@@ -14,7 +14,7 @@ use iceberg::spec::Schema;
 use strandline_schema::rows::{self, Datum};
 
 use crate::columns::Binding;
-use crate::layout::{COMMON_COLUMNS, HEADERS, KEY, OFFSET, PARTITION, TIMESTAMP};
+use crate::layout::{COMMON_COLUMNS, HEADERS, KEY, OFFSET, PARTITION, ROW_STATE, TIMESTAMP};
 
 /// The size at which a batch is handed on.
 const BATCH_ROWS: usize = 4_096;
@@ -33,6 +33,8 @@ pub(crate) struct Envelope<'a> {
     pub(crate) timestamp_ms: i64,
     pub(crate) key: Option<&'a [u8]>,
     pub(crate) headers: Datum<'a>,
+    /// For a table that has this column.
+    pub(crate) row_state: Option<&'a [u8]>,
 }
 
 #[derive(Debug)]
@@ -84,8 +86,8 @@ impl Rows {
 
     /// Appends a row whose other columns are scalars.
     pub(crate) fn append_scalars(&mut self, envelope: &Envelope<'_>, scalars: &[Datum<'_>]) {
-        self.append_envelope(envelope);
-        for (column, scalar) in self.columns[COMMON_COLUMNS..].iter_mut().zip(scalars) {
+        let first = self.append_envelope(envelope);
+        for (column, scalar) in self.columns[first..].iter_mut().zip(scalars) {
             self.bytes += column.append(scalar, &Binding::Scalar);
         }
     }
@@ -96,8 +98,8 @@ impl Rows {
         envelope: &Envelope<'_>,
         parts: [Option<(&Binding, &Datum<'_>)>; 2],
     ) {
-        self.append_envelope(envelope);
-        for (at, column) in self.columns.iter_mut().enumerate().skip(COMMON_COLUMNS) {
+        let first = self.append_envelope(envelope);
+        for (at, column) in self.columns.iter_mut().enumerate().skip(first) {
             let found =
                 parts.iter().flatten().find_map(|(binding, datum)| member(datum, binding, at));
             let (datum, binding) = found.unwrap_or((&Datum::Null, &Binding::Scalar));
@@ -105,7 +107,8 @@ impl Rows {
         }
     }
 
-    fn append_envelope(&mut self, envelope: &Envelope<'_>) {
+    /// Returns the number of columns that it has filled.
+    fn append_envelope(&mut self, envelope: &Envelope<'_>) -> usize {
         let micros =
             Some(envelope.timestamp_ms).filter(|ms| *ms >= 0).and_then(|ms| ms.checked_mul(1_000));
         let scalars = [
@@ -118,6 +121,9 @@ impl Rows {
             self.bytes += self.columns[*at].append(scalar, &Binding::Scalar);
         }
         self.bytes += self.columns[HEADERS].append(&envelope.headers, &HEADERS_BINDING);
+        let state @ Some(_) = envelope.row_state else { return COMMON_COLUMNS };
+        self.bytes += self.columns[ROW_STATE].append(&bytes(state), &Binding::Scalar);
+        ROW_STATE + 1
     }
 
     /// Takes the rows; `None` if there are none.

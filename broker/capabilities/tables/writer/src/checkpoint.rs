@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::columns::Source;
+use crate::deleted_keys::DeletedKeysFile;
 use crate::layout::Layout;
 use crate::position::Position;
 use crate::renames::Renames;
@@ -25,6 +26,28 @@ const NOTE_BYTES_MAX: usize = 400;
 pub(crate) struct Checkpoint {
     pub(crate) layout: Layout,
     pub(crate) is_upsert: bool,
+    #[serde(default)]
+    pub(crate) has_topic_keys: bool,
+    /// As the table was created. With keys across partitions, it decides what identifies a row.
+    #[serde(default)]
+    pub(crate) decodes_keys: bool,
+    #[serde(default)]
+    pub(crate) is_debezium: bool,
+    /// Whether its rows are found through an index, and not in buckets. There is no way back.
+    #[serde(default)]
+    pub(crate) is_indexed: bool,
+    /// False for a table of level 4, whose columns have numbers for Connect's dates and times.
+    #[serde(default)]
+    pub(crate) has_connect_types: bool,
+    /// Oldest first.
+    #[serde(default)]
+    pub(crate) deleted_keys: Vec<DeletedKeysFile>,
+    /// The id of a schema that keys have had, if their bytes identify rows.
+    #[serde(default)]
+    pub(crate) key_schema: Option<i32>,
+    /// The type and the members of the first key, if the values of keys identify rows.
+    #[serde(default)]
+    pub(crate) key_form: Option<String>,
     /// The history of the topic that the positions were last compared with.
     pub(crate) history: String,
     /// By partition.

@@ -8,7 +8,7 @@ use super::*;
 use crate::layout::{COMMON_COLUMNS, Layout};
 
 fn empty() -> Columns {
-    let schema = Layout::Decoded.schema();
+    let schema = Layout::Decoded.schema(false);
     Columns::new(&schema, schema.highest_field_id(), BTreeMap::new())
 }
 
@@ -30,7 +30,48 @@ fn described(columns: &Columns) -> Vec<String> {
 }
 
 fn numbered(name: &str, number: u32) -> Member {
-    Member { tag: Some(("M".to_owned(), number)), ..Member::new(name, Shape::Text) }
+    of_message("M", name, number)
+}
+
+fn of_message(message: &str, name: &str, number: u32) -> Member {
+    Member {
+        owner: Some(message.to_owned()),
+        number: Some(number),
+        ..Member::new(name, Shape::Text)
+    }
+}
+
+#[test]
+fn a_rename_in_one_type_never_names_the_values_of_another() {
+    let [old, renamed] = ["cents", "paid_in"].map(|name| of_message("Deposit", name, 1));
+    let steps = [(old, 1), (renamed, 2), (of_message("Withdrawal", "cents", 1), 2)];
+    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+        let mut columns = empty();
+        let mut step =
+            |at: usize| bind(&mut columns, steps[at].1, std::slice::from_ref(&steps[at].0));
+        order.into_iter().for_each(|at| _ = step(at));
+        assert_eq!(step(2), ["cents"], "{order:?}");
+        assert_eq!(step(0), step(1), "{order:?}");
+    }
+}
+
+#[test]
+fn values_that_look_alike_get_columns_of_their_own() {
+    let unit = |unit: &str| Member { unit: Some(unit.to_owned()), ..Member::new("a", Shape::Long) };
+    let branch =
+        |name: &str| Member { branch: vec![name.to_owned()], ..Member::new("a", Shape::Int) };
+    let list = |item| Member::new("a", Shape::List(Box::new(item)));
+    for pair in [
+        [Shape::Text, Shape::Json].map(|shape| Member::new("a", shape)),
+        [Shape::DecimalText, Shape::Text].map(|shape| Member::new("a", shape)),
+        [Shape::Text, Shape::Json].map(list),
+        ["millis", "micros"].map(unit),
+        ["orders.a", "refunds.a"].map(branch),
+    ] {
+        let mut columns = empty();
+        let names = [0, 1, 0, 1].map(|at| bind(&mut columns, 1, &pair[at..=at]).remove(0));
+        assert_eq!(names, ["a", "a_2", "a", "a_2"], "{pair:?}");
+    }
 }
 
 #[test]
@@ -66,7 +107,7 @@ fn protobuf_fields_are_known_by_their_numbers() {
     bind(&mut columns, 1, &[numbered("a", 1), numbered("b", 2)]);
     assert_eq!(bind(&mut columns, 2, &[numbered("c", 1), numbered("b", 3)]), ["c", "b_2"]);
     assert_eq!(bind(&mut columns, 1, &[numbered("a", 1), numbered("b", 2)]), ["c", "b"]);
-    let other = Member { tag: Some(("N".to_owned(), 1)), ..Member::new("d", Shape::Text) };
+    let other = Member { owner: Some("N".to_owned()), ..numbered("d", 1) };
     assert_eq!(bind(&mut columns, 3, &[other]), ["d"]);
 }
 
@@ -93,7 +134,10 @@ fn random_members(rng: &mut SmallRng, depth: usize) -> Vec<Member> {
             .map(ToString::to_string)
             .into_iter()
             .collect(),
-        tag: is_protobuf.then(|| ("M".to_owned(), numbers[at])),
+        owner: is_protobuf.then(|| "M".to_owned()),
+        number: is_protobuf.then_some(numbers[at]),
+        branch: Vec::new(),
+        unit: None,
         shape: match rng.random_range(0..if depth < 2 { 6 } else { 3 }) {
             0 => Shape::Int,
             1 => Shape::Long,

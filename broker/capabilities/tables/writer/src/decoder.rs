@@ -4,13 +4,17 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use anyhow::Result;
+use iceberg::spec::{NestedFieldRef, PrimitiveType};
 use strandline_protocol::record_batch::RecordView;
-use strandline_schema::rows::{Datum, Member, MessageChoice, RowFormat, Shape};
+use strandline_schema::rows::{Datum, Member, MessageChoice, RowFormat, Shape, Typing};
 use strandline_schema::{Format, Framed, Part, Schema, SchemaId, Source};
-use strandline_table_protocol::{Call, FoundSchema, Mode, Selector};
+use strandline_table_protocol::{Call, Definition, FoundSchema, Mode, Selector};
 
 use crate::broker::Broker;
 use crate::columns::{Binding, Columns, Origin};
+use crate::debezium::Events;
+use crate::row_key::{KeyForm, RowKey};
+use crate::session::Session;
 use crate::task::Blocked;
 
 /// The estimated memory of the schemas and plans that a round keeps.
@@ -28,9 +32,32 @@ type Reason = Arc<str>;
 pub(crate) struct Plan {
     schema: Arc<Schema>,
     format: RowFormat,
-    /// Whether the payload is one column, and not a struct of several.
-    is_single: bool,
+    pub(crate) schema_id: i32,
+    form: Form,
+    /// Whether the name of its type follows the members.
+    has_type: bool,
     pub(crate) binding: Binding,
+}
+
+/// How a payload becomes the members of a row.
+#[derive(Debug)]
+enum Form {
+    /// One member.
+    Key(KeyForm),
+    /// One member, because the value is no struct.
+    Single,
+    Struct,
+    Event(Events),
+}
+
+/// A key or a value that was read.
+#[derive(Debug)]
+pub(crate) struct Decoded<'a> {
+    pub(crate) plan: &'a Plan,
+    /// The struct that the plan's binding is for. It is null in the event of a deletion.
+    pub(crate) members: Datum<'a>,
+    /// That of a change event in its database.
+    pub(crate) position: Option<u128>,
 }
 
 #[derive(Debug)]
@@ -55,28 +82,60 @@ struct Known {
 pub(crate) struct Decoder<'a> {
     broker: &'a Broker,
     topic_id: &'a str,
-    mode: &'a Mode,
+    definition: &'a Definition,
+    typing: Typing,
     columns: Columns,
     known: HashMap<Selector, Result<Known, Reason>>,
     bytes: usize,
 }
 
-impl Plan {
-    /// The payload as the struct that [`Self::binding`] is for.
-    pub(crate) fn read<'a>(&'a self, payload: &'a [u8]) -> strandline_schema::Result<Datum<'a>> {
-        let datum = self.schema.read_row(&self.format, payload)?;
-        Ok(if self.is_single { Datum::Struct(vec![datum]) } else { datum })
+impl Prepared<'_> {
+    /// `None` for null. An error is the reason to reject the record.
+    pub(crate) fn read(&self, part: Part) -> Result<Option<Decoded<'_>>, String> {
+        let (plan, payload) = match self {
+            Self::Payload(plan, payload) => (&**plan, payload),
+            Self::Rejected(reason) => return Err(reason.to_string()),
+            Self::Null | Self::Evolved(_) => return Ok(None),
+        };
+        let datum = plan.schema.read_row(&plan.format, payload);
+        let datum = datum
+            .map_err(|error| format!("the {} does not match its schema: {error}", part.name()))?;
+        let (mut members, position) = match &plan.form {
+            Form::Key(_) if plan.schema.format() == Format::Json && may_be_rounded(&datum) => {
+                return Err("the key has a `number` above 2^53; declare it as an `integer`".into());
+            }
+            Form::Key(_) | Form::Single => (Datum::Struct(vec![datum]), None),
+            Form::Struct => (datum, None),
+            Form::Event(events) => events.unwrap(datum)?,
+        };
+        if let (Datum::Struct(members), true) = (&mut members, plan.has_type) {
+            members.push(Datum::Text(plan.format.type_name().unwrap_or_default().into()));
+        }
+        Ok(Some(Decoded { plan, members, position }))
+    }
+}
+
+impl Decoded<'_> {
+    /// What identifies the row of this key.
+    pub(crate) fn row_key(&self) -> (RowKey, &KeyForm) {
+        match (&self.plan.form, &self.members) {
+            (Form::Key(form), Datum::Struct(only)) => (RowKey::of_value(&only[0], form), form),
+            _ => unreachable!("the plan of a key has this form"),
+        }
     }
 }
 
 impl<'a> Decoder<'a> {
-    pub(crate) fn new(
-        broker: &'a Broker,
-        topic_id: &'a str,
-        mode: &'a Mode,
-        columns: Columns,
-    ) -> Self {
-        Self { broker, topic_id, mode, columns, known: HashMap::new(), bytes: 0 }
+    pub(crate) fn new(session: &Session<'a>, definition: &'a Definition) -> Self {
+        let mut fields = session.rows.metadata.current_schema().field_id_to_fields().values();
+        let is_time = |of: &NestedFieldRef| *of.field_type == PrimitiveType::Time.into();
+        let typing = Typing {
+            of_connect: session.checkpoint.has_connect_types,
+            times_as_text: definition.times_as_text.unwrap_or_else(|| !fields.any(is_time)),
+        };
+        let (broker, topic_id) = (&session.shared.broker, &*session.assignment.topic_id);
+        let columns = session.columns();
+        Self { broker, topic_id, definition, typing, columns, known: HashMap::new(), bytes: 0 }
     }
 
     /// # Errors
@@ -90,7 +149,7 @@ impl<'a> Decoder<'a> {
         let Some(bytes) = (if is_key { record.key } else { record.value }) else {
             return Ok(Prepared::Null);
         };
-        let (selector, framed, message) = match self.mode {
+        let (selector, framed, message) = match &self.definition.mode {
             Mode::Latest { subject, message } if !is_key => {
                 (Selector::Latest(subject.clone()), None, message.as_deref())
             }
@@ -118,8 +177,10 @@ impl<'a> Decoder<'a> {
         if !known.plans.contains_key(&indexes) {
             let choice =
                 framed.map_or(MessageChoice::Named(message), |_| MessageChoice::Indexes(&indexes));
-            let mut columns = self.columns.clone();
-            let plan = match plan(known, choice, &mut columns, is_key) {
+            let format = known.schema.row_format(choice, self.typing);
+            let format = format.map_err(|error| format!("schema {}: {error}", known.id));
+            let (mut columns, role) = (self.columns.clone(), (part, self.definition.is_debezium));
+            let plan = match format.and_then(|format| plan(known, format, &mut columns, role)) {
                 Ok(_) if columns != self.columns => {
                     return Ok(Prepared::Evolved(Box::new(columns)));
                 }
@@ -162,6 +223,7 @@ impl<'a> Decoder<'a> {
                 let remedy = "the table waits until the topic's link has copied it, or the topic is cut over";
                 return Err(Blocked(format!("{reason}; {remedy}")).into());
             }
+            FoundSchema::Forbidden(reason) => return Err(Blocked(reason).into()),
             FoundSchema::Missing(reason) | FoundSchema::Awaited(reason) => Err(reason),
         };
         if is_latest && let Err(reason) = &found {
@@ -180,6 +242,15 @@ impl<'a> Decoder<'a> {
     }
 }
 
+/// Different keys must not become equal.
+fn may_be_rounded(datum: &Datum<'_>) -> bool {
+    match datum {
+        Datum::Double(number) => number.abs() >= 2_f64.powi(53),
+        Datum::List(inner) | Datum::Struct(inner) => inner.iter().any(may_be_rounded),
+        _ => false,
+    }
+}
+
 fn selector(id: SchemaId, is_key: bool) -> Selector {
     match id {
         SchemaId::Number(id) => Selector::Id { is_key, id },
@@ -189,21 +260,27 @@ fn selector(id: SchemaId, is_key: bool) -> Selector {
 
 fn plan(
     known: &Known,
-    message: MessageChoice<'_>,
+    format: RowFormat,
     columns: &mut Columns,
-    is_key: bool,
+    (part, is_debezium): (Part, bool),
 ) -> Result<Plan, String> {
-    let format = known
-        .schema
-        .row_format(message)
-        .map_err(|error| format!("schema {}: {error}", known.id))?;
-    let origin = Origin { schema_id: known.id, is_key };
-    let (binding, is_single) = match format.shape() {
-        Shape::Struct(members) if !is_key => (columns.bind(members, origin)?, false),
-        shape => {
-            let member = Member::new(if is_key { KEY_COLUMN } else { VALUE_COLUMN }, shape.clone());
-            (columns.bind(&[member], origin)?, true)
-        }
+    let (shape, is_key) = (format.shape(), part == Part::Key);
+    let only = |name| vec![Member::new(name, shape.clone())];
+    let (mut form, mut members) = match shape {
+        _ if is_key => (Form::Single, only(KEY_COLUMN)),
+        _ if is_debezium => Events::of(shape).map(|(events, row)| (Form::Event(events), row))?,
+        Shape::Struct(members) => (Form::Struct, members.clone()),
+        _ => (Form::Single, only(VALUE_COLUMN)),
     };
-    Ok(Plan { schema: Arc::clone(&known.schema), format, is_single, binding })
+    let type_name = format.type_name().filter(|_| !is_key && !is_debezium);
+    let type_member = type_name.and_then(|name| columns.type_member(name));
+    let has_type = type_member.is_some();
+    members.extend(type_member);
+    let binding = columns.bind(&members, Origin { schema_id: known.id, is_key })?;
+    if is_key {
+        let shape = columns.with_original_names(shape.clone(), &binding);
+        form = Form::Key(KeyForm::new(format.type_name(), shape, is_debezium));
+    }
+    let (schema, schema_id) = (Arc::clone(&known.schema), known.id);
+    Ok(Plan { schema, format, schema_id, form, has_type, binding })
 }

@@ -104,6 +104,10 @@ impl Directory {
     }
 }
 
+pub(crate) fn file_name_of(url: &str) -> &str {
+    url.rsplit_once('/').map_or(url, |(_, name)| name)
+}
+
 pub(crate) fn lost(url: &str) -> anyhow::Error {
     Blocked::until_dropped(format_args!("the store has lost the file {url}"))
 }

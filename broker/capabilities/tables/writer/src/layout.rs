@@ -24,6 +24,9 @@ pub(crate) const KEY: usize = 3;
 pub(crate) const HEADERS: usize = 4;
 pub(crate) const COMMON_COLUMNS: usize = 5;
 
+/// The column that follows them if keys count across partitions.
+pub(crate) const ROW_STATE: usize = COMMON_COLUMNS;
+
 /// The position of a common column by its name in `table.partition.by`.
 pub(crate) fn common_column(name: &str) -> Option<usize> {
     ["partition", "offset", "timestamp", "key"].iter().position(|known| *known == name)
@@ -31,13 +34,14 @@ pub(crate) fn common_column(name: &str) -> Option<usize> {
 
 impl Layout {
     /// The ids are in the order in which catalogs assign them.
-    pub(crate) fn schema(self) -> Schema {
+    pub(crate) fn schema(self, has_row_state: bool) -> Schema {
         use PrimitiveType::{Binary, Int, Long, String, Timestamptz};
         let (prefix, own): (_, &[_]) = match self {
             Self::Raw => ("", &[("value", Binary)]),
             Self::Decoded => ("kafka_", &[]),
             Self::Rejected => ("", &[("value", Binary), ("reason", String)]),
         };
+        let own = [has_row_state.then_some(("row_state", Binary)).as_slice(), own].concat();
         let element = (COMMON_COLUMNS + own.len() + 1) as i32;
         let header = StructType::new(vec![
             NestedField::optional(element + 1, "key", String.into()).into(),

@@ -14,16 +14,26 @@
 //! | `task`, `session`, `opening`, `round` | the life of a table |
 //! | `checkpoint`, `position`, `marks`, `divergence` | which records a table has, also after a restore |
 //! | `layout`, `columns`, `partitioning` | the schema, its evolution, and the partition spec |
-//! | `maintenance`, `rewrite`, `sweep`, `probe` | merging, retention, unused files, and damage |
+//! | `upsert`, `buckets` | one row per key, by rewriting buckets of keys |
+//! | `row_key`, `key_index`, `key_changes`, `dead_rows`, `deleted_keys`, `key_merging` | the same with an index of the keys |
+//! | `maintenance`, `rewrite`, `sweep`, `foreign_files`, `probe` | merging, retention, unused files, and damage |
 
 mod arrays;
 mod broker;
+mod buckets;
 mod catalog;
 mod checkpoint;
 mod columns;
+mod dead_rows;
+mod debezium;
 mod decoder;
+mod deleted_keys;
 mod directory;
 mod divergence;
+mod foreign_files;
+mod key_changes;
+mod key_index;
+mod key_merging;
 mod layout;
 mod limits;
 mod maintenance;
@@ -38,6 +48,7 @@ mod renames;
 mod rest_catalog;
 mod rewrite;
 mod round;
+mod row_key;
 mod session;
 mod sink;
 mod sweep;

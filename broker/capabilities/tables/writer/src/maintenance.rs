@@ -1,6 +1,6 @@
 //! After each round: deletes old rows, merges small files, and lets snapshots expire.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -8,9 +8,11 @@ use arrow_array::cast::AsArray as _;
 use arrow_array::types::TimestampMicrosecondType;
 use arrow_array::{BooleanArray, RecordBatch};
 use futures::FutureExt as _;
-use strandline_table_protocol::{Definition, Time};
+use strandline_table_protocol::{Assignment, Time};
 use tokio::time::Instant;
 
+use crate::dead_rows::DeadRows;
+use crate::key_index::KeyIndex;
 use crate::layout::TIMESTAMP;
 use crate::manifests::LiveFile;
 use crate::rewrite::rewrite;
@@ -21,7 +23,7 @@ use crate::table::{Change, Table};
 
 /// Files are merged when a partition has so many of a similar size. Each row is thus rewritten only a
 /// few times.
-const MERGED_FILES: usize = 8;
+pub(crate) const MERGED_FILES: usize = 8;
 
 /// Larger files are left alone. All below the smaller size count as similar.
 const SMALL_BYTES: u64 = FILE_BYTES as u64 / 4;
@@ -46,23 +48,30 @@ const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(900);
 const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(86_400);
 
 impl Session<'_> {
-    pub(crate) async fn maintain(&mut self, definition: &Definition) -> Result<()> {
+    pub(crate) async fn maintain(&mut self, index: &mut Option<KeyIndex>) -> Result<()> {
+        if self.is_stale {
+            self.commit(Change::default(), None, None).await?;
+        }
+        let Assignment { definition, snapshot_retention, .. } = self.assignment;
         let time = self.time().await?;
-        let rows = match definition.is_upsert {
-            true => None,
-            false => self.step(&self.rows, definition, time).boxed().await?,
+        let rows = match definition {
+            _ if !self.checkpoint.is_upsert => self.step(&self.rows, time).boxed().await?,
+            Some(of) if self.checkpoint.is_indexed => {
+                self.merge_indexed(index, of.writes_deletes).boxed().await?
+            }
+            _ => None,
         };
-        let rejected = self.step(&self.rejected, definition, time).boxed().await?;
+        let rejected = self.step(&self.rejected, time).boxed().await?;
         // A table without new records has no commits, in which its snapshots would expire.
-        let holds_files = |table: &Table| table.expired(time, definition.snapshot_retention).1;
+        let holds_files = |table: &Table| table.expired(time, *snapshot_retention).1;
         let rejected = rejected.or_else(|| holds_files(&self.rejected).then(Change::default));
-        let is_idle = self.rows.metadata.last_updated_ms()
-            + (2 * definition.commit_interval).as_millis() as i64
-            <= time.now_ms;
+        let pause = definition.as_ref().map_or(Duration::ZERO, |of| 2 * of.commit_interval);
+        let is_idle =
+            self.rows.metadata.last_updated_ms() + pause.as_millis() as i64 <= time.now_ms;
         if rows.is_some() || rejected.is_some() || (is_idle && holds_files(&self.rows)) {
             self.commit(rows.unwrap_or_default(), rejected, None).await?;
         }
-        let interval = definition.snapshot_retention.clamp(SWEEP_INTERVAL_MIN, SWEEP_INTERVAL_MAX);
+        let interval = (*snapshot_retention).clamp(SWEEP_INTERVAL_MIN, SWEEP_INTERVAL_MAX);
         let is_due = self.swept.is_none_or(|(at, next)| {
             at.elapsed()
                 >= if next == Some(self.next_commit) { IDLE_SWEEP_INTERVAL } else { interval }
@@ -72,21 +81,21 @@ impl Session<'_> {
             let rejected_commit =
                 if self.shared.catalog.is_some() { self.rejected.commit } else { self.rows.commit };
             let retention = self.shared.trash_retention;
-            let has_trash = sweep(&self.rows, self.rows.commit, now_ms, retention).await?
-                | sweep(&self.rejected, rejected_commit, now_ms, retention).await?;
+            let deleted_keys =
+                self.checkpoint.deleted_keys.iter().map(|file| file.url(&self.rows.directory));
+            let has_trash =
+                sweep((&self.rows, deleted_keys.collect()), self.rows.commit, now_ms, retention)
+                    .await?
+                    | sweep((&self.rejected, HashSet::new()), rejected_commit, now_ms, retention)
+                        .await?;
             self.swept = Some((Instant::now(), (!has_trash).then_some(self.next_commit)));
         }
         Ok(())
     }
 
     /// The next change that a table needs.
-    async fn step(
-        &self,
-        table: &Table,
-        definition: &Definition,
-        time: Time,
-    ) -> Result<Option<Change>> {
-        if let Some((retention, now_ms)) = definition.retention.zip(time.deletion_ms) {
+    async fn step(&self, table: &Table, time: Time) -> Result<Option<Change>> {
+        if let Some((retention, now_ms)) = self.assignment.retention.zip(time.deletion_ms) {
             let before = |age: Duration| {
                 (now_ms * 1_000).saturating_sub(age.as_micros().try_into().unwrap_or(i64::MAX))
             };
@@ -110,8 +119,14 @@ impl Session<'_> {
                     ))
                 };
                 let _turn = self.shared.limits.turn().await;
-                let mut change =
-                    rewrite(self.shared, table, (partly, self.next_commit), keep).await?;
+                let mut change = rewrite(
+                    self.shared,
+                    table,
+                    (partly, self.next_commit),
+                    &DeadRows::default(),
+                    keep,
+                )
+                .await?;
                 change.removed.extend(whole);
                 self.keep_in_trash(table, &change).await?;
                 return Ok(Some(change));
@@ -128,13 +143,14 @@ impl Session<'_> {
         let _turn = self.shared.limits.turn().await;
         Ok(Some(Change {
             is_merge: true,
-            ..rewrite(self.shared, table, (files, self.next_commit), |_| None).await?
+            ..rewrite(self.shared, table, (files, self.next_commit), &DeadRows::default(), |_| None)
+                .await?
         }))
     }
 }
 
 /// Those of one partition follow each other. `sequence` is that of the current snapshot.
-fn files_to_merge<'a>(
+pub(crate) fn files_to_merge<'a>(
     files: impl Iterator<Item = &'a LiveFile>,
     sequence: i64,
 ) -> Vec<&'a LiveFile> {
@@ -155,7 +171,7 @@ fn files_to_merge<'a>(
 }
 
 /// The files of the first groups, until a step is full.
-fn one_step<'a>(groups: impl Iterator<Item = Vec<&'a LiveFile>>) -> Vec<&'a LiveFile> {
+pub(crate) fn one_step<'a>(groups: impl Iterator<Item = Vec<&'a LiveFile>>) -> Vec<&'a LiveFile> {
     let (mut files, mut bytes) = (Vec::new(), 0);
     for group in groups {
         if files.len() >= STEP_FILES_MAX || bytes >= STEP_BYTES_MAX {

@@ -6,13 +6,13 @@ use std::collections::HashMap;
 use anyhow::Result;
 use iceberg::io::FileIO;
 use iceberg::spec::{
-    DataFile, DataFileBuilder, Datum, FormatVersion, Literal, Manifest, ManifestEntry,
-    ManifestFile, ManifestList, ManifestListWriter, ManifestStatus, ManifestWriterBuilder,
-    PrimitiveLiteral, PrimitiveType, Schema, Struct, StructType, TableMetadata,
-    UNASSIGNED_SEQUENCE_NUMBER,
+    DataFile, DataFileBuilder, Datum, FormatVersion, Literal, Manifest, ManifestContentType,
+    ManifestEntry, ManifestFile, ManifestList, ManifestListWriter, ManifestStatus,
+    ManifestWriterBuilder, PrimitiveLiteral, PrimitiveType, Schema, Struct, StructType,
+    TableMetadata, UNASSIGNED_SEQUENCE_NUMBER,
 };
 
-use crate::directory::Directory;
+use crate::directory::{Directory, file_name_of};
 use crate::layout::{OFFSET, TIMESTAMP};
 
 #[derive(Debug, Clone)]
@@ -46,7 +46,17 @@ pub(crate) struct Target<'a> {
     pub(crate) commit: i64,
 }
 
+impl LiveFile {
+    pub(crate) fn name(&self) -> &str {
+        file_name_of(&self.url)
+    }
+}
+
 impl Listed {
+    pub(crate) fn has_deletes(&self) -> bool {
+        self.manifest.content == ManifestContentType::Deletes
+    }
+
     pub(crate) fn new(manifest: ManifestFile, entries: &[ManifestEntry], schema: &Schema) -> Self {
         let id = |at: usize| schema.as_struct().fields().get(at).map_or(0, |field| field.id);
         let bound = |bounds: &HashMap<i32, Datum>, at| match bounds.get(&id(at))?.literal() {
@@ -99,10 +109,10 @@ pub(crate) fn parse_entries(content: &[u8], manifest: &ManifestFile) -> Result<V
 }
 
 impl Target<'_> {
-    /// Writes entries of one spec, with the URLs and the types that the table has now.
+    /// Writes entries of one spec and one kind, with the URLs and the types that the table has now.
     pub(crate) async fn write_manifest(
         &self,
-        spec_id: i32,
+        (spec_id, has_deletes): (i32, bool),
         entries: Vec<ManifestEntry>,
     ) -> Result<Listed> {
         let (schema, sequence) =
@@ -122,8 +132,9 @@ impl Target<'_> {
             schema.clone(),
             (**spec).clone(),
         );
-        let (mut writer, partition_type, mut written) =
-            (builder.build_v2_data(), spec.partition_type(schema)?, Vec::new());
+        let mut writer =
+            if has_deletes { builder.build_v2_deletes() } else { builder.build_v2_data() };
+        let (partition_type, mut written) = (spec.partition_type(schema)?, Vec::new());
         for entry in entries {
             let old = entry.data_file();
             let url = self.directory.url_of(&self.directory.key(old.file_path())?);

@@ -55,7 +55,10 @@ pub(crate) async fn open(
         rejected: directory("rejected"),
     };
     let has_existed = matches!(stored.start, Start::At(_) | Start::Search { has_existed: true });
-    if has_existed && stored.catalog != catalog.external.map_or("", |of| &of.options.url) {
+    if has_existed
+        && stored.catalog != catalog.external.map_or("", |of| &of.options.url)
+        && !opening.has_new_address().await?
+    {
         let owner =
             if stored.catalog.is_empty() { "the built-in catalog" } else { &stored.catalog };
         let remedy = match opening.may_be_copy() && !stored.catalog.is_empty() {
@@ -121,6 +124,19 @@ impl Opening<'_> {
     fn may_be_copy(&self) -> bool {
         matches!(self.stored.start, Start::Search { .. })
             && self.stored.location != self.assignment.location
+    }
+
+    /// Whether the external catalog is the table's own under another URL: it has the last commit.
+    async fn has_new_address(&self) -> Result<bool> {
+        let (stored, Assignment { namespace, topic_id, .. }) = (self.stored, self.assignment);
+        let external = self.catalog.external.filter(|_| !stored.catalog.is_empty());
+        let Some(external) = external else { return Ok(false) };
+        let Some((_, metadata)) = external.load(namespace, &stored.catalog_name).await? else {
+            return Ok(false);
+        };
+        Ok(metadata.properties().get(TOPIC) == Some(topic_id)
+            && self.is_in_own_store(&metadata)
+            && Seal::of(&metadata)?.is_some_and(|seal| seal.number >= stored.commit))
     }
 
     /// Whether a table in the external catalog is this cluster's. A copy of the cluster has the same
@@ -292,12 +308,23 @@ impl Opening<'_> {
         Ok(Opened {
             rejected: self
                 .catalog
-                .create(self.rejected.clone(), rejected_name, &Layout::Rejected.schema())
+                .create(self.rejected.clone(), rejected_name, &Layout::Rejected.schema(false))
                 .await?,
-            rows: self.catalog.create(self.rows.clone(), name, &layout.schema()).await?,
+            rows: self
+                .catalog
+                .create(self.rows.clone(), name, &layout.schema(definition.has_topic_keys))
+                .await?,
             checkpoint: Checkpoint {
                 layout,
                 is_upsert: definition.is_upsert,
+                has_topic_keys: definition.has_topic_keys,
+                is_debezium: definition.is_debezium,
+                decodes_keys: definition.decodes_keys,
+                is_indexed: definition.has_topic_keys,
+                has_connect_types: true,
+                deleted_keys: Vec::new(),
+                key_schema: None,
+                key_form: None,
                 history: self.assignment.history.clone(),
                 positions: vec![Position::default(); self.assignment.partitions],
                 skipped: 0,
@@ -326,8 +353,20 @@ fn layout(definition: &Definition) -> Layout {
 
 fn check_definition(checkpoint: &Checkpoint, definition: &Definition) -> Result<()> {
     let former = match checkpoint.layout {
+        _ if checkpoint.is_debezium != definition.is_debezium => {
+            format!("table.envelope={}", if checkpoint.is_debezium { "debezium" } else { "none" })
+        }
         _ if checkpoint.is_upsert != definition.is_upsert => {
             format!("table.upsert={}", checkpoint.is_upsert)
+        }
+        _ if checkpoint.has_topic_keys != definition.has_topic_keys => {
+            format!(
+                "table.upsert.scope={}",
+                if checkpoint.has_topic_keys { "topic" } else { "partition" }
+            )
+        }
+        _ if checkpoint.has_topic_keys && checkpoint.decodes_keys != definition.decodes_keys => {
+            format!("table.key.decode={}", checkpoint.decodes_keys)
         }
         own if own == layout(definition) => return Ok(()),
         Layout::Decoded => "table.mode=schema or latest".to_owned(),

@@ -1,21 +1,30 @@
 //! A client of an external Iceberg REST catalog. The library's client cannot send commits that it
 //! has not made itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use bytes::Bytes;
 use iceberg::spec::TableMetadata;
+use object_store::CredentialProvider as _;
+use object_store::aws::AwsAuthorizer;
 use reqwest::header::CONTENT_TYPE;
-use reqwest::{Method, StatusCode, Url};
+use reqwest::{Method, RequestBuilder, StatusCode, Url};
 use serde_json::{Value, json};
 use strandline_client::ClientCredentials;
+use strandline_protocol::clock::SystemClock;
 use strandline_table_protocol::ExternalCatalog;
+use strandline_tiering::store::ChainCredentials;
 use tokio::sync::OnceCell;
 
 use crate::task::Blocked;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
+/// The status with which the specification reports an expired token.
+const AUTHENTICATION_TIMEOUT: u16 = 419;
 
 /// The URL and the content of a metadata file.
 type Loaded = (String, TableMetadata);
@@ -25,6 +34,8 @@ pub(crate) struct RestCatalog {
     pub(crate) options: ExternalCatalog,
     http: reqwest::Client,
     credentials: Option<ClientCredentials>,
+    /// Used only for signatures.
+    aws: ChainCredentials,
     /// What the catalog wants after `/v1`.
     prefix: OnceCell<String>,
 }
@@ -50,7 +61,19 @@ impl RestCatalog {
             .redirect(reqwest::redirect::Policy::none())
             .timeout(TIMEOUT)
             .build()?;
-        Ok(Self { credentials: credentials.transpose()?, options, http, prefix: OnceCell::new() })
+        let region = options.sigv4.as_ref().map(|(region, _)| region.clone());
+        let aws = ChainCredentials::new(None, region, Arc::new(SystemClock::default()));
+        Ok(Self {
+            credentials: credentials.transpose()?,
+            aws,
+            options,
+            http,
+            prefix: OnceCell::new(),
+        })
+    }
+
+    pub(crate) fn is_glue(&self) -> bool {
+        self.options.sigv4.as_ref().is_some_and(|(_, service)| service == "glue")
     }
 
     pub(crate) async fn load(&self, namespace: &str, name: &str) -> Result<Option<Loaded>> {
@@ -148,16 +171,18 @@ impl RestCatalog {
         body: Option<&Value>,
         expected: Option<StatusCode>,
     ) -> Result<Option<Value>> {
-        let mut request = self.http.request(method, url);
-        if let Some(credentials) = &self.credentials {
-            request = request.bearer_auth(credentials.token().await?.reveal());
-        } else if let Some(token) = &self.options.token {
-            request = request.bearer_auth(token);
+        let send = || async {
+            let request = self.request(method.clone(), url.clone(), body).await?;
+            request.send().await.context("the catalog does not respond")
+        };
+        let mut response = send().await?;
+        if let Some(credentials) = &self.credentials
+            && [StatusCode::UNAUTHORIZED.as_u16(), AUTHENTICATION_TIMEOUT]
+                .contains(&response.status().as_u16())
+        {
+            credentials.forget().await;
+            response = send().await?;
         }
-        if let Some(body) = body {
-            request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
-        }
-        let mut response = request.send().await.context("the catalog does not respond")?;
         let (status, mut content) = (response.status(), Vec::new());
         while let Some(chunk) = response.chunk().await? {
             ensure!(
@@ -174,10 +199,13 @@ impl RestCatalog {
             "the catalog has answered {status}: {:.300}",
             content["error"]["message"].as_str().unwrap_or("no reason")
         );
-        if let Some(credentials) =
-            self.credentials.as_ref().filter(|_| status == StatusCode::UNAUTHORIZED)
+        if let Some(location) = body.and_then(|table| table["location"].as_str())
+            && matches!(status, StatusCode::FORBIDDEN | StatusCode::BAD_REQUEST)
         {
-            credentials.forget().await;
+            bail!(Blocked(format!(
+                "{said}; check the rights in the catalog, and that it allows a table in {location} \
+                 (in Polaris: allowedLocations, and polaris.config.allow.unstructured.table.location)"
+            )));
         }
         if matches!(
             status,
@@ -188,6 +216,32 @@ impl RestCatalog {
             )));
         }
         bail!(said)
+    }
+
+    /// A request with the login that the settings ask for.
+    async fn request(
+        &self,
+        method: Method,
+        url: Url,
+        body: Option<&Value>,
+    ) -> Result<RequestBuilder> {
+        let mut request = http::Request::builder().method(method.clone()).uri(url.as_str());
+        if body.is_some() {
+            request = request.header(CONTENT_TYPE, "application/json");
+        }
+        let body = Bytes::from(body.map(Value::to_string).unwrap_or_default());
+        let mut request = request.body(body.clone().into())?;
+        let mut token = self.options.token.clone();
+        if let Some((region, service)) = &self.options.sigv4 {
+            let credential = self.aws.get_credential().await?;
+            AwsAuthorizer::new(&credential, service, region).try_authorize(&mut request, None)?;
+            token = None;
+        } else if let Some(credentials) = &self.credentials {
+            token = Some(credentials.token().await?.reveal().to_owned());
+        }
+        let request =
+            self.http.request(method, url).headers(request.into_parts().0.headers).body(body);
+        Ok(token.into_iter().fold(request, RequestBuilder::bearer_auth))
     }
 }
 

@@ -9,13 +9,15 @@ use arrow_array::{
     Array as _, ArrayRef, BooleanArray, ListArray, MapArray, RecordBatch, StructArray,
     new_null_array,
 };
-use arrow_schema::{DataType, Field, Fields};
+use arrow_schema::{DataType, Field};
 use arrow_select::filter::filter_record_batch;
 use bytes::Bytes;
 use iceberg::arrow::schema_to_arrow_schema;
-use parquet::arrow::PARQUET_FIELD_ID_META_KEY;
+use iceberg::spec::{NestedFieldRef, Schema};
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use parquet::arrow::{PARQUET_FIELD_ID_META_KEY, ProjectionMask};
 
+use crate::dead_rows::DeadRows;
 use crate::layout::{OFFSET, PARTITION};
 use crate::manifests::LiveFile;
 use crate::sink::Sink;
@@ -30,7 +32,7 @@ pub(crate) struct FileContent {
     url: String,
     content: Bytes,
     /// The columns of the table.
-    fields: Fields,
+    fields: Vec<NestedFieldRef>,
 }
 
 pub(crate) async fn read_file(
@@ -40,13 +42,22 @@ pub(crate) async fn read_file(
 ) -> Result<FileContent> {
     let content = table.directory.get(&file.url).await?;
     shared.limits.pay(content.len()).await;
-    let fields = schema_to_arrow_schema(table.metadata.current_schema())?.fields;
+    let fields = table.metadata.current_schema().as_struct().fields().to_vec();
     Ok(FileContent { url: file.url.clone(), content, fields })
 }
 
 impl FileContent {
-    pub(crate) fn batches(self) -> Result<impl Iterator<Item = Result<RecordBatch>>> {
-        let Self { url, content, fields } = self;
+    pub(crate) fn batches(mut self) -> Result<impl Iterator<Item = Result<RecordBatch>>> {
+        let fields = std::mem::take(&mut self.fields);
+        self.batches_of(&fields)
+    }
+
+    /// Decodes only these top-level columns.
+    pub(crate) fn batches_of(
+        self,
+        fields: &[NestedFieldRef],
+    ) -> Result<impl Iterator<Item = Result<RecordBatch>> + use<>> {
+        let (url, content) = (self.url, self.content);
         let damaged = move |error: &dyn std::fmt::Display| {
             Blocked::until_dropped(format_args!("{url} is damaged: {error}"))
         };
@@ -62,8 +73,15 @@ impl FileContent {
             .sum();
         let rows = (BATCH_BYTES * metadata.file_metadata().num_rows() / bytes.max(1))
             .clamp(1, BATCH_ROWS_MAX);
-        let (reader, target) =
-            (builder.with_batch_size(rows as usize).build()?, DataType::Struct(fields));
+        let roots = builder.parquet_schema().root_schema().get_fields().iter().enumerate();
+        let wanted = roots.filter(|(_, root)| {
+            let info = root.get_basic_info();
+            !info.has_id() || fields.iter().any(|field| field.id == info.id())
+        });
+        let projection = ProjectionMask::roots(builder.parquet_schema(), wanted.map(|(at, _)| at));
+        let reader = builder.with_projection(projection).with_batch_size(rows as usize).build()?;
+        let schema = Schema::builder().with_fields(fields.to_vec()).build()?;
+        let target = DataType::Struct(schema_to_arrow_schema(&schema)?.fields);
         Ok(reader.map(move |batch| {
             let row: ArrayRef =
                 Arc::new(StructArray::from(batch.map_err(|error| damaged(&error))?));
@@ -120,25 +138,42 @@ fn conform(array: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
     })
 }
 
-/// Replaces files by ones with the rows that `keep` selects, for the commit number `commit`.
+/// Writes the rows of a file that are not dead, and that `keep` selects.
+pub(crate) async fn copy_rows(
+    (shared, table): (&Shared, &Table),
+    (file, dead): (&LiveFile, &DeadRows),
+    sink: &mut Sink,
+    keep: impl Fn(&RecordBatch) -> Option<BooleanArray>,
+) -> Result<()> {
+    let (dead, mut rows) = (dead.of(file), 0..);
+    if dead.is_some_and(|dead| dead.len() == file.rows) {
+        return Ok(());
+    }
+    for batch in read_file(shared, table, file).await?.batches()? {
+        let mut batch = batch?;
+        if let Some(dead) = dead {
+            let is_live = rows.by_ref().take(batch.num_rows()).map(|row| !dead.contains(row));
+            batch = filter_record_batch(&batch, &is_live.collect::<Vec<_>>().into())?;
+        }
+        if let Some(mask) = keep(&batch) {
+            batch = filter_record_batch(&batch, &mask)?;
+        }
+        sink.write(batch).await?;
+    }
+    Ok(())
+}
+
+/// Replaces files by ones with those rows, for the commit number `commit`.
 pub(crate) async fn rewrite(
     shared: &Shared,
     table: &Table,
     (files, commit): (Vec<&LiveFile>, i64),
+    dead: &DeadRows,
     keep: impl Fn(&RecordBatch) -> Option<BooleanArray>,
 ) -> Result<Change> {
     let mut sink = Sink::new(table, commit)?;
     for file in &files {
-        for batch in read_file(shared, table, file).await?.batches()? {
-            let batch = batch?;
-            let kept = keep(&batch)
-                .map(|mask| filter_record_batch(&batch, &mask))
-                .transpose()?
-                .unwrap_or(batch);
-            if kept.num_rows() > 0 {
-                sink.write(kept).await?;
-            }
-        }
+        copy_rows((shared, table), (file, dead), &mut sink, &keep).await?;
     }
     let removed = files.iter().map(|file| file.url.clone()).collect();
     Ok(Change { added: sink.finish().await?, removed, ..Change::default() })
@@ -171,5 +206,6 @@ pub(crate) async fn without_offsets(
             }
         }
     }
-    rewrite(shared, table, (affected, commit), |batch| Some(keep(batch))).await
+    rewrite(shared, table, (affected, commit), &DeadRows::default(), |batch| Some(keep(batch)))
+        .await
 }

@@ -14,15 +14,17 @@ use strandline_table_protocol::{Definition, Mode, Report};
 use tokio::time::Instant;
 
 use crate::arrays::{self, Envelope, Rows};
-use crate::columns::{Binding, Columns};
-use crate::decoder::{Decoder, Prepared};
+use crate::columns::Columns;
+use crate::decoder::{Decoded, Decoder, Prepared};
+use crate::key_index::KeyIndex;
 use crate::position::Position;
 use crate::reader::{Chunk, Event, Reader};
+use crate::row_key::Version;
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
 use crate::task::{Blocked, problem};
-use crate::upsert::Upserts;
+use crate::upsert::{Outcome, Upserts};
 
 /// A table that is behind commits this often, and lets the others have their turns.
 const DURATION_MAX: Duration = Duration::from_secs(15);
@@ -45,7 +47,7 @@ enum Stop {
     Failed(anyhow::Error),
 }
 
-struct Round<'a> {
+struct Round<'a, 'b> {
     definition: &'a Definition,
     decoder: Decoder<'a>,
     commit: i64,
@@ -53,9 +55,10 @@ struct Round<'a> {
     skipped: i64,
     rows: Rows,
     sink: Sink,
-    upserts: Option<Upserts>,
+    upserts: Option<Upserts<'b>>,
     rejected_rows: Rows,
     rejected_sink: Sink,
+    has_rejected: bool,
     /// Whether a partition could not be read to its end.
     is_incomplete: bool,
     failure: Option<anyhow::Error>,
@@ -63,20 +66,38 @@ struct Round<'a> {
 
 impl<'a> Session<'a> {
     /// Returns whether there is more to read at once.
-    pub(crate) async fn round(&mut self, definition: &'a Definition) -> Result<bool> {
+    pub(crate) async fn round(
+        &mut self,
+        definition: &'a Definition,
+        index: &mut Option<KeyIndex>,
+    ) -> Result<bool> {
         self.check_partitions()?;
-        let turn = self.shared.limits.turn().await;
+        let shared = self.shared;
+        let turn = shared.limits.turn().await;
+        self.checkpoint.is_indexed |= definition.writes_deletes;
+        let index = match self.checkpoint.is_indexed && !self.is_stale {
+            true => {
+                Some(KeyIndex::of(index, shared, (&self.rows, &self.checkpoint)).boxed().await?)
+            }
+            false => None,
+        };
         let began_ms = self.time().await?.now_ms;
-        let mut round = Round::new(self, definition)?;
-        let (shared, topic) = (Arc::clone(self.shared), self.assignment.topic.clone());
+        let mut round = Round::new(self, definition, index)?;
+        let (shared, topic) = (Arc::clone(shared), self.assignment.topic.clone());
         let reader = Reader::start(shared, Arc::clone(&self.client), topic, self.checkpoint.ends());
         let stop = round.read(reader).boxed().await?;
         round.hand_on(true).await?;
         let mut rows = Change::default();
         if let Some(upserts) = round.upserts {
-            rows.removed = upserts.apply(self.shared, &self.rows, &mut round.sink).boxed().await?;
+            rows = upserts.apply((self, definition), &mut round.sink).boxed().await?;
+            if round.has_rejected {
+                let table = &self.assignment.rejected_name;
+                self.checkpoint.note(format!(
+                    "the records in {table} have not changed the rows of their keys"
+                ));
+            }
         }
-        rows.added = round.sink.finish().await?;
+        rows.added.extend(round.sink.finish().await?);
         let rejected = Change { added: round.rejected_sink.finish().await?, ..Change::default() };
         drop(turn);
         let complete_ms = (stop.is_none() && !round.is_incomplete).then_some(began_ms);
@@ -84,7 +105,7 @@ impl<'a> Session<'a> {
             Some(Stop::Failed(error)) => Some(problem(error)).filter(|problem| problem.is_blocked),
             _ => round.failure.as_ref().map(problem),
         };
-        if round.positions != self.checkpoint.positions {
+        if round.positions != self.checkpoint.positions || self.is_stale {
             (self.checkpoint.positions, self.checkpoint.skipped) =
                 (round.positions, self.checkpoint.skipped + round.skipped);
             self.commit(rows, Some(rejected).filter(|change| !change.is_empty()), complete_ms)
@@ -99,7 +120,7 @@ impl<'a> Session<'a> {
             Some(Stop::Evolved(columns)) => self.evolve(*columns).await?,
             Some(Stop::Diverged) => {
                 self.rewind().await?;
-                return Ok(false);
+                return Ok(self.is_stale);
             }
             Some(Stop::Failed(error)) => return Err(error),
         }
@@ -121,20 +142,24 @@ impl<'a> Session<'a> {
     }
 }
 
-impl<'a> Round<'a> {
-    fn new(session: &Session<'a>, definition: &'a Definition) -> Result<Self> {
-        let (broker, topic_id) = (&session.shared.broker, &session.assignment.topic_id);
+impl<'a, 'b> Round<'a, 'b> {
+    fn new(
+        session: &Session<'a>,
+        definition: &'a Definition,
+        index: Option<&'b KeyIndex>,
+    ) -> Result<Self> {
         Ok(Self {
             definition,
-            decoder: Decoder::new(broker, topic_id, &definition.mode, session.columns()),
+            decoder: Decoder::new(session, definition),
             commit: session.next_commit,
             positions: session.checkpoint.positions.clone(),
             skipped: 0,
             rows: Rows::new(session.rows.metadata.current_schema())?,
             sink: Sink::new(&session.rows, session.next_commit)?,
-            upserts: definition.is_upsert.then(Upserts::default),
+            upserts: definition.is_upsert.then(|| Upserts::new(session, index)).transpose()?,
             rejected_rows: Rows::new(session.rejected.metadata.current_schema())?,
             rejected_sink: Sink::new(&session.rejected, session.next_commit)?,
+            has_rejected: false,
             is_incomplete: false,
             failure: None,
         })
@@ -213,36 +238,11 @@ impl<'a> Round<'a> {
         }
         let (offset, timestamp_ms, headers) =
             (record.offset, record.timestamp, arrays::headers(record.headers()));
-        let envelope = Envelope { partition, offset, timestamp_ms, key: record.key, headers };
-        let (index, is_deletion) =
-            (self.rows.len(), self.upserts.is_some() && record.value.is_none());
-        let appended = match (&self.upserts, record.key) {
-            (Some(_), None) => Err("the record has no key".to_owned()),
-            _ if is_deletion => Ok(()),
-            _ if is_raw => {
-                self.rows.append_scalars(&envelope, &[arrays::bytes(record.value)]);
-                Ok(())
-            }
-            _ => read(&value, "value").and_then(|value| Ok([value, read(&key, "key")?])).map(
-                |parts| {
-                    self.rows.append_decoded(
-                        &envelope,
-                        parts
-                            .each_ref()
-                            .map(|part| part.as_ref().map(|(binding, datum)| (*binding, datum))),
-                    );
-                },
-            ),
-        };
-        // A rejected record deletes its key's row too: the table must not show an outdated value.
-        if let Some((upserts, key)) = self.upserts.as_mut().zip(record.key) {
-            upserts.set(partition, key, (self.rows.len() > index).then_some(index));
-        }
-        if let Err(reason) = appended {
-            self.rejected_rows.append_scalars(
-                &envelope,
-                &[arrays::bytes(record.value), Datum::Text(reason.into())],
-            );
+        let envelope =
+            Envelope { partition, offset, timestamp_ms, key: record.key, headers, row_state: None };
+        match self.decode(record, (&key, &value)) {
+            Ok(parts) => self.append(record, envelope, parts)?,
+            Err(reason) => self.reject(&envelope, record.value, reason),
         }
         self.positions[partition.unsigned_abs() as usize].end = offset + 1;
         if self.rows.is_full() || self.rejected_rows.is_full() {
@@ -253,14 +253,76 @@ impl<'a> Round<'a> {
         Ok(is_full.then_some(Stop::Full))
     }
 
+    /// The key and the value, or the reason to reject the record.
+    fn decode<'r>(
+        &self,
+        record: &RecordView<'_>,
+        (key, value): (&'r Prepared<'_>, &'r Prepared<'_>),
+    ) -> Result<[Option<Decoded<'r>>; 2], String> {
+        let Definition { is_upsert, has_topic_keys, is_debezium, .. } = *self.definition;
+        match (record.key, record.value) {
+            (None, _) if is_debezium => {
+                Err("the event has no key: its table has no primary key, or was truncated"
+                    .to_owned())
+            }
+            (None, _) if is_upsert => Err("the record has no key".to_owned()),
+            // The bytes of the key are enough to delete its row.
+            (_, None) if is_upsert && !has_topic_keys => {
+                Ok([key.read(Part::Key).ok().flatten(), None])
+            }
+            _ => value.read(Part::Value).and_then(|value| Ok([key.read(Part::Key)?, value])),
+        }
+    }
+
+    fn append(
+        &mut self,
+        record: &RecordView<'_>,
+        envelope: Envelope<'_>,
+        [key, value]: [Option<Decoded<'_>>; 2],
+    ) -> Result<()> {
+        let mut state = None;
+        if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
+            let Envelope { partition, timestamp_ms, .. } = envelope;
+            let position = value.as_ref().and_then(|value| value.position).unwrap_or(0);
+            let is_deletion = record.value.is_none()
+                || (self.definition.is_debezium
+                    && value.as_ref().is_some_and(|of| of.members == Datum::Null));
+            let (version, row) = (Version { partition, position, timestamp_ms }, self.rows.len());
+            match upserts.set((bytes, key.as_ref()), version, (!is_deletion).then_some(row))? {
+                Outcome::Row(own) => state = own,
+                Outcome::NoRow => return Ok(()),
+            }
+        }
+        let envelope = Envelope { row_state: state.as_ref().map(|state| &state[..]), ..envelope };
+        if self.definition.mode == Mode::Raw {
+            self.rows.append_scalars(&envelope, &[arrays::bytes(record.value)]);
+        } else {
+            let parts =
+                [&value, &key].map(|of| of.as_ref().map(|of| (&of.plan.binding, &of.members)));
+            self.rows.append_decoded(&envelope, parts);
+        }
+        Ok(())
+    }
+
+    fn reject(&mut self, envelope: &Envelope<'_>, value: Option<&[u8]>, reason: String) {
+        self.rejected_rows
+            .append_scalars(envelope, &[arrays::bytes(value), Datum::Text(reason.into())]);
+        self.has_rejected = true;
+    }
+
     /// Keeps a batch whose records cannot be read as one rejected row.
     fn reject_batch(&mut self, partition: i32, batch: &RecordBatch, reason: &str) {
         let (offset, timestamp_ms) = (batch.header().base_offset, batch.header().max_timestamp);
-        let envelope =
-            Envelope { partition, offset, timestamp_ms, key: None, headers: Datum::Null };
-        let reason =
-            Datum::Text(format!("the value is a whole batch that cannot be read: {reason}").into());
-        self.rejected_rows.append_scalars(&envelope, &[arrays::bytes(Some(batch.bytes())), reason]);
+        let envelope = Envelope {
+            partition,
+            offset,
+            timestamp_ms,
+            key: None,
+            headers: Datum::Null,
+            row_state: None,
+        };
+        let reason = format!("the value is a whole batch that cannot be read: {reason}");
+        self.reject(&envelope, Some(batch.bytes()), reason);
     }
 
     /// Passes the collected rows on: all, or those that fill a batch.
@@ -279,20 +341,5 @@ impl<'a> Round<'a> {
             self.rejected_sink.write(batch).await?;
         }
         Ok(())
-    }
-}
-
-/// A key or a value with its binding, or the reason to reject the record.
-fn read<'a>(
-    prepared: &'a Prepared<'_>,
-    part: &str,
-) -> Result<Option<(&'a Binding, Datum<'a>)>, String> {
-    match prepared {
-        Prepared::Payload(plan, payload) => match plan.read(payload) {
-            Ok(datum) => Ok(Some((&plan.binding, datum))),
-            Err(error) => Err(format!("the {part} does not match its schema: {error}")),
-        },
-        Prepared::Rejected(reason) => Err(reason.to_string()),
-        Prepared::Null | Prepared::Evolved(_) => Ok(None),
     }
 }

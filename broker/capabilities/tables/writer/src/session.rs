@@ -1,7 +1,7 @@
 //! The two tables of a topic, from their loading until the first failure.
 
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Result;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
@@ -15,14 +15,17 @@ use tokio::time::Instant;
 use crate::catalog::Catalog;
 use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
 use crate::columns::Columns;
+use crate::dead_rows::DeadRows;
 use crate::divergence::common_end;
 use crate::opening::{Opened, open};
 use crate::partitioning::wanted_spec;
 use crate::position::Position;
+use crate::rest_catalog::RestCatalog;
 use crate::rewrite::without_offsets;
 use crate::table::{Change, CommitOptions, Table};
 use crate::task::Shared;
 use crate::trash;
+use crate::upsert::duplicates_note;
 
 const CONCURRENT_COMPARISONS: usize = 8;
 
@@ -45,6 +48,9 @@ pub(crate) struct Session<'a> {
     pub(crate) swept: Option<(Instant, Option<i64>)>,
     /// When the tables were last found in their catalog and their store.
     pub(crate) probed: Instant,
+    /// Whether the next commit replaces all files. Until then, readers see the former rows instead
+    /// of none.
+    pub(crate) is_stale: bool,
 }
 
 impl<'a> Session<'a> {
@@ -53,6 +59,10 @@ impl<'a> Session<'a> {
         let stored: Stored = shared.broker.call(Call::Load(Box::new(assignment.clone()))).await?;
         let Opened { rows, rejected, mut checkpoint, last_commit } =
             open(shared, assignment, &stored).boxed().await?;
+        let has_grown = checkpoint.positions.len() < assignment.partitions;
+        if has_grown && checkpoint.is_upsert && !checkpoint.has_topic_keys {
+            checkpoint.note(duplicates_note("partitions were added, which moves keys"));
+        }
         let count = checkpoint.positions.len().max(assignment.partitions);
         checkpoint.positions.resize_with(count, Position::of_added_partition);
         let client = Arc::new(shared.broker.client(&assignment.tenant).await?);
@@ -69,10 +79,13 @@ impl<'a> Session<'a> {
             problem: None,
             swept: None,
             probed: Instant::now(),
+            is_stale: false,
         };
         let is_renamed = !stored.catalog_name.is_empty() && stored.catalog_name != assignment.name;
         let is_known = matches!(stored.start, Start::At(_))
             && session.rows.commit == base
+            && shared.catalog.as_ref().is_none_or(|of| of.options.url == stored.catalog)
+            && !has_grown
             && !session.rows.has_moved();
         // In an external catalog, the rejected records of a round are committed before its rows.
         let (ends, rejected_ends) = (
@@ -129,7 +142,8 @@ impl<'a> Session<'a> {
         if lost > 0 && self.checkpoint.is_upsert {
             // The rows that those records have replaced are only in the topic.
             self.checkpoint.positions.fill(Position::default());
-            rows.removed = self.rows.files().map(|file| file.url.clone()).collect();
+            self.checkpoint.deleted_keys.clear();
+            (rows.removed, self.is_stale) = (urls(&self.rows), true);
             self.checkpoint.note(format!("{cause}, so the table was built again"));
         } else if lost > 0 {
             rows =
@@ -147,7 +161,7 @@ impl<'a> Session<'a> {
         self.checkpoint.positions.truncate(self.assignment.partitions);
         self.checkpoint.renames.abandon_after(known);
         self.checkpoint.history.clone_from(&self.assignment.history);
-        self.commit(rows, Some(rejected), None).await
+        if self.is_stale { Ok(()) } else { self.commit(rows, Some(rejected), None).await }
     }
 
     /// Keeps the rows that `change` is about to remove recoverable. Returns the URL of their table.
@@ -165,11 +179,11 @@ impl<'a> Session<'a> {
 
     pub(crate) fn columns(&self) -> Columns {
         let metadata = &self.rows.metadata;
-        Columns::new(
-            metadata.current_schema(),
-            metadata.last_column_id(),
-            self.checkpoint.sources.clone(),
-        )
+        let sources = self.checkpoint.sources.clone();
+        let mut columns =
+            Columns::new(metadata.current_schema(), metadata.last_column_id(), sources);
+        columns.is_lower_case = self.shared.catalog.as_ref().is_some_and(RestCatalog::is_glue);
+        columns
     }
 
     pub(crate) async fn evolve(&mut self, columns: Columns) -> Result<()> {
@@ -194,7 +208,7 @@ impl<'a> Session<'a> {
         let Some(Definition { partition_by, .. }) = &self.assignment.definition else {
             return Ok(());
         };
-        match wanted_spec(&self.rows.metadata, partition_by)?.0 {
+        match wanted_spec(&self.rows.metadata, &self.checkpoint.sources, partition_by)?.0 {
             None => Ok(()),
             spec => self.commit(Change { spec, ..Change::default() }, None, None).await,
         }
@@ -204,10 +218,20 @@ impl<'a> Session<'a> {
     /// records gets a commit only if it needs one.
     pub(crate) async fn commit(
         &mut self,
-        rows: Change,
-        rejected: Option<Change>,
+        mut rows: Change,
+        mut rejected: Option<Change>,
         complete_ms: Option<i64>,
     ) -> Result<()> {
+        if std::mem::take(&mut self.is_stale) {
+            (rows.removed, rows.dead_rows) = (urls(&self.rows), Some(0));
+            rejected.get_or_insert_default().removed = urls(&self.rejected);
+        } else if self.rows.has_moved() {
+            // Delete files have the URLs of their data files.
+            let files: Vec<_> = self.rows.delete_files().collect();
+            let dead = DeadRows::read(self.shared, &self.rows, &files).boxed().await?;
+            rows.added.extend(dead.write(&self.rows, self.next_commit).boxed().await?);
+            rows.removed.extend(files.iter().map(|file| file.url.clone()));
+        }
         let definition = self.assignment.definition.as_ref();
         let options = CommitOptions {
             catalog: Catalog {
@@ -216,7 +240,7 @@ impl<'a> Session<'a> {
             },
             number: self.next_commit,
             time: self.time().await?,
-            snapshot_retention: definition.map_or(Duration::MAX, |of| of.snapshot_retention),
+            snapshot_retention: self.assignment.snapshot_retention,
         };
         let ends = self.checkpoint.ends();
         if rejected.is_some() || self.rejected.commit == 0 || self.rejected.has_moved() {
@@ -227,7 +251,14 @@ impl<'a> Session<'a> {
         self.rows.commit(rows, serde_json::to_string(&self.checkpoint)?, options).boxed().await?;
         let mut notes = self.checkpoint.notes.clone();
         if let Some(definition) = definition.filter(|_| self.rows.files().next().is_some()) {
-            notes.extend(wanted_spec(&self.rows.metadata, &definition.partition_by)?.1);
+            notes.extend(
+                wanted_spec(
+                    &self.rows.metadata,
+                    &self.checkpoint.sources,
+                    &definition.partition_by,
+                )?
+                .1,
+            );
         }
         let commit = Commit {
             base: self.base,
@@ -244,6 +275,10 @@ impl<'a> Session<'a> {
         (self.base, self.next_commit) = (self.next_commit, self.next_commit + 1);
         Ok(())
     }
+}
+
+fn urls(table: &Table) -> HashSet<String> {
+    table.all_files().map(|file| file.url.clone()).collect()
 }
 
 /// The parts of [`Assignment::history`] that change with a restore. A cluster that takes its store

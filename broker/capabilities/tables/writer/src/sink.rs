@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use anyhow::{Context as _, Result};
 use arrow_array::RecordBatch;
 use iceberg::io::FileIO;
-use iceberg::spec::{DataFile, SchemaRef, Struct};
+use iceberg::spec::{DataContentType, DataFile, SchemaRef, Struct};
 use iceberg::writer::CurrentFileStatus as _;
 use iceberg::writer::file_writer::{
     FileWriter as _, FileWriterBuilder as _, ParquetWriter, ParquetWriterBuilder,
@@ -34,6 +34,9 @@ pub(crate) const FULL: &str = "-full.parquet";
 /// A column with more distinct values is not worth a dictionary.
 const DICTIONARY_BYTES_MAX: usize = 256 << 10;
 
+/// A column whose lowest or highest text is longer has no bounds in the manifest.
+const BOUND_BYTES_MAX: usize = 256;
+
 /// Manifests have the statistics of the fields with so many ids.
 const STATISTICS_FIELDS: i32 = 100;
 
@@ -55,6 +58,7 @@ struct OpenFile {
 pub(crate) struct Sink {
     directory: Directory,
     schema: SchemaRef,
+    content: DataContentType,
     spec_id: i32,
     splitter: Splitter,
     commit: i64,
@@ -72,6 +76,7 @@ impl Sink {
         Ok(Self {
             directory: table.directory.clone(),
             schema: table.metadata.current_schema().clone(),
+            content: DataContentType::Data,
             spec_id: table.metadata.default_partition_spec_id(),
             splitter: Splitter::new(&table.metadata)?,
             commit,
@@ -83,14 +88,20 @@ impl Sink {
         })
     }
 
+    /// The same for position deletes, in a table without partitions.
+    pub(crate) fn of_deletes(table: &Table, schema: SchemaRef, commit: i64) -> Result<Self> {
+        Ok(Self { schema, content: DataContentType::PositionDeletes, ..Self::new(table, commit)? })
+    }
+
     /// The number of files if it were finished now, or one more.
     pub(crate) fn file_count(&self) -> usize {
         self.files.len() + self.waiting.len() + 1
     }
 
     pub(crate) async fn write(&mut self, batch: RecordBatch) -> Result<()> {
+        let label = if self.content == DataContentType::Data { "" } else { "-deletes" };
         for (partition, batch) in self.splitter.split(batch)? {
-            self.write_to(Group { partition, label: String::new() }, batch).await?;
+            self.write_to(Group { partition, label: label.to_owned() }, batch).await?;
         }
         Ok(())
     }
@@ -171,7 +182,7 @@ impl Sink {
         let url = self.directory.new_file("data", self.commit, &suffix);
         let mut described = copy_of(&file, &url, group.partition, self.spec_id);
         retain_statistics(&mut described, &file, &self.schema, |id| id <= STATISTICS_FIELDS);
-        self.files.push(described.build()?);
+        self.files.push(described.content(self.content).build()?);
         let directory = self.directory.clone();
         self.upload.spawn(async move { directory.put(&url, content).await });
         Ok(())
@@ -186,6 +197,7 @@ impl OpenFile {
             .set_max_row_group_row_count(None)
             .set_compression(Compression::ZSTD(ZstdLevel::try_new(1)?))
             .set_dictionary_page_size_limit(DICTIONARY_BYTES_MAX)
+            .set_statistics_truncate_length(Some(BOUND_BYTES_MAX))
             .set_statistics_enabled(EnabledStatistics::Chunk);
         let memory = FileIO::new_with_memory();
         let builder = ParquetWriterBuilder::new(properties.build(), schema.clone());

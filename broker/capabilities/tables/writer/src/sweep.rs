@@ -11,13 +11,13 @@ use strandline_table_protocol::commit_of_file;
 use crate::directory::METADATA_SUFFIX;
 use crate::manifests::{parse_entries, parse_list};
 use crate::table::Table;
-use crate::trash;
+use crate::{foreign_files, trash};
 
 /// Deletes only files that were written for commits up to `commit`, which is one that was made. No
 /// writer can bring those back, so this is safe even if another one has taken over. Returns whether
-/// the trash still holds a state.
+/// the trash still holds a state. `needed` has the URLs that only the checkpoint names.
 pub(crate) async fn sweep(
-    table: &Table,
+    (table, mut needed): (&Table, HashSet<String>),
     commit: i64,
     now_ms: i64,
     trash_retention: Duration,
@@ -25,7 +25,7 @@ pub(crate) async fn sweep(
     let (directory, metadata) = (&table.directory, &table.metadata);
     let mut unused = directory.list("").await?;
     table.check_files(&unused)?;
-    let mut needed: HashSet<String> = table.files().map(|file| file.url.clone()).collect();
+    needed.extend(table.all_files().map(|file| file.url.clone()));
     needed.extend(table.manifests.iter().map(|listed| listed.manifest.manifest_path.clone()));
     needed.extend(
         metadata
@@ -58,14 +58,18 @@ pub(crate) async fn sweep(
             }
         }
     }
-    let needed: HashSet<_> = needed.iter().filter_map(|url| directory.key(url).ok()).collect();
+    let mut needed = needed.iter().filter_map(|url| directory.key(url).ok()).collect();
+    let foreign = foreign_files::update(directory, commit, &unused, &mut needed).await?;
     unused.retain(|key| {
-        !needed.contains(key)
-            && key.filename().and_then(commit_of_file).is_some_and(|own| own <= commit)
+        let own = key.filename().and_then(commit_of_file);
+        !needed.contains(key) && own.map_or_else(|| foreign.contains(key), |own| own <= commit)
     });
     // After a restore the newest metadata file is taken for the table, so none may outlive its data.
     let (first, rest) = unused.into_iter().partition(|key| key.as_ref().ends_with(METADATA_SUFFIX));
     directory.delete(first).await?;
+    // A list of foreign files must not go before them.
+    let (rest, last) = Vec::into_iter(rest).partition(|key| !foreign_files::is_list(key));
     directory.delete(rest).await?;
+    directory.delete(last).await?;
     Ok(!kept.is_empty())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use iceberg::spec::{
-    DataFile, MAIN_BRANCH, ManifestContentType, ManifestEntry, ManifestStatus, Operation, Schema,
+    DataContentType, DataFile, MAIN_BRANCH, ManifestEntry, ManifestStatus, Operation, Schema,
     Snapshot, Summary, TableMetadata, UnboundPartitionSpec,
 };
 use object_store::path::Path;
@@ -39,6 +39,8 @@ pub(crate) struct Table {
     /// The number of its last commit; 0 for none.
     pub(crate) commit: i64,
     pub(crate) manifests: Vec<Listed>,
+    /// The rows of its data files that its delete files list.
+    dead_rows: u64,
 }
 
 /// What the writer has left a table as. Others may reorganize its files, but nothing else.
@@ -47,6 +49,11 @@ pub(crate) struct Seal {
     pub(crate) number: i64,
     sequence: i64,
     rows: u64,
+    #[serde(default)]
+    dead_rows: u64,
+    /// The entries of its delete files.
+    #[serde(default)]
+    deletes: u64,
     /// A hash of the ids, names and types of all fields.
     schema: String,
 }
@@ -59,6 +66,8 @@ pub(crate) struct Change {
     pub(crate) removed: HashSet<String>,
     /// Whether the added files have the same rows as the removed ones.
     pub(crate) is_merge: bool,
+    /// The dead rows afterwards, if their number changes.
+    pub(crate) dead_rows: Option<u64>,
     pub(crate) schema: Option<Schema>,
     pub(crate) spec: Option<UnboundPartitionSpec>,
 }
@@ -113,9 +122,8 @@ impl Table {
             url,
             commit: seal.as_ref().map_or(0, |of| of.number),
             manifests,
+            dead_rows: seal.as_ref().map_or(0, |of| of.dead_rows),
         };
-        let has_deletes =
-            |of: &Listed| of.manifest.content != ManifestContentType::Data && !of.files.is_empty();
         let sequence =
             table.metadata.current_snapshot().map_or(0, |snapshot| snapshot.sequence_number());
         let altered = match seal {
@@ -123,10 +131,7 @@ impl Table {
                 "changed its columns"
             }
             Some(seal) if sequence < seal.sequence => "rolled it back",
-            Some(seal)
-                if seal.rows != table.contents().rows
-                    || table.manifests.iter().any(has_deletes) =>
-            {
+            Some(seal) if (seal.rows, seal.deletes) != (table.contents().rows, table.deletes()) => {
                 "changed its rows"
             }
             _ => return table.check_files(&table.directory.list("").await?).map(|()| table),
@@ -141,7 +146,7 @@ impl Table {
     /// notice.
     pub(crate) fn check_files(&self, stored: &[Path]) -> Result<()> {
         let stored: HashSet<_> = stored.iter().collect();
-        for file in self.files() {
+        for file in self.all_files() {
             if !stored.contains(&self.directory.key(&file.url)?) {
                 return Err(lost(&file.url));
             }
@@ -149,16 +154,29 @@ impl Table {
         Ok(())
     }
 
+    /// The data files.
     pub(crate) fn files(&self) -> impl Iterator<Item = &LiveFile> {
+        self.manifests.iter().filter(|of| !of.has_deletes()).flat_map(|listed| &listed.files)
+    }
+
+    pub(crate) fn delete_files(&self) -> impl Iterator<Item = &LiveFile> {
+        self.manifests.iter().filter(|of| of.has_deletes()).flat_map(|listed| &listed.files)
+    }
+
+    pub(crate) fn all_files(&self) -> impl Iterator<Item = &LiveFile> {
         self.manifests.iter().flat_map(|listed| &listed.files)
+    }
+
+    fn deletes(&self) -> u64 {
+        self.delete_files().map(|file| file.rows).sum()
     }
 
     pub(crate) fn contents(&self) -> Contents {
         Contents {
             metadata: self.url.clone().unwrap_or_default(),
-            rows: self.files().map(|file| file.rows).sum(),
-            bytes: self.files().map(|file| file.bytes).sum(),
-            files: self.files().count() as u64,
+            rows: self.files().map(|file| file.rows).sum::<u64>().saturating_sub(self.dead_rows),
+            bytes: self.all_files().map(|file| file.bytes).sum(),
+            files: self.all_files().count() as u64,
         }
     }
 
@@ -200,6 +218,20 @@ impl Table {
         (pairs.iter().map(|(_, pair)| pair[0].snapshot_id()).collect(), frees_files)
     }
 
+    /// For the summary of a snapshot.
+    fn totals(&self) -> [(String, String); 6] {
+        let Contents { rows, bytes, .. } = self.contents();
+        let totals = [
+            ("records", rows + self.dead_rows),
+            ("files-size", bytes),
+            ("data-files", self.files().count() as u64),
+            ("delete-files", self.delete_files().count() as u64),
+            ("position-deletes", self.deletes()),
+            ("equality-deletes", 0),
+        ];
+        totals.map(|(name, total)| (format!("total-{name}"), total.to_string()))
+    }
+
     /// Makes a snapshot with the change and the `checkpoint`. After an error the table is unusable.
     pub(crate) async fn commit(
         &mut self,
@@ -214,7 +246,7 @@ impl Table {
             snapshot_id,
             commit: options.number,
         };
-        let mut summary = summary(&change, self.files());
+        let mut summary = summary(&change, self);
         let manifests = rewrite_manifests(
             target,
             std::mem::take(&mut self.manifests),
@@ -226,22 +258,19 @@ impl Table {
         let parent = self.metadata.current_snapshot_id().filter(|_| !has_moved);
         let list = target.write_list(parent, &manifests).await?;
         self.manifests = manifests;
-        let (Contents { rows, bytes, files, .. }, sequence) =
-            (self.contents(), self.metadata.next_sequence_number());
-        let totals = [
-            ("records", rows),
-            ("files-size", bytes),
-            ("data-files", files),
-            ("delete-files", 0),
-            ("position-deletes", 0),
-            ("equality-deletes", 0),
-        ];
-        summary
-            .additional_properties
-            .extend(totals.map(|(name, total)| (format!("total-{name}"), total.to_string())));
+        self.dead_rows = change.dead_rows.unwrap_or(self.dead_rows);
+        summary.additional_properties.extend(self.totals());
+        let sequence = self.metadata.next_sequence_number();
         let schema =
             schema_hash(change.schema.as_ref().unwrap_or_else(|| self.metadata.current_schema()));
-        let seal = serde_json::to_string(&Seal { number: options.number, sequence, rows, schema })?;
+        let seal = serde_json::to_string(&Seal {
+            number: options.number,
+            sequence,
+            rows: self.contents().rows,
+            dead_rows: self.dead_rows,
+            deletes: self.deletes(),
+            schema,
+        })?;
         let snapshot = Snapshot::builder()
             .with_snapshot_id(snapshot_id)
             .with_parent_snapshot_id(parent)
@@ -291,18 +320,25 @@ async fn rewrite_manifests(
     let is_small = |of: &Listed| {
         of.manifest.partition_spec_id == spec_id && of.files.len() < MANIFEST_ENTRIES_MAX / 2
     };
-    let merges = current.iter().filter(|listed| is_small(listed)).count() >= SMALL_MANIFESTS_MAX;
+    let merges = [false, true].map(|has_deletes| {
+        let small = current.iter().filter(|of| of.has_deletes() == has_deletes && is_small(of));
+        small.count() >= SMALL_MANIFESTS_MAX
+    });
     let (changed, mut manifests): (Vec<_>, Vec<_>) = current.into_iter().partition(|listed| {
         rewrites_all
-            || (merges && is_small(listed))
+            || (merges[usize::from(listed.has_deletes())] && is_small(listed))
             || listed.files.iter().any(|file| removed.contains(&file.url))
     });
-    let added = added
-        .into_iter()
-        .map(|file| ManifestEntry::builder().status(ManifestStatus::Added).data_file(file).build());
-    let mut pending = BTreeMap::from([(spec_id, added.collect::<Vec<_>>())]);
-    for Listed { manifest, .. } in changed {
-        let entries = pending.entry(manifest.partition_spec_id).or_default();
+    let mut pending = BTreeMap::<_, Vec<_>>::new();
+    for file in added {
+        let entries = pending.entry((spec_id, !is_data(&file))).or_default();
+        entries
+            .push(ManifestEntry::builder().status(ManifestStatus::Added).data_file(file).build());
+    }
+    for listed in changed {
+        let (kind, manifest) =
+            ((listed.manifest.partition_spec_id, listed.has_deletes()), listed.manifest);
+        let entries = pending.entry(kind).or_default();
         for mut entry in
             parse_entries(&target.directory.get(&manifest.manifest_path).await?, &manifest)?
         {
@@ -313,32 +349,46 @@ async fn rewrite_manifests(
         }
         while entries.len() >= MANIFEST_ENTRIES_MAX {
             let full = entries.drain(..MANIFEST_ENTRIES_MAX).collect();
-            manifests.push(target.write_manifest(manifest.partition_spec_id, full).await?);
+            manifests.push(target.write_manifest(kind, full).await?);
         }
     }
-    for (spec_id, entries) in pending {
+    for (kind, entries) in pending {
         for entries in entries.chunks(MANIFEST_ENTRIES_MAX) {
-            manifests.push(target.write_manifest(spec_id, entries.to_vec()).await?);
+            manifests.push(target.write_manifest(kind, entries.to_vec()).await?);
         }
     }
     Ok(manifests)
 }
 
-fn summary<'a>(change: &Change, files: impl Iterator<Item = &'a LiveFile>) -> Summary {
-    let operation = match (change.removed.is_empty(), change.added.is_empty()) {
+fn is_data(file: &DataFile) -> bool {
+    file.content_type() == DataContentType::Data
+}
+
+fn summary(change: &Change, table: &Table) -> Summary {
+    let count =
+        |rows: &mut dyn Iterator<Item = u64>| rows.fold((0, 0), |all, of| (all.0 + 1, all.1 + of));
+    let added = |data| {
+        count(&mut change.added.iter().filter(|of| is_data(of) == data).map(DataFile::record_count))
+    };
+    let is_removed = |file: &&LiveFile| change.removed.contains(&file.url);
+    let (added, added_deletes) = (added(true), added(false));
+    let removed = count(&mut table.files().filter(is_removed).map(|file| file.rows));
+    let removed_deletes = count(&mut table.delete_files().filter(is_removed).map(|file| file.rows));
+    let operation = match (change.removed.is_empty() && added_deletes.0 == 0, added.0) {
         (true, _) => Operation::Append,
         _ if change.is_merge => Operation::Replace,
-        (false, true) => Operation::Delete,
-        (false, false) => Operation::Overwrite,
+        (false, 0) => Operation::Delete,
+        (false, _) => Operation::Overwrite,
     };
     let counts = [
-        ("added-data-files", change.added.len() as u64),
-        ("added-records", change.added.iter().map(DataFile::record_count).sum()),
-        ("deleted-data-files", change.removed.len() as u64),
-        (
-            "deleted-records",
-            files.filter(|file| change.removed.contains(&file.url)).map(|file| file.rows).sum(),
-        ),
+        ("added-data-files", added.0),
+        ("added-records", added.1),
+        ("deleted-data-files", removed.0),
+        ("deleted-records", removed.1),
+        ("added-delete-files", added_deletes.0),
+        ("added-position-deletes", added_deletes.1),
+        ("removed-delete-files", removed_deletes.0),
+        ("removed-position-deletes", removed_deletes.1),
     ];
     let counts = counts.into_iter().filter(|(_, count)| *count > 0);
     Summary {

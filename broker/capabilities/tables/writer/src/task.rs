@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
+use crate::key_index::KeyIndex;
 use crate::limits::Limits;
 use crate::rest_catalog::RestCatalog;
 use crate::session::Session;
@@ -23,6 +25,10 @@ use crate::session::Session;
 /// The pause after a failure doubles up to the longer one.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(15);
+
+/// The time between two rounds of maintenance for a table that is off.
+const OFF_INTERVAL_MIN: Duration = Duration::from_secs(1);
+const OFF_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// A failover or a restart fails a few attempts, which is not worth showing.
 const FAILURES_SHOWN: u32 = 4;
@@ -46,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) limits: Limits,
     pub(crate) catalog: Option<RestCatalog>,
     pub(crate) trash_retention: Duration,
+    pub(crate) scratch: PathBuf,
     stores: Mutex<HashMap<String, Arc<dyn ObjectStore>>>,
 }
 
@@ -71,6 +78,7 @@ pub(crate) async fn run_all(broker: Broker, setup: Setup) -> Result<()> {
         limits: Limits::new(setup.threads, setup.bytes_per_second),
         catalog: setup.catalog.map(RestCatalog::new).transpose()?,
         trash_retention: setup.trash_retention,
+        scratch: setup.scratch,
         stores: Mutex::default(),
     });
     // By topic id. Dropping a set stops its task.
@@ -90,9 +98,11 @@ pub(crate) async fn run_all(broker: Broker, setup: Setup) -> Result<()> {
 }
 
 async fn run(shared: Arc<Shared>, assignment: Assignment) {
-    let mut failures = 0;
+    // The index outlives a session, because it takes a read of the whole table.
+    let (mut failures, mut index) = (0, None);
     loop {
-        let attempt = AssertUnwindSafe(follow(&shared, &assignment, &mut failures).boxed());
+        let attempt =
+            AssertUnwindSafe(follow(&shared, &assignment, &mut index, &mut failures).boxed());
         let ended = attempt.catch_unwind().await;
         let Err(error) =
             ended.unwrap_or_else(|_| Err(anyhow!("the writer has panicked; see the broker's log")))
@@ -118,15 +128,41 @@ pub(crate) fn problem(error: &anyhow::Error) -> Problem {
     }
 }
 
-/// Ends without an error only for a table that is off.
-async fn follow(shared: &Arc<Shared>, assignment: &Assignment, failures: &mut u32) -> Result<()> {
+/// Ends without an error only for a table that is off and has no retention.
+async fn follow(
+    shared: &Arc<Shared>,
+    assignment: &Assignment,
+    index: &mut Option<KeyIndex>,
+    failures: &mut u32,
+) -> Result<()> {
     let mut session = Session::open(shared, assignment).boxed().await?;
-    let Some(definition) = &assignment.definition else { return Ok(()) };
+    let Some(definition) = &assignment.definition else {
+        if session.is_stale {
+            session.maintain(index).boxed().await?;
+        }
+        let Some(retention) = assignment.retention else { return Ok(()) };
+        loop {
+            session.maintain(index).boxed().await?;
+            *failures = 0;
+            tokio::time::sleep((retention / 4).clamp(OFF_INTERVAL_MIN, OFF_INTERVAL_MAX)).await;
+        }
+    };
     loop {
         let began = Instant::now();
         session.probe(definition).boxed().await?;
-        let has_more = session.round(definition).boxed().await?;
-        session.maintain(definition).boxed().await?;
+        let limit = Call::Limit { tenant: assignment.tenant.clone() };
+        // Maintenance continues at the limit, because it may be what frees the space.
+        let has_more = match shared.broker.call(limit).await? {
+            None => session.round(definition, index).boxed().await?,
+            problem => {
+                session.problem.clone_from(&problem);
+                shared.report(assignment, Report { problem, ..Report::default() }).await?;
+                false
+            }
+        };
+        if !(has_more && session.is_stale) {
+            session.maintain(index).boxed().await?;
+        }
         *failures = 0;
         if !has_more {
             tokio::time::sleep_until(began + definition.commit_interval).await;

@@ -1,65 +1,126 @@
-//! Tables with one row per key, by rewriting files: every reader understands that, unlike deletes.
-//!
-//! A key counts within its partition, as for compaction. The keys are divided into buckets by the
-//! first bits of their hashes, and the name of a file has those of its bucket. A commit rewrites the
-//! buckets whose keys have changed, and splits those that have grown too large.
+//! The changes of one round to a table with one row per key.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::hash::Hasher as _;
+use std::collections::HashMap;
 
 use anyhow::Result;
 use arrow_array::RecordBatch;
-use arrow_array::cast::AsArray as _;
-use arrow_array::types::Int32Type;
-use arrow_select::interleave::interleave_record_batch;
-use iceberg::spec::Struct;
-use siphasher::sip::SipHasher13;
+use strandline_table_protocol::Definition;
 
-use crate::layout::{KEY, PARTITION};
-use crate::manifests::LiveFile;
-use crate::partitioning::select;
-use crate::rewrite::read_file;
-use crate::sink::{Group, Sink};
-use crate::table::Table;
-use crate::task::{Blocked, Shared};
+use crate::buckets::BucketChanges;
+use crate::decoder::Decoded;
+use crate::key_changes::KeyChanges;
+use crate::key_index::KeyIndex;
+use crate::row_key::{RowKey, STATE_BYTES, Version};
+use crate::session::Session;
+use crate::sink::Sink;
+use crate::table::Change;
 
 /// The memory of the changes at which a round ends, and an estimate of that of each key.
 const CHANGES_BYTES_MAX: usize = 128 << 20;
-const KEY_BYTES: usize = 150;
+const KEY_BYTES: usize = 200;
 
-/// The size above which a bucket is split.
-const BUCKET_BYTES: u64 = 8 << 20;
+const SCOPE_REMEDY: &str = "such keys can have several rows, also after they were deleted. Set \
+    table.upsert.scope=topic, and drop the table to build it again";
 
-/// An estimate of how much smaller rows are in a file than in memory.
-const COMPRESSION: u64 = 3;
+/// A batch of the round, and a row in it.
+pub(crate) type Place = (usize, usize);
 
-const LABEL_PREFIX: &str = "-keys";
-const DEPTH_MAX: u32 = 32;
-
-/// A record's partition and key.
-type Key = (i32, Box<[u8]>);
-
-/// The changes of one round.
-#[derive(Debug, Default)]
-pub(crate) struct Upserts {
+pub(crate) struct Upserts<'a> {
+    method: Method<'a>,
+    has_topic_keys: bool,
     batches: Vec<RecordBatch>,
-    /// By partition and key, the batch and the row that it has now, if any.
-    latest: HashMap<Key, Option<(usize, usize)>>,
     bytes: usize,
+    /// For noticing that the bytes of keys do not identify their rows.
+    partitions: HashMap<RowKey, i32>,
+    key_schema: Option<i32>,
+    doubt: Option<&'static str>,
+    /// For noticing that the values of keys do not: by the id of their schema.
+    key_forms: Vec<(i32, String)>,
 }
 
-/// A changed key's hash, and its row.
-type Changed = (u64, Option<(usize, usize)>);
+enum Method<'a> {
+    Buckets(BucketChanges),
+    Index(Box<KeyChanges<'a>>),
+}
 
-impl Upserts {
-    /// `row` is a position in the batch that is pushed next.
-    pub(crate) fn set(&mut self, partition: i32, key: &[u8], row: Option<usize>) {
-        if self
-            .latest
-            .insert((partition, key.into()), row.map(|row| (self.batches.len(), row)))
-            .is_none()
+/// What becomes of a record.
+pub(crate) enum Outcome {
+    /// Its row is to be appended, with this state if the table stores one.
+    Row(Option<[u8; STATE_BYTES]>),
+    /// It deletes a row, or its key has a later record.
+    NoRow,
+}
+
+/// The note for a table whose keys count within their partitions.
+pub(crate) fn duplicates_note(cause: &str) -> String {
+    format!("{cause}: {SCOPE_REMEDY}")
+}
+
+impl<'a> Upserts<'a> {
+    pub(crate) fn new(session: &Session<'_>, index: Option<&'a KeyIndex>) -> Result<Self> {
+        let checkpoint = &session.checkpoint;
+        Ok(Self {
+            method: match checkpoint.is_indexed {
+                true => Method::Index(Box::new(KeyChanges::new(index)?)),
+                false => Method::Buckets(BucketChanges::default()),
+            },
+            has_topic_keys: checkpoint.has_topic_keys,
+            batches: Vec::new(),
+            bytes: 0,
+            partitions: HashMap::new(),
+            key_schema: checkpoint.key_schema,
+            doubt: None,
+            key_forms: Vec::new(),
+        })
+    }
+
+    /// `row` is a position in the batch that is pushed next; `None` deletes the key.
+    pub(crate) fn set(
+        &mut self,
+        (bytes, decoded): (&[u8], Option<&Decoded<'_>>),
+        version: Version,
+        row: Option<usize>,
+    ) -> Result<Outcome> {
+        let (place, partition) = (row.map(|row| (self.batches.len(), row)), version.partition);
+        if !self.has_topic_keys {
+            self.watch(bytes, decoded, partition);
+        }
+        let state = match &mut self.method {
+            Method::Buckets(changes) => {
+                self.bytes +=
+                    usize::from(changes.set(partition, bytes, place)) * (KEY_BYTES + bytes.len());
+                None
+            }
+            Method::Index(changes) => {
+                let key = match decoded.filter(|_| self.has_topic_keys) {
+                    Some(decoded) => {
+                        let ((key, form), id) = (decoded.row_key(), decoded.plan.schema_id);
+                        if self.key_forms.iter().all(|(known, _)| *known != id) {
+                            self.key_forms.push((id, form.to_string()));
+                        }
+                        key
+                    }
+                    None => RowKey::of_bytes((!self.has_topic_keys).then_some(partition), bytes),
+                };
+                let known = changes.len();
+                let Some(version) = changes.set(key, version, place)? else {
+                    return Ok(Outcome::NoRow);
+                };
+                self.bytes += (changes.len() - known) * KEY_BYTES;
+                self.has_topic_keys.then(|| key.state(version))
+            }
+        };
+        Ok(if row.is_some() { Outcome::Row(state) } else { Outcome::NoRow })
+    }
+
+    fn watch(&mut self, bytes: &[u8], decoded: Option<&Decoded<'_>>, partition: i32) {
+        if let Some(Decoded { plan, .. }) = decoded
+            && *self.key_schema.get_or_insert(plan.schema_id) != plan.schema_id
         {
-            self.bytes += KEY_BYTES + key.len();
+            self.doubt = Some("keys have several schemas, whose ids are part of their bytes");
+        }
+        if *self.partitions.entry(RowKey::of_bytes(None, bytes)).or_insert(partition) != partition {
+            self.doubt = Some("some keys are in several partitions");
         }
     }
 
@@ -72,122 +133,34 @@ impl Upserts {
         self.bytes >= CHANGES_BYTES_MAX
     }
 
-    /// Writes the buckets that change to `sink`, and returns the files that they replace.
+    /// Writes the new rows to `sink`. Returns the rest of the change, and updates the checkpoint.
     pub(crate) async fn apply(
-        &self,
-        shared: &Shared,
-        table: &Table,
+        self,
+        (session, definition): (&mut Session<'_>, &Definition),
         sink: &mut Sink,
-    ) -> Result<HashSet<String>> {
-        let mut buckets = BTreeMap::<&str, Vec<&LiveFile>>::new();
-        for file in table.files() {
-            let foreign =
-                || Blocked::until_dropped("somebody has rewritten the files of the upsert table");
-            buckets.entry(bits_of(&file.url).ok_or_else(foreign)?).or_default().push(file);
+    ) -> Result<Change> {
+        session.checkpoint.key_schema = self.key_schema;
+        if let Some(cause) = self.doubt {
+            session.checkpoint.note(duplicates_note(cause));
         }
-        let mut changes: Vec<Changed> = self
-            .latest
-            .iter()
-            .map(|((partition, key), row)| (hash(*partition, key), *row))
-            .collect();
-        changes.sort_unstable();
-        let (mut pending, mut removed) = (vec![(String::new(), &changes[..])], HashSet::new());
-        while let Some((bits, changes)) = pending.pop() {
-            if changes.is_empty() {
-                continue;
-            }
-            let next = buckets
-                .range::<str, _>((std::ops::Bound::Included(&*bits), std::ops::Bound::Unbounded))
-                .next();
-            match next.filter(|(label, _)| label.starts_with(&bits)) {
-                Some((label, _)) if **label != *bits => {
-                    let (zeros, ones) = changes.split_at(
-                        changes.partition_point(|(hash, _)| hash << bits.len() >> 63 == 0),
-                    );
-                    pending.extend([(format!("{bits}0"), zeros), (format!("{bits}1"), ones)]);
-                }
-                own => {
-                    let files = own.map_or(&[][..], |(_, files)| files);
-                    Box::pin(self.rewrite(
-                        (shared, table, sink),
-                        bits.len() as u32,
-                        files,
-                        changes,
-                    ))
-                    .await?;
-                    removed.extend(files.iter().map(|file| file.url.clone()));
-                }
+        for (id, form) in self.key_forms {
+            let first = session.checkpoint.key_form.get_or_insert_with(|| form.clone());
+            if *first != form {
+                let note = format!(
+                    "keys of schema {id} can have other rows than earlier keys for the same things, \
+                     because they are {form} and not {first}"
+                );
+                session.checkpoint.note(note);
             }
         }
-        Ok(removed)
-    }
-
-    /// Writes the rows of the bucket with `depth` bits that `files` and `changes` belong to.
-    async fn rewrite(
-        &self,
-        (shared, table, sink): (&Shared, &Table, &mut Sink),
-        depth: u32,
-        files: &[&LiveFile],
-        changes: &[Changed],
-    ) -> Result<()> {
-        let rows: Vec<_> = changes.iter().filter_map(|(_, row)| *row).collect();
-        let all_rows: usize = self.batches.iter().map(RecordBatch::num_rows).sum();
-        let row_bytes = (self.bytes / all_rows.max(1)).max(1);
-        let bytes = files.iter().map(|file| file.bytes).sum::<u64>()
-            + (rows.len() * row_bytes) as u64 / COMPRESSION;
-        let depth = DEPTH_MAX.min(depth + bytes.div_ceil(BUCKET_BYTES).next_power_of_two().ilog2());
-        let is_changed = |hash: u64, partition: i32, key: &[u8]| {
-            changes.binary_search_by_key(&hash, |(hash, _)| *hash).is_ok()
-                && self.latest.contains_key(&(partition, key.into()))
-        };
-        for file in files {
-            for batch in read_file(shared, table, file).await?.batches()? {
-                distribute(&batch?, depth, sink, is_changed).await?;
+        match self.method {
+            Method::Buckets(changes) => {
+                let removed = changes.apply(&self.batches, session, sink).await?;
+                Ok(Change { removed, ..Change::default() })
+            }
+            Method::Index(changes) => {
+                changes.apply(&self.batches, (session, definition.writes_deletes), sink).await
             }
         }
-        let batches: Vec<_> = self.batches.iter().collect();
-        for rows in rows.chunks(((4 << 20) / row_bytes).max(1)) {
-            distribute(&interleave_record_batch(&batches, rows)?, depth, sink, |_, _, _| false)
-                .await?;
-        }
-        sink.flush().await
     }
-}
-
-/// Writes the rows that are not outdated to the buckets with `depth` bits.
-async fn distribute(
-    batch: &RecordBatch,
-    depth: u32,
-    sink: &mut Sink,
-    is_outdated: impl Fn(u64, i32, &[u8]) -> bool,
-) -> Result<()> {
-    let (partitions, keys) =
-        (batch.column(PARTITION).as_primitive::<Int32Type>(), batch.column(KEY).as_binary::<i64>());
-    let mut buckets = BTreeMap::<u64, Vec<u32>>::new();
-    for row in 0..batch.num_rows() {
-        let (partition, key) = (partitions.value(row), keys.value(row));
-        let hash = hash(partition, key);
-        if !is_outdated(hash, partition, key) {
-            buckets.entry(hash.checked_shr(64 - depth).unwrap_or(0)).or_default().push(row as u32);
-        }
-    }
-    for (bucket, rows) in buckets {
-        let bits = (0..depth).rev().map(|bit| if bucket >> bit & 1 == 1 { '1' } else { '0' });
-        let group =
-            Group { partition: Struct::empty(), label: LABEL_PREFIX.chars().chain(bits).collect() };
-        sink.write_to(group, select(batch, rows)?).await?;
-    }
-    Ok(())
-}
-
-/// It is part of the stored format.
-fn hash(partition: i32, key: &[u8]) -> u64 {
-    let mut hasher = SipHasher13::new();
-    hasher.write(&partition.to_be_bytes());
-    hasher.write(key);
-    hasher.finish()
-}
-
-fn bits_of(url: &str) -> Option<&str> {
-    url.rsplit('/').next()?.split_once(LABEL_PREFIX)?.1.split(['-', '.']).next()
 }

@@ -185,6 +185,20 @@ objects! {
         value: Option<f64>,
     }
 
+    /// Fails as setting this quota would, but changes nothing.
+    struct CheckQuota {
+        /// The user that it applies to.
+        user: Option<String>,
+        /// The client id that it applies to.
+        client_id: Option<String>,
+        /// The IP address that it applies to.
+        ip: Option<String>,
+        /// What it limits.
+        quota: QuotaKind,
+        /// The limit.
+        value: f64,
+    }
+
     /// A quota.
     struct Quota {
         /// The user that it applies to; `*` is the default.

@@ -9,7 +9,8 @@ use crate::page::lists;
 use crate::shape::{choices, objects};
 
 lists! {
-    /// Lists the groups with their lag and rates. Only topics that the user may describe count.
+    /// Lists the groups with their lag and rates. Only topics that the user may describe count. The
+    /// operator also gets the groups of tenants, as `TENANT/NAME`.
     struct ListGroupLags {
         /// Only this group.
         group: Option<String>,
@@ -20,6 +21,7 @@ lists! {
     }
 
     /// Lists the bytes and records that topics have received and sent since the brokers started.
+    /// The operator also gets the topics of tenants, as `TENANT/NAME`.
     struct ListTopicTraffic {
         /// Only the traffic of this broker.
         broker: Option<i32>,

@@ -45,7 +45,7 @@ choices! {
         Table = "table",
         /// An erasure is blocked or overdue.
         Erasure = "erasure",
-        /// A tenant has reached a limit, and is refused writes or connections.
+        /// A tenant is close to a limit, or is refused writes or connections by one.
         TenantLimit = "tenant_limit",
         /// A move of the object store or the restore of a tenant is unfinished, and is not running.
         Unfinished = "unfinished",
@@ -75,6 +75,8 @@ objects! {
         is_healthy: bool,
         /// What is wrong, the most urgent first.
         findings: Vec<HealthFinding>,
+        /// Tenants that are close to a limit. They do not make the cluster unhealthy.
+        notices: Vec<HealthFinding> = default,
         /// The broker that has made the report: the controller, unless it cannot be reached.
         reported_by: i32,
         /// When it was made, in milliseconds since 1970.
@@ -90,6 +92,8 @@ objects! {
         kind: HealthKind,
         /// How urgent it is.
         severity: Severity,
+        /// Whether it only announces a problem.
+        is_notice: bool = default,
         /// Tells it from others of its kind, such as the name of a job or link.
         subject: String,
         /// When it began or was first noticed, in milliseconds since 1970.

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use parking_lot::MutexGuard;
 
 use super::log::{Inner, Leadership, PartitionLog};
 use super::pending::PendingBatch;
@@ -88,7 +89,6 @@ impl PartitionLog {
         }
         self.admit_bytes(batch.len(), !origin.keeps_offsets())?;
         let mut inner = self.inner.lock();
-        let inner = &mut *inner;
         if inner.closed {
             return Err(AppendError::Closed);
         }
@@ -98,7 +98,7 @@ impl PartitionLog {
             leader_epoch
         };
         inner.check_epoch(leader_epoch, origin)?;
-        if let Some(first) = self.admit_producer(inner, &header, origin)? {
+        if let Some(first) = self.admit_producer(&mut inner, &header, origin)? {
             return Ok(Appended {
                 base_offset: first.base_offset,
                 end_offset: first.end_offset,
@@ -120,7 +120,7 @@ impl PartitionLog {
     /// Gives an admitted batch its offset and queues it.
     pub(super) fn enter(
         &self,
-        inner: &mut Inner,
+        mut inner: MutexGuard<'_, Inner>,
         Entering { batch, patch, log_append_time }: Entering,
         leader_epoch: i32,
     ) -> Result<Appended, AppendError> {
@@ -132,8 +132,9 @@ impl PartitionLog {
             max_timestamp: log_append_time.unwrap_or(header.max_timestamp),
             ..header
         };
-        let segment = inner.count_batch(&header, self.core.store.now_ms());
-        inner.apply(&header, marker, self.core.store.now_ms());
+        let now_ms = self.core.store.now_ms();
+        let segment = inner.count_batch(&header, now_ms);
+        inner.apply(&header, marker, now_ms);
         let size = batch.len();
         inner.pending.push_batch(PendingBatch {
             bytes: batch,
@@ -144,7 +145,12 @@ impl PartitionLog {
             marker,
         });
         let backlog = self.core.store.space.accept(size);
-        self.enqueue(inner);
+        let is_newly_queued = self.enqueue_silently(&mut inner);
+        // The writer often preempts this thread, and would then have to wait for the lock.
+        drop(inner);
+        if is_newly_queued {
+            self.core.queue.wake_if_sleeping();
+        }
         self.core.overlap.backlog_grew(backlog);
         Ok(Appended {
             base_offset: header.base_offset,

@@ -47,7 +47,7 @@ impl PartitionLog {
         };
         let size = batch(0).map_err(|_| AppendError::InvalidBatch)?.len();
         self.admit_bytes(size, false)?;
-        let mut inner = self.inner.lock();
+        let inner = self.inner.lock();
         inner.check_leading(leader_epoch)?;
         if let Some(written) = inner.ended_before(end)? {
             return Ok(written);
@@ -56,7 +56,7 @@ impl PartitionLog {
         let first_offset = state.and_then(|state| state.transaction_first_offset);
         let batch = batch(first_offset.unwrap_or(-1)).map_err(|_| AppendError::InvalidBatch)?;
         let entering = Entering { batch, patch: true, log_append_time: None };
-        self.enter(&mut inner, entering, leader_epoch)
+        self.enter(inner, entering, leader_epoch)
     }
 }
 

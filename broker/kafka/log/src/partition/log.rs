@@ -316,12 +316,20 @@ impl PartitionLog {
 
     /// Puts the log into the writer's queue. The caller holds the lock of `inner`.
     pub(super) fn enqueue(&self, inner: &mut Inner) {
-        if !inner.pending.queued
-            && let Some(this) = self.this.upgrade()
-        {
-            inner.pending.queued = true;
-            self.core.queue.push(QueuedLog::Existing(this));
+        if self.enqueue_silently(inner) {
+            self.core.queue.wake_if_sleeping();
         }
+    }
+
+    /// The same without waking the writer. Returns false if the log was in the queue already.
+    pub(super) fn enqueue_silently(&self, inner: &mut Inner) -> bool {
+        if inner.pending.queued {
+            return false;
+        }
+        let Some(this) = self.this.upgrade() else { return false };
+        inner.pending.queued = true;
+        self.core.queue.push_silently(QueuedLog::Existing(this));
+        true
     }
 
     /// The bytes of a run of the open file, which the tail cache always covers.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 use strandline_protocol::TopicPartition;
 
 use super::pending::{PendingBatch, PendingChange};
@@ -85,9 +86,9 @@ pub(crate) struct PendingEntries {
     /// Leader epochs of the log, which the footer of its file repeats.
     pub(crate) epoch_count: usize,
     pub(crate) changes: Vec<PendingChange>,
-    pub(crate) batches: Vec<PendingBatch>,
+    pub(crate) batches: SmallVec<[PendingBatch; 1]>,
     /// Where the batches are, once the group is laid out.
-    pub(crate) runs: Vec<Run>,
+    pub(crate) runs: SmallVec<[Run; 1]>,
     /// The log is gone when the group is durable.
     pub(crate) deleted: bool,
 }
@@ -132,8 +133,8 @@ impl QueuedLog {
             topic_partition: TopicPartition::default(),
             epoch_count: 0,
             changes: Vec::new(),
-            batches: Vec::new(),
-            runs: Vec::new(),
+            batches: SmallVec::new(),
+            runs: SmallVec::new(),
             deleted: false,
         };
         let more = match self {

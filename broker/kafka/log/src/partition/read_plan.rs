@@ -31,7 +31,7 @@ pub struct ReadPlan {
 /// Collects whole batches up to a number of bytes and an offset.
 #[derive(Clone, Debug)]
 pub(super) struct Collector {
-    records: Vec<Bytes>,
+    records: Records,
     /// The next offset that is wanted.
     pub(super) offset: i64,
     pub(super) limit: i64,
@@ -42,7 +42,7 @@ pub(super) struct Collector {
 
 impl Collector {
     pub(super) fn new(offset: i64, limit: i64, max_bytes: usize, at_least_one: bool) -> Self {
-        let records = Vec::new();
+        let records = Records::default();
         Self { records, offset, limit, bytes_left: max_bytes, at_least_one, full: false }
     }
 
@@ -85,7 +85,7 @@ impl Collector {
     }
 
     pub(super) fn into_records(self) -> Records {
-        Records::from(self.records)
+        self.records
     }
 }
 
@@ -149,6 +149,9 @@ impl ReadPlan {
     fn collect(mut self) -> Result<Records, ReadError> {
         Counters::add(&self.core.store.counters.disk_reads, 1);
         let pieces = std::mem::take(&mut self.pieces);
+        if let Some((first, _)) = pieces.first() {
+            self.core.store.tail.missed(first.file);
+        }
         for (extent, pin) in &pieces {
             if let Err(error) = self.read_piece(extent, pin) {
                 let damaged = matches!(error, ReadError::Damaged { .. });

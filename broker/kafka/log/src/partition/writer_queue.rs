@@ -27,10 +27,18 @@ struct QueueState {
 impl WriterQueue {
     /// Adds a log that has something to write and was not in the queue.
     pub(crate) fn push(&self, log: QueuedLog) {
-        let mut state = self.state.lock();
-        state.logs.push_back(log);
-        if state.sleeping {
-            state.sleeping = false;
+        self.push_silently(log);
+        self.wake_if_sleeping();
+    }
+
+    /// The same, but the caller has to wake the writer.
+    pub(crate) fn push_silently(&self, log: QueuedLog) {
+        self.state.lock().logs.push_back(log);
+    }
+
+    pub(crate) fn wake_if_sleeping(&self) {
+        let was_sleeping = std::mem::take(&mut self.state.lock().sleeping);
+        if was_sleeping {
             let _ = self.ready.notify_one();
         }
     }

@@ -1,11 +1,12 @@
 //! Record batches as a field of a message.
 
 use bytes::{Bytes, BytesMut};
+use smallvec::{SmallVec, smallvec};
 
 /// Concatenated record batches in one or more shared slices. A batch never spans two slices.
 #[derive(Debug, Clone, Default)]
 pub struct Records {
-    slices: Vec<Bytes>,
+    slices: SmallVec<[Bytes; 1]>,
     len: usize,
 }
 
@@ -62,12 +63,12 @@ impl Eq for Records {}
 
 impl From<Bytes> for Records {
     fn from(bytes: Bytes) -> Self {
-        Self { len: bytes.len(), slices: vec![bytes] }
+        Self { len: bytes.len(), slices: smallvec![bytes] }
     }
 }
 
 impl From<Vec<Bytes>> for Records {
     fn from(slices: Vec<Bytes>) -> Self {
-        Self { len: slices.iter().map(Bytes::len).sum(), slices }
+        Self { len: slices.iter().map(Bytes::len).sum(), slices: slices.into() }
     }
 }

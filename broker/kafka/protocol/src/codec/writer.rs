@@ -1,6 +1,6 @@
 //! Encoding into gathered segments.
 
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use super::reader::STRING_LEN_MAX;
 use super::{CodecError, Records, Uuid};
@@ -18,10 +18,10 @@ pub struct Writer {
 }
 
 macro_rules! fixed {
-    ($($name:ident($type:ty) = $put:ident),*) => {$(
+    ($($name:ident($type:ty)),*) => {$(
         #[doc = concat!("Appends a big-endian `", stringify!($type), "`.")]
         pub fn $name(&mut self, value: $type) {
-            self.inline.$put(value);
+            self.raw(&value.to_be_bytes());
         }
     )*};
 }
@@ -31,6 +31,12 @@ impl Writer {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// An empty writer that takes `bytes` before it has to grow.
+    #[must_use]
+    pub fn with_capacity(bytes: usize) -> Self {
+        Self { inline: BytesMut::with_capacity(bytes), ..Self::default() }
     }
 
     /// Bytes written so far.
@@ -74,35 +80,27 @@ impl Writer {
         }
     }
 
-    fixed!(
-        i8(i8) = put_i8,
-        i16(i16) = put_i16,
-        i32(i32) = put_i32,
-        i64(i64) = put_i64,
-        u16(u16) = put_u16,
-        u32(u32) = put_u32,
-        f64(f64) = put_f64
-    );
+    fixed!(i8(i8), i16(i16), i32(i32), i64(i64), u16(u16), u32(u32), f64(f64));
 
     /// Appends a boolean as one byte.
     pub fn bool(&mut self, value: bool) {
-        self.inline.put_u8(u8::from(value));
+        self.raw(&[u8::from(value)]);
     }
 
     /// Appends 16 bytes.
     pub fn uuid(&mut self, value: Uuid) {
-        self.inline.put_slice(&value.0);
+        self.raw(&value.0);
     }
 
     /// Appends bytes as they are.
     pub fn raw(&mut self, bytes: &[u8]) {
-        self.inline.put_slice(bytes);
+        self.inline.extend_from_slice(bytes);
     }
 
     /// Appends shared bytes without copying them, unless they are few.
     pub fn shared(&mut self, bytes: &Bytes) {
         if bytes.len() < COPY_BELOW_BYTES {
-            self.inline.put_slice(bytes);
+            self.inline.extend_from_slice(bytes);
         } else {
             self.cut();
             self.segments_len += bytes.len();
@@ -113,10 +111,10 @@ impl Writer {
     /// Appends an unsigned varint.
     pub fn unsigned_varint(&mut self, mut value: u32) {
         while value >= 0x80 {
-            self.inline.put_u8((value & 0x7f) as u8 | 0x80);
+            self.raw(&[(value & 0x7f) as u8 | 0x80]);
             value >>= 7;
         }
-        self.inline.put_u8(value as u8);
+        self.raw(&[value as u8]);
     }
 
     fn compact_len(&mut self, length: Option<usize>) -> Result<(), CodecError> {

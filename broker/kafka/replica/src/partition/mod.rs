@@ -6,6 +6,7 @@ mod recovering;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
+use std::task::Waker;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -544,11 +545,12 @@ impl Partition {
         }
         let before = self.high_watermark.swap(high_watermark, Ordering::AcqRel);
         self.meter_committed(&mut state);
-        state.durable.complete_up_to(durable, ErrorCode::None);
-        state.committed.complete_up_to(high_watermark, ErrorCode::None);
+        let wake = |waker| self.wakers.producers.wake(waker);
+        state.durable.complete_up_to(durable, ErrorCode::None, wake);
+        state.committed.complete_up_to(high_watermark, ErrorCode::None, wake);
         if !enough {
             let error = ErrorCode::NotEnoughReplicasAfterAppend;
-            state.committed.complete_up_to(durable, error);
+            state.committed.complete_up_to(durable, error, wake);
         }
         for follower in state.followers.iter().filter_map(Weak::upgrade) {
             follower.publish(durable);
@@ -656,7 +658,7 @@ fn compare_epochs(current: Option<i32>, claimed: i32) -> Result<i32, ErrorCode> 
 /// The epoch ended after the append: the batch may be truncated.
 fn refuse(wait: &Arc<DelayedProduce>, slot: usize) {
     wait.mark_pending(slot);
-    wait.complete(slot, ErrorCode::NotLeaderOrFollower);
+    wait.complete(slot, ErrorCode::NotLeaderOrFollower, Waker::wake);
 }
 
 /// Ends the sessions that do not count any more, because the replicas have changed, and tells the others whether their
@@ -685,8 +687,8 @@ fn end_role(state: &mut State) {
     state.leadership_refused = false;
     state.unmetered.clear();
     let error = ErrorCode::NotLeaderOrFollower;
-    state.durable.complete_up_to(i64::MAX, error);
-    state.committed.complete_up_to(i64::MAX, error);
+    state.durable.complete_up_to(i64::MAX, error, Waker::wake);
+    state.committed.complete_up_to(i64::MAX, error, Waker::wake);
     for follower in state.followers.drain(..).filter_map(|follower| follower.upgrade()) {
         follower.end();
     }

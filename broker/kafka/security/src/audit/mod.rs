@@ -12,7 +12,7 @@ mod file;
 mod file_writer;
 mod lines;
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -43,6 +43,9 @@ const REFUSALS_PER_SECOND: u64 = 100;
 /// Events that are kept for the console.
 const RECENT_MAX: usize = 200;
 
+/// Different inspections that are remembered per minute.
+const INSPECTIONS_MAX: usize = 4096;
+
 /// Longer names are cut: clients choose them.
 const TEXT_MAX: usize = 256;
 
@@ -54,6 +57,8 @@ pub struct Audit {
     file: Option<FileWriter>,
     topic: Option<Lines>,
     recent: Mutex<VecDeque<String>>,
+    /// The current minute, and the inspections that have a line in it.
+    inspections: Mutex<(u64, HashSet<String>)>,
 }
 
 /// A request to the admin port.
@@ -115,6 +120,7 @@ impl Audit {
                 file,
                 topic,
                 recent: Mutex::default(),
+                inspections: Mutex::default(),
             },
             lines,
         ))
@@ -162,6 +168,28 @@ impl Audit {
             detail: cut(request.detail),
             ..of_caller(caller)
         });
+    }
+
+    /// Records that a user of the operator reads the state of a tenant. Pages refresh themselves,
+    /// so the same request gets one line per minute.
+    pub fn inspected(&self, caller: Caller<'_>, tenant: &str, detail: &str) {
+        let (minute, tenant, detail) =
+            (self.clock.monotonic().as_secs() / 60, cut(tenant), cut(detail));
+        let key = format!("{} {} {tenant} {detail}", caller.principal, caller.host);
+        let mut known = self.inspections.lock();
+        if known.0 != minute || known.1.len() >= INSPECTIONS_MAX {
+            *known = (minute, HashSet::new());
+        }
+        if known.1.insert(key) {
+            self.record(false, || Event {
+                event: "inspection",
+                resource_type: Some("Tenant".to_owned()),
+                resource: Some(tenant),
+                listener: Some(ADMIN),
+                detail,
+                ..of_caller(caller)
+            });
+        }
     }
 
     /// Records an access that was refused.

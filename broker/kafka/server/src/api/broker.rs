@@ -23,7 +23,7 @@ use strandline_security::quota::Quotas;
 use strandline_security::{Audit, Authorizer, Namespace, Users};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{
-    GROUP_SHARE_MAX_SHARE_SESSIONS, MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS,
+    FETCH_MAX_BYTES, GROUP_SHARE_MAX_SHARE_SESSIONS, MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS,
 };
 use strandline_settings::own_settings::{THREADS, TIER_READ_ONLY};
 use strandline_supervisor::{Phase, Supervisor};
@@ -68,6 +68,7 @@ pub struct BrokerParts {
 #[derive(Debug)]
 pub struct Broker {
     pub(crate) node_id: i32,
+    pub(crate) fetch_max_bytes: i32,
     pub(crate) settings: Arc<Settings>,
     pub(crate) metadata: Metadata,
     pub(crate) journal: Arc<Journal>,
@@ -184,6 +185,7 @@ impl Broker {
             memory: parts.memory,
             exporter: parts.exporter,
             node_id,
+            fetch_max_bytes: settings.get(&FETCH_MAX_BYTES),
             is_read_only,
             settings,
             metadata,

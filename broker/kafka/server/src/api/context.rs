@@ -14,6 +14,7 @@ use strandline_settings::Settings;
 use strandline_settings::own_settings::TENANT_USERS;
 use strandline_tenancy::{Account, Work};
 
+use super::forwarding::NO_CONNECTION;
 use super::listener::Listener;
 use super::metadata_freshness::MetadataFreshness;
 
@@ -107,6 +108,11 @@ impl RequestContext {
     /// The account whose rates apply to the client.
     pub fn rated_account(&self) -> Option<&Arc<Account>> {
         self.account.as_ref().filter(|_| !self.is_broker)
+    }
+
+    /// Whether the operator inspects the tenant, which is neither billed nor limited for that.
+    pub(super) fn is_inspection(&self) -> bool {
+        self.connection_id == NO_CONNECTION && self.principal.inspector().is_some()
     }
 
     /// Counts work towards the request rate of the client's tenant.

@@ -67,6 +67,9 @@ impl std::fmt::Debug for StartedRequest {
 /// Size of responses whose memory is not reserved: a connection writes them before it gathers much more.
 const RESPONSE_BYTES_FREE: usize = 4 << 10;
 
+/// Enough for a produce or fetch response about a few partitions, without its records.
+const USUAL_RESPONSE_BYTES: usize = 256;
+
 /// The longest pause because of a tenant's request rate: a client must not lose its group membership
 /// because of its heartbeats.
 const REQUEST_PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -186,7 +189,7 @@ fn try_encode<M: Message>(
     response: &M,
     version: i16,
 ) -> Result<Vec<Bytes>, CodecError> {
-    let mut writer = Writer::new();
+    let mut writer = Writer::with_capacity(USUAL_RESPONSE_BYTES);
     ResponseHeader { correlation_id }.encode(&mut writer, api.response_header_version(version))?;
     response.encode(&mut writer, version)?;
     Ok(writer.into_segments())
@@ -254,7 +257,7 @@ struct Traced {
 
 impl ResponseTo {
     fn new(broker: &Arc<Broker>, context: &mut RequestContext, incoming: &Incoming) -> Self {
-        if context.usage.is_none() && !context.tenant.is_none() {
+        if context.usage.is_none() && !context.tenant.is_none() && !context.is_inspection() {
             let usage = context.usage.insert(broker.metrics.tenant(context.tenant.name()));
             if context.connection_id != NO_CONNECTION {
                 usage.connected();
@@ -262,7 +265,7 @@ impl ResponseTo {
         }
         let client = context.quota_client();
         // Clients without a login share a quota: it must not delay logins.
-        let computing = (!incoming.is_login() && !context.is_broker)
+        let computing = (!incoming.is_login() && !context.is_broker && !context.is_inspection())
             .then(|| broker.quotas.charge(REQUEST_PERCENTAGE, client));
         // These wait for other clients.
         let waits =
@@ -353,7 +356,8 @@ impl ResponseTo {
         let pool = self.broker.tenancy.shares(self.account.as_deref()).memory.response_pool(bytes);
         // The response exists already: one that is larger than the pool takes all of it.
         let bytes = bytes.min(usize::try_from(pool.limit()).unwrap_or(usize::MAX));
-        match pool.reserve(bytes, MEMORY_TIMEOUT).await {
+        // Boxed, because every produce request allocates and moves this future.
+        match Box::pin(pool.reserve(bytes, MEMORY_TIMEOUT)).await {
             Ok(held) => {
                 *memory = Some(held);
                 reply

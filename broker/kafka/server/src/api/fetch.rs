@@ -21,7 +21,7 @@ pub use self::session::FetchSessions;
 use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_resources::{Reservation, TimeSlice};
 use strandline_security::{Operation, Resource};
-use strandline_settings::broker_settings::{FETCH_MAX_BYTES, REPLICA_SELECTOR_CLASS};
+use strandline_settings::broker_settings::REPLICA_SELECTOR_CLASS;
 use strandline_tenancy::{Rate, Shares};
 
 use self::session::{Kind, Wanted};
@@ -118,7 +118,7 @@ fn is_replica(request: &FetchRequest) -> bool {
 }
 
 fn limits(broker: &Broker, request: &FetchRequest, bytes_max: Option<usize>) -> Limits {
-    let cap = broker.settings.get(&FETCH_MAX_BYTES).min(request.max_bytes);
+    let cap = broker.fetch_max_bytes.min(request.max_bytes);
     let max_bytes = usize::try_from(cap).unwrap_or(0).min(bytes_max.unwrap_or(usize::MAX));
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0);
     Limits {

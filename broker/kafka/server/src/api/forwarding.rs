@@ -99,10 +99,12 @@ impl Forwarding {
         let broker = &self.broker;
         let mut context = self.context(&envelope).ok_or(io::ErrorKind::InvalidData)?;
         let refusal = refusal_of_tenant(&broker.metadata.topology(), context.tenant.name());
-        if let Some(reason) = refusal.filter(|_| !context.is_broker) {
+        if let Some(reason) = refusal.filter(|_| !context.is_broker && !context.is_inspection()) {
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
         }
-        context.account = broker.tenancy.account(&context.tenant);
+        if !context.is_inspection() {
+            context.account = broker.tenancy.account(&context.tenant);
+        }
         let suspension = context.rated_account().map(|account| account.suspension());
         let pool = broker.shares_of(&context).memory.requests();
         let memory = pool.reserve(envelope.request_data.len(), MEMORY_TIMEOUT).await;

@@ -60,7 +60,7 @@ impl Broker {
         check: impl Fn() -> Result<T, ErrorCode>,
     ) -> Result<T, ErrorCode> {
         match check() {
-            Err(_) if self.catch_up(context).await => check(),
+            Err(_) if Box::pin(self.catch_up(context)).await => check(),
             checked => checked,
         }
     }

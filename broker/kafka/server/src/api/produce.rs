@@ -1,5 +1,7 @@
 //! Kafka API: Produce. Validates and appends batches in the order of requests; the response waits until
 //! they are durable as `acks` requires.
+//!
+//! Steps that most requests skip are boxed, because every request moves a future of the largest size.
 
 mod metered;
 mod schemas;
@@ -221,7 +223,7 @@ impl<'a> Append<'a> {
             batch_validation::validate(records.as_ref(), rules)
         };
         let valid = if decompresses {
-            let validated = self.broker.decompress(self.context, validate).await;
+            let validated = Box::pin(self.broker.decompress(self.context, validate)).await;
             let validated = validated
                 .map_err(|error| Rejected::new(ErrorCode::KafkaStorageError, error.to_string()))?;
             validated.unwrap_or_else(|| Err(Rejected::new(ErrorCode::UnknownServerError, "")))?
@@ -298,7 +300,7 @@ impl<'a> Append<'a> {
             }
             // The log has a newer marker than this broker's image, which still shows the transaction before.
         }
-        prove(transaction.join(self.broker, producer, &tp).await?)
+        prove(Box::pin(transaction.join(self.broker, producer, &tp)).await?)
     }
 
     fn rejected(

@@ -173,7 +173,7 @@ impl Incoming {
             let limit = usize::try_from(self.memory.pool().limit()).unwrap_or(usize::MAX);
             let more = taken.min(limit.saturating_sub(self.frame_memory.bytes()));
             if !self.frame_memory.try_grow(more) {
-                self.memory.grow(more, MEMORY_TIMEOUT).await?;
+                Box::pin(self.memory.grow(more, MEMORY_TIMEOUT)).await?;
             }
         }
         Ok(request)

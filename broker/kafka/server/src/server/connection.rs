@@ -20,8 +20,10 @@ mod authentication;
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -124,8 +126,9 @@ pub(super) struct Connection<S> {
     held: Option<Incoming>,
     /// Of the responses that are not written yet.
     traces: Vec<RequestTrace>,
+    /// When the last request was answered.
     last_activity: Instant,
-    /// Computing time since the last yield.
+    /// Computing time since it last yielded or waited.
     computed: Duration,
     mute: Duration,
     idle_limit: Duration,
@@ -237,6 +240,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 () = &mut stopping, if !stopped => Event::Shutdown,
                 () = &mut revoking => Event::Revoked,
                 () = &mut timer => Event::Timer,
+                // Reached only if nothing is ready: waiting lets others run, as a yield does.
+                never = poll_fn(|_| {
+                    self.computed = Duration::ZERO;
+                    Poll::Pending
+                }) => never,
             };
             match event {
                 Event::Reply(reply) => self.answer(reply)?,
@@ -253,7 +261,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
 
     /// Starts the request of a frame, or holds it until all earlier ones are answered.
     async fn receive(&mut self, frame: Frame) -> Result<(), CloseReason> {
-        self.last_activity = Instant::now();
         let pool = self.broker.shares_of(&self.context).memory.requests();
         let incoming = Incoming::parse(frame.bytes, frame.memory, pool)?;
         // A request that waits for memory waits alone: earlier replies hold some. So does one that waits for
@@ -383,7 +390,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     }
 
     fn queue(&mut self, reply: Reply) -> Result<(), CloseReason> {
-        self.last_activity = Instant::now();
         let (bytes, mute) = match reply {
             Reply::Response { segments, mute, memory, trace } => {
                 self.traces.extend(trace.map(|trace| *trace));
@@ -391,7 +397,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 self.send_buffer.push_response(segments, memory);
                 (bytes, mute)
             }
-            Reply::Nothing { mute } => (0, mute),
+            Reply::Nothing { mute } => {
+                self.last_activity = Instant::now();
+                (0, mute)
+            }
             Reply::Close(reason) => return Err(CloseReason::Refused(reason)),
         };
         self.mute = self.mute.max(mute);
@@ -407,7 +416,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     }
 
     fn check_time(&mut self) -> Result<(), CloseReason> {
-        if !self.pending.is_empty() || self.held.is_some() {
+        if !self.pending.is_empty() || self.held.is_some() || self.send_buffer.bytes() > 0 {
             self.last_activity = Instant::now();
             return Ok(());
         }

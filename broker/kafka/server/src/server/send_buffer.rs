@@ -1,10 +1,13 @@
 //! Responses that are not written yet. They are written as their segments, by vectored writes.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use strandline_resources::{Reservation, yield_now};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::Instant;
@@ -28,6 +31,8 @@ const WRITE_MAX_BYTES: usize = 256 << 10;
 pub(super) struct SendBuffer {
     segments: VecDeque<Bytes>,
     bytes: usize,
+    /// The lengths of responses share this allocation.
+    lengths: BytesMut,
     /// The reserved memory, released when all of them are written.
     memory: Vec<Reservation>,
 }
@@ -37,7 +42,9 @@ impl SendBuffer {
     pub(super) fn push_response(&mut self, segments: Vec<Bytes>, memory: Option<Reservation>) {
         let length: usize = segments.iter().map(Bytes::len).sum();
         let length = i32::try_from(length).expect("responses are bounded by fetch.max.bytes");
-        self.push(Bytes::copy_from_slice(&length.to_be_bytes()));
+        self.lengths.extend_from_slice(&length.to_be_bytes());
+        let length = self.lengths.split().freeze();
+        self.push(length);
         for segment in segments {
             self.push(segment);
         }
@@ -65,36 +72,13 @@ impl SendBuffer {
     where
         S: AsyncWrite + Unpin,
     {
-        let mut progress = Instant::now();
         while self.bytes > 0 {
-            let mut slices = [IoSlice::new(&[]); SLICES_MAX];
-            let (mut count, mut room) = (0, WRITE_MAX_BYTES);
-            for (slice, segment) in slices.iter_mut().zip(&self.segments) {
-                let taken = segment.len().min(room);
-                *slice = IoSlice::new(&segment[..taken]);
-                count += 1;
-                room -= taken;
-                if room == 0 {
-                    break;
-                }
-            }
-            let writing = stream.write_vectored(&slices[..count]);
-            let timeout = if self.memory.is_empty() {
-                STALL_TIMEOUT
-            } else if progress.elapsed() < STALL_TIMEOUT_CONTENDED {
-                STALL_TIMEOUT_CONTENDED
-            } else {
-                EVICTION_INTERVAL
+            let at_once = poll_fn(|cx| Poll::Ready(self.poll_write(stream, cx))).await;
+            let written = match at_once {
+                Poll::Ready(written) => written?,
+                // Boxed, because it is rare and its timer is large.
+                Poll::Pending => Box::pin(self.write_when_ready(stream)).await?,
             };
-            let Ok(written) = tokio::time::timeout(timeout, writing).await else {
-                let evicted = || self.memory.iter().any(|memory| memory.pool().must_evict());
-                if progress.elapsed() >= STALL_TIMEOUT || evicted() {
-                    return Err(io::ErrorKind::TimedOut.into());
-                }
-                continue;
-            };
-            let written = written?;
-            progress = Instant::now();
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
@@ -105,6 +89,45 @@ impl SendBuffer {
         }
         self.memory.clear();
         stream.flush().await
+    }
+
+    async fn write_when_ready<S>(&self, stream: &mut S) -> io::Result<usize>
+    where
+        S: AsyncWrite + Unpin,
+    {
+        let began = Instant::now();
+        let mut timeout =
+            if self.memory.is_empty() { STALL_TIMEOUT } else { STALL_TIMEOUT_CONTENDED };
+        loop {
+            let writing = poll_fn(|cx| self.poll_write(stream, cx));
+            if let Ok(written) = tokio::time::timeout(timeout, writing).await {
+                return written;
+            }
+            let evicted = || self.memory.iter().any(|memory| memory.pool().must_evict());
+            if began.elapsed() >= STALL_TIMEOUT || evicted() {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            timeout = EVICTION_INTERVAL;
+        }
+    }
+
+    /// One system call.
+    fn poll_write<S>(&self, stream: &mut S, cx: &mut Context<'_>) -> Poll<io::Result<usize>>
+    where
+        S: AsyncWrite + Unpin,
+    {
+        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
+        let (mut count, mut room) = (0, WRITE_MAX_BYTES);
+        for (slice, segment) in slices.iter_mut().zip(&self.segments) {
+            let taken = segment.len().min(room);
+            *slice = IoSlice::new(&segment[..taken]);
+            count += 1;
+            room -= taken;
+            if room == 0 {
+                break;
+            }
+        }
+        Pin::new(stream).poll_write_vectored(cx, &slices[..count])
     }
 
     fn advance(&mut self, mut written: usize) {

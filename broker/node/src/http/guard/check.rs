@@ -9,8 +9,9 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use strandline_admin_api::types::ICEBERG_PATH;
-use strandline_admin_api::{Code, Problem, REGISTRY_PATH, Result};
+use strandline_admin_api::{Code, KAFKA_PATH, Problem, REGISTRY_PATH, Result, TENANT_HEADER};
 use strandline_security::{AdminEvent, Operation, Resource};
+use strandline_tenancy::Rate;
 
 use super::{Guard, Visitor};
 use crate::http::listener::Peer;
@@ -24,6 +25,9 @@ const OPEN: [&str; 5] = ["/healthz", "/readyz", "/readyz/synced", "/version", "/
 /// Maximum size of a body, for admitted visitors and for all others.
 const BODY_BYTES_MAX: usize = 2 << 20;
 pub(super) const REFUSED_BODY_BYTES_MAX: usize = 16 << 10;
+
+/// How many requests of `request.rate` an HTTP request counts as: it has a login of its own.
+const REQUEST_COST: usize = 5;
 
 pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -44,7 +48,7 @@ impl Guard {
             return response;
         }
         let failure = match path {
-            _ if path.starts_with("/v1/") => v1::failure,
+            _ if path.starts_with("/v1/") || path == KAFKA_PATH => v1::failure,
             _ if path.starts_with(REGISTRY_PATH) => registry::failure,
             _ if path.starts_with(ICEBERG_PATH) => iceberg::failure,
             _ => pages::failure,
@@ -59,7 +63,9 @@ impl Guard {
         request: Request,
         next: Next,
     ) -> Response {
-        guard.pass(process, &peer, (request, next), registry::failure).await
+        let is_catalog = request.uri().path().starts_with(ICEBERG_PATH);
+        let failure = if is_catalog { iceberg::failure } else { registry::failure };
+        guard.pass(process, &peer, (request, next), failure).await
     }
 
     async fn pass(
@@ -70,11 +76,21 @@ impl Guard {
         failure: fn(&Problem) -> Response,
     ) -> Response {
         let asked = format!("{} {}", request.method(), request.uri().path());
-        let served = match self.admit(peer, request.headers(), asked).await {
+        let tenant = request.headers().get(TENANT_HEADER).cloned();
+        let admitted = self.admit(peer, request.headers(), asked).await;
+        let served = match admitted.and_then(|visitor| match &tenant {
+            Some(name) if visitor.is_admitted() => {
+                visitor.inspecting(&String::from_utf8_lossy(name.as_bytes()))
+            }
+            _ => Ok(visitor),
+        }) {
             Ok(visitor) => serve(Session { process, visitor }, peer, request, next).await,
             Err(problem) => Err(problem),
         };
         let mut response = served.unwrap_or_else(|problem| failure(&problem));
+        if let Some(tenant) = tenant {
+            response.headers_mut().insert(TENANT_HEADER, tenant);
+        }
         if response.status() == StatusCode::UNAUTHORIZED {
             let headers = response.headers_mut();
             let challenge = HeaderValue::from_static("Basic realm=\"strandline\"");
@@ -93,7 +109,11 @@ async fn serve(session: Session, peer: &Peer, request: Request, next: Next) -> R
     let connection = peer.connection.as_ref().filter(|_| visitor.is_admitted());
     let crowded = || Code::Unavailable.because("too many concurrent HTTP requests; try again");
     let _busy =
-        connection.map(|it| it.serve(visitor.tenant().name()).ok_or_else(crowded)).transpose()?;
+        connection.map(|it| it.serve(visitor.share().name()).ok_or_else(crowded)).transpose()?;
+    let broker = session.broker().ok().filter(|_| visitor.is_admitted());
+    if let Some(account) = broker.and_then(|broker| broker.tenancy.account(&visitor.share())) {
+        account.pass(Rate::Requests, REQUEST_COST).await;
+    }
     let (mut head, body) = request.into_parts();
     match head.uri.path() {
         "/metrics" => require(&visitor, Operation::Describe)?,

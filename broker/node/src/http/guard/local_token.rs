@@ -18,7 +18,6 @@ use parking_lot::Mutex;
 use strandline_admin_api::{TOKEN_FILE, TOKEN_FILE_HEADER};
 use strandline_auth::Secret;
 use strandline_resources::random_bytes;
-use strandline_security::Principal;
 
 #[derive(Debug)]
 pub(super) struct LocalToken {
@@ -42,10 +41,6 @@ impl LocalToken {
     }
 
     /// What the audit log calls a client with the token.
-    pub(super) fn principal() -> Principal {
-        Principal::parse("Local:owner").expect("it has a type and a name")
-    }
-
     pub(super) fn accepts(&self, claimed: &Secret, peer: IpAddr) -> bool {
         self.is_local(peer) && *claimed == self.token
     }

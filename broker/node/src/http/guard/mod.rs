@@ -30,7 +30,7 @@ use self::credentials::Credentials;
 use self::local_token::LocalToken;
 use self::origin::Origins;
 use self::visitor::Standing;
-pub(super) use self::visitor::{Introduction, Visitor};
+pub(super) use self::visitor::{Introduction, ONLY_INSPECTS, Visitor};
 use super::listener::Peer;
 use crate::stages::{Access, Joined, STARTING, Stages};
 use strandline_broker::api::{Listener, SecurityProtocol, secured, security_protocol};
@@ -146,7 +146,7 @@ impl Guard {
         if let (Some(Credentials::Local(claimed)), Some(token)) = (&credentials, &self.local_token)
             && token.accepts(claimed, host)
         {
-            let user = (Default::default(), LocalToken::principal());
+            let user = (Default::default(), Principal::owner());
             return Ok(Visitor { user, standing: Standing::Owner, ..anonymous });
         }
         let has_certificate = peer.principal != Principal::anonymous();

@@ -8,14 +8,18 @@ use strandline_admin_api::{Code, Problem, Result};
 use strandline_metadata::Topic;
 use strandline_metrics::topic_label;
 use strandline_security::{
-    AdminEvent, Caller, Operation, Principal, Resource, ResourceType, Tenant,
+    AdminEvent, Caller, InspectionError, Operation, Principal, Resource, ResourceType, Tenant,
+    inspect,
 };
 
-use crate::stages::{Access, Stages};
+use crate::stages::{Access, Joined, Stages};
 use strandline_broker::api::Identity;
 
 const LOGIN_REQUIRED: &str = "a login is required: pass --command-config, or run the command on \
                               the broker's machine as a user who can read its data directory";
+
+pub(in crate::http) const ONLY_INSPECTS: &str =
+    "an operator who inspects a tenant can neither change it nor read its records";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Standing {
@@ -70,6 +74,41 @@ impl Visitor {
     ) -> Self {
         let stages = Arc::clone(stages);
         Self { user, host, standing: Standing::User, is_guest: false, asked: None, stages }
+    }
+
+    /// This visitor while it inspects a tenant. Writes the audit line.
+    pub(super) fn inspecting(self, tenant: &str) -> Result<Self> {
+        self.identity()?;
+        let Joined { access, metadata, .. } = self.stages.joined()?;
+        let parts = (&*access.authorizer, &*access.audit, &*metadata.topology());
+        let inspected = inspect(parts, self.caller(), tenant, self.asked().unwrap_or_default());
+        let user = inspected.map_err(|error| match error {
+            InspectionError::Forbidden => Code::Forbidden.because(error),
+            InspectionError::Unknown(_) => Code::NotFound.because(error),
+            InspectionError::Level => Code::Conflict.because(error),
+        })?;
+        Ok(Self { user, standing: Standing::User, ..self })
+    }
+
+    pub(in crate::http) fn is_inspecting(&self) -> bool {
+        self.user.1.inspector().is_some()
+    }
+
+    /// The tenant whose share of the broker it uses.
+    pub(in crate::http) fn share(&self) -> Tenant {
+        if self.is_inspecting() { Tenant::default() } else { self.user.0.clone() }
+    }
+
+    /// Writes the audit line of an operator's request that reads the state of `tenant`.
+    pub(in crate::http) fn record_inspection(&self, tenant: &str, asked: &str) {
+        let own = || self.tenant().is_none().then(|| self.principal().clone());
+        if let Some((access, principal)) =
+            self.stages.access().zip(self.principal().inspector().or_else(own))
+        {
+            let operator =
+                Caller { principal: &principal, tenant: &Tenant::default(), host: self.host };
+            access.audit.inspected(operator, tenant, asked);
+        }
     }
 
     pub(in crate::http) fn introduction(&self) -> Introduction {
@@ -151,6 +190,11 @@ impl Visitor {
         match &self.standing {
             Standing::Foreign(reason) => Code::Forbidden.because(reason),
             Standing::Unknown => Code::Unauthenticated.because(LOGIN_REQUIRED),
+            _ if self.is_inspecting()
+                && !matches!(operation, Operation::Describe | Operation::DescribeConfigs) =>
+            {
+                Code::Forbidden.because(ONLY_INSPECTS)
+            }
             _ => Code::Forbidden.because(format!(
                 "the user is not authorized for this operation: it requires {operation:?} on \
                  {resource}"

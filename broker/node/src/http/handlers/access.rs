@@ -5,9 +5,9 @@ use std::time::Duration;
 use strandline_admin::acls::{self, ALLOW, DENY, LITERAL, OPERATIONS, PREFIXED, RESOURCE_TYPES};
 use strandline_admin::{quotas, users};
 use strandline_admin_api::types::{
-    Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CheckPassword, CreateAcl, DeleteAcl,
-    DeleteUser, GetIdentity, Identity, ListAcls, ListQuotas, ListUsers, PasswordCheck, Quota,
-    QuotaKind, RotatePassword, RotatedPassword, SetUser, User,
+    Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CheckPassword, CheckQuota,
+    CreateAcl, DeleteAcl, DeleteUser, GetIdentity, Identity, ListAcls, ListQuotas, ListUsers,
+    PasswordCheck, Quota, QuotaKind, RotatePassword, RotatedPassword, SetUser, User,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 use strandline_auth::Secret;
@@ -15,8 +15,10 @@ use strandline_protocol::messages::alter_client_quotas_request::OpData;
 use strandline_security::{ANY_HOST, Operation, Resource, RotationError, login_name, super_users};
 use strandline_settings::own_settings::AUDIT_TOPIC;
 
+use super::exceeded_limit::refused;
 use super::{failed, not_committed};
 use crate::http::session::Session;
+use strandline_metadata::Limit;
 
 pub(super) async fn identity(cx: &Session, _: GetIdentity) -> Result<Identity> {
     let (visitor, settings) = (&cx.visitor, &cx.process.settings);
@@ -46,7 +48,9 @@ pub(super) async fn set_user(cx: &Session, SetUser { name, password }: SetUser) 
     let hash = move || users::credentials(&user, &password.0);
     let hashed = cx.joined()?.access.users.hash_new_password(cx.visitor.tenant(), hash).await;
     let hashed = hashed.map_err(|error| Code::Unavailable.because(error))?;
-    users::create(&client, &name, hashed).await.map_err(failed)
+    users::create(&client, &name, hashed)
+        .await
+        .map_err(|error| refused(cx, &error, &[(Limit::Users, 1)]))
 }
 
 pub(super) async fn rotate_password(
@@ -114,7 +118,8 @@ pub(super) async fn acls(cx: &Session, request: ListAcls) -> Result<Page<Acl>> {
 pub(super) async fn create_acl(cx: &Session, request: CreateAcl) -> Result<()> {
     let CreateAcl { user, effect, operation, resource_type, name, is_prefix, host } = request;
     let rule = rule(Acl { user, effect, operation, resource_type, name, is_prefix, host })?;
-    acls::create(&cx.kafka().await?, &[rule]).await.map_err(failed)
+    let created = acls::create(&cx.kafka().await?, &[rule]).await;
+    created.map_err(|error| refused(cx, &error, &[(Limit::Acls, 1)]))
 }
 
 pub(super) async fn delete_acl(cx: &Session, request: DeleteAcl) -> Result<()> {
@@ -166,4 +171,12 @@ pub(super) async fn alter_quota(cx: &Session, request: AlterQuota) -> Result<()>
         None => quotas::removal(quota.word()),
     };
     quotas::alter(&cx.kafka().await?, &[user, client_id, ip], vec![change]).await.map_err(failed)
+}
+
+pub(super) async fn check_quota(cx: &Session, request: CheckQuota) -> Result<()> {
+    let CheckQuota { user, client_id, ip, quota, value } = request;
+    let change = vec![OpData { key: quota.word().into(), remove: false, value }];
+    quotas::alter_or_check(&cx.kafka().await?, &[user, client_id, ip], change, true)
+        .await
+        .map_err(failed)
 }

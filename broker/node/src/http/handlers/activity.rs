@@ -33,10 +33,11 @@ pub(super) async fn traffic(cx: &Session, request: ListTopicTraffic) -> Result<P
     if request.broker == Some(cx.process.node_id) {
         for partition in cx.serving()?.replicas.partitions.all() {
             let handle = partition.topic();
-            let is_own = *handle.tenant == *cx.visitor.tenant().name();
-            if is_own && !topics.contains_key(&*handle.name) && cx.visitor.sees(&handle.name) {
+            let name = name_for(cx, &handle.tenant, &handle.name);
+            if let Some(topic) =
+                name.filter(|name| !topics.contains_key(name) && cx.visitor.sees(name))
+            {
                 let [in_bytes, in_records, out_bytes, out_records] = handle.metrics.own();
-                let topic = handle.name.to_string();
                 let traffic = TopicTraffic { topic, in_bytes, in_records, out_bytes, out_records };
                 topics.insert(traffic.topic.clone(), traffic);
             }
@@ -68,11 +69,13 @@ pub(super) async fn lags(cx: &Session, request: ListGroupLags) -> Result<Page<Gr
     let groups = cx.serving()?.lags.current().await;
     let topology = cx.metadata()?.topology();
     let lag = |sample: &GroupSample| {
-        let group = Namespace.name_of_key(cx.visitor.tenant(), &sample.listed.group_id)?;
+        let (owner, name) = Namespace.split_key(&sample.listed.group_id);
+        let group = &name_for(cx, owner, name)?;
         let is_asked = request.group.as_ref().is_none_or(|asked| asked == group);
         (is_asked && cx.visitor.may(Operation::Describe, Resource::group(group))).then_some(())?;
-        let is_wanted =
-            |topic: &Topic| request.topic.as_ref().is_none_or(|name| *topic.name == **name);
+        let is_wanted = |topic: &Topic| {
+            request.topic.is_none() || name_for(cx, &topic.tenant, &topic.name) == request.topic
+        };
         let tracks = visible(cx, &topology, sample).filter(|(topic, ..)| is_wanted(topic));
         let lag = summary(group, sample, Totals::of(tracks.map(|(.., track)| track)));
         (request.topic.is_none() || lag.partitions > 0).then_some(lag)
@@ -86,10 +89,20 @@ pub(super) fn visible<'a>(
     topology: &'a Topology,
     sample: &'a GroupSample,
 ) -> impl Iterator<Item = (&'a Arc<Topic>, i32, Track)> {
-    sample.tracks().filter_map(|(tp, track)| {
-        let topic = Namespace.topic_by_id(topology, cx.visitor.tenant(), &tp.topic_id)?;
-        cx.visitor.sees(&topic.name).then_some((topic, tp.partition, track))
+    let owner = Namespace.split_key(&sample.listed.group_id).0;
+    sample.tracks().filter_map(move |(tp, track)| {
+        let topic = topology.topic(&tp.topic_id).filter(|topic| *topic.tenant == *owner)?;
+        cx.visitor.sees(&name_for(cx, owner, &topic.name)?).then_some((topic, tp.partition, track))
     })
+}
+
+/// The name by which the visitor knows a topic or group of `owner`; `None` if that is another tenant.
+fn name_for(cx: &Session, owner: &str, name: &str) -> Option<String> {
+    let own = cx.visitor.tenant();
+    match own.name() == owner {
+        true => Some(name.to_owned()),
+        false => own.is_none().then(|| format!("{owner}/{name}")),
+    }
 }
 
 pub(super) fn summary(group: &str, sample: &GroupSample, totals: Totals) -> GroupLag {

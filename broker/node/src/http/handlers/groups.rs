@@ -11,8 +11,11 @@ use strandline_admin_api::types::{
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 
+use super::exceeded_limit::refused;
 use super::{failed, key};
 use crate::http::session::Session;
+use strandline_metadata::Limit;
+use strandline_security::Namespace;
 
 /// How long a broker may take to list its groups.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -80,7 +83,12 @@ pub(super) async fn reset(cx: &Session, request: ResetGroupOffsets) -> Result<Re
     let plan = offsets::plan_reset(&client, &group, &topic, target).await.map_err(failed)?;
     if !dry_run {
         let after: Vec<_> = plan.iter().map(|change| (change.partition, change.after)).collect();
-        offsets::reset(&client, &group, &topic, &after).await.map_err(failed)?;
+        let key = Namespace.group_key(cx.visitor.tenant(), &group);
+        let is_new = !cx.metadata()?.tables().has_group(&key);
+        let new_offsets = plan.iter().filter(|change| change.before.is_none()).count() as u64;
+        let added = [(Limit::Groups, is_new.into()), (Limit::Offsets, new_offsets)];
+        let reset = offsets::reset(&client, &group, &topic, &after).await;
+        reset.map_err(|error| refused(cx, &error, &added))?;
     }
     let changes = plan.iter().map(|of| OffsetChange {
         partition: of.partition,

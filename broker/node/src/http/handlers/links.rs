@@ -7,6 +7,7 @@ use strandline_admin_api::types::{
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_link::failback::{Action, Step};
 use strandline_link::{Definition, Links, OpenError, StatusOptions};
+use strandline_metadata::TenantState;
 use strandline_protocol::Uuid;
 use strandline_security::{Operation, Resource, Tenant};
 
@@ -26,6 +27,16 @@ fn owner(cx: &Session, named: Option<&str>) -> Result<Tenant> {
     }
 }
 
+fn existing_owner(cx: &Session, named: Option<&str>) -> Result<Tenant> {
+    let (tenant, topology) = (owner(cx, named)?, cx.metadata()?.topology());
+    let exists = tenant == *cx.visitor.tenant()
+        || match topology.tenant(tenant.name()) {
+            Some(entry) => entry.state != TenantState::Deleted,
+            None => topology.counted_tenants().iter().any(|name| ***name == *tenant.name()),
+        };
+    if exists { Ok(tenant) } else { Err(no_tenant(tenant.name())) }
+}
+
 fn no_tenant(name: &str) -> Problem {
     Code::Invalid.because(format!("there is no tenant {name:?}; see: strandline tenant list"))
 }
@@ -36,14 +47,8 @@ pub(super) fn links(cx: &Session, tenant: Option<&str>) -> Result<Links> {
 
 /// The links among which `link` may be created.
 pub(super) fn accepting(cx: &Session, link: &SetLink) -> Result<(Links, Definition)> {
-    let (tenant, topology) = (owner(cx, link.tenant.as_deref())?, cx.metadata()?.topology());
     // The next customer with a misspelt name would otherwise get the topics.
-    let exists = tenant == *cx.visitor.tenant()
-        || topology.tenant(tenant.name()).is_some()
-        || topology.counted_tenants().iter().any(|name| ***name == *tenant.name());
-    if !exists {
-        return Err(no_tenant(tenant.name()));
-    }
+    let tenant = existing_owner(cx, link.tenant.as_deref())?;
     let links = cx.links()?.of(&tenant);
     let definition = Definition::read(&link.name, &link.settings());
     links.check(&definition).map_err(invalid)?;
@@ -83,7 +88,7 @@ fn having(cx: &Session, tenant: Option<&str>, name: &str) -> Result<Links> {
 }
 
 pub(super) async fn list(cx: &Session, request: ListLinks) -> Result<Page<LinkStatus>> {
-    let (tenant, all) = (owner(cx, request.tenant.as_deref())?, cx.links()?);
+    let (tenant, all) = (existing_owner(cx, request.tenant.as_deref())?, cx.links()?);
     let options = StatusOptions { rates: request.rates, groups: request.groups, is_local: false };
     let mut wanted = vec![(tenant.clone(), options)];
     if tenant.is_none() {

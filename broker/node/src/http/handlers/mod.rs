@@ -9,6 +9,7 @@ mod client_properties;
 mod cluster;
 mod cutover;
 mod erasures;
+mod exceeded_limit;
 mod explanation;
 mod groups;
 mod health;
@@ -90,6 +91,7 @@ handlers! {
     DeleteAcl => access::delete_acl,
     ListQuotas => access::quotas,
     AlterQuota => access::alter_quota,
+    CheckQuota => access::check_quota,
     ListTenants => tenant_lists::list,
     CreateTenant => tenants::create,
     GetTenant => tenants::get,

@@ -1,13 +1,15 @@
 //! Applies a tenant's plan to its clones and undeleted topics. The operator gets topics as they were.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
-use strandline_admin_api::Result;
+use strandline_admin_api::{Problem, Result};
 use strandline_backup::Admission;
 use strandline_metadata::{Limit, Metadata, ProposeError, Refusal};
 use strandline_security::{TopicPolicy, explain_refusal};
 use strandline_settings::Settings;
 
+use super::exceeded_limit::naming;
 use crate::http::session::Session;
 
 pub(super) struct PlanAdmission<'a> {
@@ -16,6 +18,8 @@ pub(super) struct PlanAdmission<'a> {
     /// Empty for the operator.
     tenant: &'a str,
     stored_bytes: u64,
+    /// The limit that has refused the topic, with its value.
+    exceeded: OnceLock<(Limit, u64)>,
 }
 
 impl<'a> PlanAdmission<'a> {
@@ -26,12 +30,27 @@ impl<'a> PlanAdmission<'a> {
             let tenancy = &cx.broker()?.tenancy;
             stored_bytes = tenancy.totals(tenant).await.stored_bytes;
         }
-        Ok(Self { metadata, settings: &cx.process.settings, tenant, stored_bytes })
+        Ok(Self {
+            metadata,
+            settings: &cx.process.settings,
+            tenant,
+            stored_bytes,
+            exceeded: OnceLock::new(),
+        })
+    }
+
+    /// Adds the limit that has refused the topic to `problem`.
+    pub(super) fn explain(&self, problem: Problem) -> Problem {
+        self.exceeded
+            .get()
+            .into_iter()
+            .fold(problem, |it, (limit, value)| naming(it, *limit, *value))
     }
 
     fn check(&self, limit: Limit, needed: u64) -> Result<(), String> {
         let topology = self.metadata.topology();
-        if topology.limit(self.tenant, limit).is_some_and(|most| needed > most) {
+        if let Some(most) = topology.limit(self.tenant, limit).filter(|most| needed > *most) {
+            self.exceeded.get_or_init(|| (limit, most));
             let refusal = ProposeError::Refused(Refusal::TenantLimit(limit));
             return Err(explain_refusal(&topology, self.tenant, &refusal));
         }

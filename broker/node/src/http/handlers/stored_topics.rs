@@ -27,27 +27,31 @@ pub(super) async fn clone(cx: &Session, request: CloneTopic) -> Result<StoredTop
     check_free(cx, copy, "choose another name")?;
     let cloning = async {
         let admission = PlanAdmission::of(cx).await?;
-        Ok(topics.clone_topic(source, copy.name, request.at_ms, &admission).await)
+        let cloned = topics.clone_topic(source, copy.name, request.at_ms, &admission).await;
+        made(cx, &request.name, cloned).map_err(|problem| admission.explain(problem))
     };
-    made(cx, &request.name, in_turn(cx, Box::pin(cloning)).await?)
+    in_turn(cx, Box::pin(cloning)).await
 }
 
 pub(super) async fn undelete(cx: &Session, request: UndeleteTopic) -> Result<StoredTopic> {
     let (topics, topic) = (&cx.store()?.topics, topic_name(cx, &request.name)?);
     let undeleting = async {
         let admission = PlanAdmission::of(cx).await?;
-        Ok(topics.undelete(topic, request.at_ms, &admission).await)
+        let undeleted = topics.undelete(topic, request.at_ms, &admission).await;
+        made(cx, &request.name, undeleted).map_err(|problem| match check_free(cx, topic, "") {
+            Ok(()) => admission.explain(problem),
+            Err(taken) => taken.code.because(problem),
+        })
     };
-    let undeleted = made(cx, &request.name, in_turn(cx, Box::pin(undeleting)).await?);
-    undeleted.map_err(|problem| match check_free(cx, topic, "") {
-        Ok(()) => problem,
-        Err(taken) => taken.code.because(problem),
-    })
+    in_turn(cx, Box::pin(undeleting)).await
 }
 
 /// After its work a tenant pauses for at least as long, so that it never keeps the broker busy.
 /// `work` measures the tenant's usage itself, because the turn before may have added to it.
-async fn in_turn(cx: &Session, work: impl Future<Output = Result<Made>>) -> Result<Made> {
+async fn in_turn(
+    cx: &Session,
+    work: impl Future<Output = Result<StoredTopic>>,
+) -> Result<StoredTopic> {
     let turn = cx.store()?.topic_turns.take(cx.visitor.tenant()).await;
     let turn = turn.map_err(|error| Code::Unavailable.because(error))?;
     let began = cx.process.clock.monotonic();

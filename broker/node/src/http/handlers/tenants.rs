@@ -7,8 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strandline_admin::plans::{self, OF_PLAN};
 use strandline_admin_api::types::{
-    self, AlterTenant, CreateTenant, CreatedTenant, DeleteTenant, GetTenant, ResumeTenant,
-    SuspendTenant, TenantLimit,
+    self, AlterTenant, CreateTenant, CreatedTenant, DeleteTenant, GetTenant, HealthFinding,
+    ResumeTenant, SuspendTenant, TenantLimit,
 };
 use strandline_admin_api::{Code, Problem, Result, Secret};
 use strandline_metadata::{
@@ -91,13 +91,8 @@ fn unused(metadata: &Metadata, topology: &Topology, name: &str) -> Result<Tenant
 pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result<types::Tenant> {
     let (topology, metadata) = (current(cx).await?, cx.metadata()?);
     let entry = find(metadata, &topology, &tenant)?;
-    let totals = cx.broker()?.tenancy.totals(&tenant).await;
-    let used = |limit| match limit {
-        Limit::StoredBytes => Some(totals.stored_bytes),
-        Limit::LocalBytes => Some(totals.local_bytes),
-        Limit::Connections => Some(totals.connections),
-        _ => topology.count(&tenant, limit).or_else(|| metadata.tables().count(&tenant, limit)),
-    };
+    let tenancy = &cx.broker()?.tenancy;
+    let totals = tenancy.totals(&tenant).await;
     let plan = plan_of(&topology, &tenant);
     let limit = |limit: Limit| TenantLimit {
         name: limit.to_string(),
@@ -105,10 +100,14 @@ pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result
             .and_then(|_| topology.limit(&tenant, limit))
             .or_else(|| *entry.limits.get(&limit)?),
         is_own: entry.limits.contains_key(&limit),
-        used: used(limit),
+        used: tenancy.used(&tenant, limit, totals),
     };
     let mut findings = health::read(cx, health::freshness(cx)).await.findings;
     findings.retain(|it| !cx.visitor.tenant().is_none() || it.tenant.as_ref() == Some(&tenant));
+    let since_ms = metadata.cluster_now_ms();
+    findings.extend(
+        tenancy.notices(&tenant, totals).into_iter().map(|it| HealthFinding { since_ms, ..it }),
+    );
     Ok(types::Tenant {
         findings,
         plan: plan.map(|plan| plan.name.clone()),

@@ -16,9 +16,11 @@ use strandline_metadata::Topology;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
 use strandline_security::TopicPolicy;
 
+use super::exceeded_limit::{self, refused};
 use super::{failed, key};
 use crate::http::session::Session;
 use strandline_broker::api::list_offsets::EARLIEST_ON_ALL_DISKS;
+use strandline_metadata::Limit;
 use strandline_operations::{Start, Work};
 
 pub(super) async fn list(cx: &Session, request: ListTopics) -> Result<Page<Topic>> {
@@ -47,7 +49,10 @@ pub(super) async fn create(cx: &Session, request: CreateTopic) -> Result<Created
     let CreateTopic { name, partitions, replication_factor, configs } = request;
     let (client, set) = (cx.kafka().await?, assignments(&configs));
     let created = topics::create(&client, &name, partitions, replication_factor, &set).await;
-    Ok(CreatedTopic { name, partitions: Some(created.map_err(failed)?).filter(|of| *of >= 0) })
+    let created = created.map_err(|error| {
+        refused(cx, &error, &exceeded_limit::of_topic(cx, partitions, &configs))
+    })?;
+    Ok(CreatedTopic { name, partitions: Some(created).filter(|of| *of >= 0) })
 }
 
 pub(super) async fn check(cx: &Session, request: CheckTopic) -> Result<()> {
@@ -55,7 +60,8 @@ pub(super) async fn check(cx: &Session, request: CheckTopic) -> Result<()> {
     let (client, set) = (cx.kafka().await?, assignments(&configs));
     let checked =
         topics::create_or_check(&client, &name, partitions, replication_factor, &set, true);
-    checked.await.map(drop).map_err(failed)
+    let added = exceeded_limit::of_topic(cx, partitions, &configs);
+    checked.await.map(drop).map_err(|error| refused(cx, &error, &added))
 }
 
 fn assignments(configs: &BTreeMap<String, String>) -> Vec<String> {
@@ -97,7 +103,13 @@ async fn offsets(client: &Client, topic: &str, partition: i32) -> Option<Partiti
 
 pub(super) async fn add_partitions(cx: &Session, request: AddPartitions) -> Result<()> {
     let AddPartitions { name, total, dry_run } = request;
-    topics::add_partitions(&cx.kafka().await?, &name, total, dry_run).await.map_err(failed)
+    let changed = topics::add_partitions(&cx.kafka().await?, &name, total, dry_run).await;
+    let topology = cx.metadata()?.topology();
+    let present = topology
+        .topic_by_name(cx.visitor.tenant().name(), &name)
+        .map_or(0, |topic| topic.partitions.len());
+    let added = u64::from(total.unsigned_abs()).saturating_sub(present as u64);
+    changed.map_err(|error| refused(cx, &error, &[(Limit::Partitions, added)]))
 }
 
 pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<Page<Config>> {
@@ -123,7 +135,11 @@ pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<P
 pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> Result<()> {
     let AlterTopicConfigs { name, configs, dry_run } = request;
     let client = cx.kafka().await?;
-    configs::alter_humane(&client, Owner::Topic(&name), configs, dry_run).await.map_err(failed)
+    let added = [exceeded_limit::retention(
+        configs.get(Limit::RetentionMs.name()).and_then(Option::as_ref),
+    )];
+    let altered = configs::alter_humane(&client, Owner::Topic(&name), configs, dry_run).await;
+    altered.map_err(|error| refused(cx, &error, &added))
 }
 
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {

@@ -11,6 +11,7 @@ use crate::http::session::Session;
 
 pub(super) async fn list(cx: &Session, request: ListUsage) -> Result<Page<Usage>> {
     let is_wanted = |tenant: &str, topic: &str| is_seen(cx, &request, tenant, topic);
+    let _place = cx.serving()?.usage_readers.enter(&cx.visitor.share()).await;
     cx.serving()?.usage_history.list(&request, 0, &is_wanted).await
 }
 
@@ -24,6 +25,7 @@ pub(super) async fn of_tenant(cx: &Session, request: ListTenantUsage) -> Result<
     };
     let is_wanted =
         |tenant: &str, topic: &str| tenant == name && is_seen(cx, &request, tenant, topic);
+    let _place = cx.serving()?.usage_readers.enter(&cx.visitor.share()).await;
     let page = cx.serving()?.usage_history.list(&request, since_ms, &is_wanted).await?;
     // An empty bill must not hide a misspelt name.
     if page.items.is_empty() && request.after.is_none() && cx.visitor.tenant().is_none() {

@@ -177,8 +177,8 @@ pub(crate) struct DepartureTarget {
 
 #[derive(Debug, Args)]
 pub(crate) struct CanStop {
-    /// The broker's node.id
-    pub(crate) node: i32,
+    /// The broker's node.id [default: the broker at the admin port]
+    pub(crate) node: Option<i32>,
     /// Wait up to this long for other brokers to catch up, for example 5m
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub(crate) wait: Option<Duration>,

@@ -48,6 +48,9 @@ pub(crate) struct Pod {
     /// The label of the node that is the broker's rack
     #[arg(long, value_name = "LABEL")]
     pub(crate) rack_label: Option<String>,
+    /// The host name of this pod's own service, which the listener CLIENT advertises if it can
+    #[arg(long, value_name = "HOST")]
+    pub(crate) client_host: Option<String>,
     /// The service whose address the listener EXTERNAL advertises
     #[arg(long, value_name = "NAME")]
     pub(crate) external_service: Option<String>,

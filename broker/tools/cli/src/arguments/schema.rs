@@ -12,9 +12,6 @@ use super::{AdminTarget, Output};
 pub(crate) struct Schema {
     #[command(flatten)]
     pub(crate) target: AdminTarget,
-    /// Use the registry of this tenant; only the operator needs it
-    #[arg(long, value_name = "NAME", global = true)]
-    pub(crate) tenant: Option<String>,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]

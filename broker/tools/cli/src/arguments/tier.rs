@@ -75,7 +75,13 @@ pub(crate) enum TierCommand {
     /// Check a bucket for harmful lifecycle rules, public access, locks and missing rights
     ///
     /// Run it with the credentials of a broker. It exits with status 1 if it finds a problem.
-    Check(Bucket),
+    Check {
+        #[command(flatten)]
+        bucket: Bucket,
+        /// For Azure: a file with the output of `az storage account management-policy show`
+        #[arg(long, value_name = "FILE")]
+        lifecycle_policy: Option<std::path::PathBuf>,
+    },
     /// Undo deletions and overwrites in an S3 bucket with versioning
     ///
     /// Objects that were created since are kept, and erased records never come back. It exits with

@@ -3,7 +3,9 @@
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
+use strandline_auth::KeyStore;
 use strandline_kubernetes::{Api, external_address, node_label};
+use strandline_security::key_store;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{ADVERTISED_LISTENERS, BROKER_RACK};
 use strandline_settings::own_settings::ADMIN_LISTENER;
@@ -18,6 +20,9 @@ use crate::{profile, server};
 
 /// The listener for commands in the pod, which has the same logins as the admin port.
 const TOOLS: &str = "TOOLS";
+
+/// The listener for applications within the cluster.
+const CLIENT: &str = "CLIENT";
 
 pub(super) fn run(pod: &Pod) -> Result<ExitCode> {
     let credentials = Credentials::read(&pod.credentials)?;
@@ -50,7 +55,7 @@ pub(super) fn settings(pod: &Pod) -> Result<Settings> {
     server::settings(&Configured { config: Some(pod.config.clone()), set: Vec::new() })
 }
 
-/// The assignments for the rack and the external address.
+/// The assignments for the rack and the advertised addresses.
 async fn placement(pod: &Pod, settings: &Settings) -> Result<Vec<String>> {
     let mut assignments = Vec::new();
     if let Some(label) = &pod.rack_label {
@@ -61,14 +66,34 @@ async fn placement(pod: &Pod, settings: &Settings) -> Result<Vec<String>> {
             }
         }
     }
+    let mut advertised = settings.advertised_listeners();
+    if let Some(host) = pod.client_host.as_ref().filter(|host| is_certified(settings, host)) {
+        advertised
+            .iter_mut()
+            .filter(|it| it.name == CLIENT)
+            .for_each(|it| it.host.clone_from(host));
+    }
+    let mut advertised: Vec<String> = advertised.iter().map(ToString::to_string).collect();
     if let Some(service) = &pod.external_service {
         let host = pod.external_host.as_deref();
         let address = external_address(&Api::of_pod()?, service, &pod.node, host, &log).await?;
-        let inside = settings.advertised_listeners().into_iter().map(|it| it.to_string());
-        let all: Vec<String> = inside.chain([format!("EXTERNAL://{address}")]).collect();
-        assignments.push(format!("{}={}", ADVERTISED_LISTENERS.name, all.join(",")));
+        advertised.push(format!("EXTERNAL://{address}"));
     }
+    assignments.push(format!("{}={}", ADVERTISED_LISTENERS.name, advertised.join(",")));
     Ok(assignments)
+}
+
+/// Whether clients accept this broker under the name `host`. Older certificates name only the pods.
+fn is_certified(settings: &Settings, host: &str) -> bool {
+    let Some(source) = key_store(settings.of_listener(CLIENT)) else { return true };
+    let is_covered = KeyStore::read(&source).is_ok_and(|own| own.covers(host));
+    if !is_covered {
+        note(format!(
+            "the certificate does not cover {host}, so clients use the address of the pod, and a \
+             restart can delay them by 30 s; see docs/operations/kubernetes.md#tls"
+        ));
+    }
+    is_covered
 }
 
 /// Lets `kubectl exec` run commands in the pod without options.

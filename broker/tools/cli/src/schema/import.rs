@@ -82,7 +82,7 @@ async fn read_topic(topic: &str, import: &SchemaImport, own: &CommandConfig) -> 
     // The login for this cluster must not go to another one.
     let config = match (&import.bootstrap, &import.source_config) {
         (None, None) => own.clone(),
-        (_, path) => CommandConfig { profile: None, command_config: path.clone() },
+        (_, path) => CommandConfig { command_config: path.clone(), ..CommandConfig::default() },
     };
     let client = Bootstrap { bootstrap: import.bootstrap.clone(), config }.connect().await?;
     if client.partitions(topic).await.with_context(|| format!("cannot read `{topic}`"))?.len() != 1

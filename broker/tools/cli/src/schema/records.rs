@@ -97,6 +97,13 @@ impl Encoders {
         Ok(encoders)
     }
 
+    /// Whether it is a blank line, which no schema can encode.
+    pub(crate) fn skips(&self, record: &LineRecord<'_>) -> bool {
+        self.0[1].is_some()
+            && record.key.is_none()
+            && record.value.as_ref().is_some_and(|value| value.trim_ascii().is_empty())
+    }
+
     /// Replaces the JSON in a record with its encoding.
     pub(crate) fn encode(&self, record: &mut LineRecord<'_>) -> Result<()> {
         let parts = [(Part::Key, &mut record.key), (Part::Value, &mut record.value)];

@@ -39,7 +39,8 @@ pub(super) fn write(f: &mut fmt::Formatter<'_>, health: &Health) -> fmt::Result 
         write!(f, "; the last complete restore point is {} old", duration(age as f64))?;
     }
     writeln!(f)?;
-    for same_kind in health.findings.chunk_by(|one, other| one.kind == other.kind) {
+    let findings = health.findings.chunk_by(|one, other| one.kind == other.kind);
+    for same_kind in findings.chain([&health.notices[..]]) {
         for finding in same_kind.iter().take(SHOWN_MAX) {
             writeln!(f, "{}", finding_lines(finding, health.time_ms))?;
         }
@@ -59,6 +60,7 @@ fn finding_lines(finding: &HealthFinding, now_ms: i64) -> String {
         many => format!(", on brokers {}", many.join(", ")),
     };
     let age = duration((now_ms - finding.since_ms).max(0) as f64 / 1e3);
-    let (severity, affects) = (finding.severity.word(), &finding.affects);
+    let severity = if finding.is_notice { "notice" } else { finding.severity.word() };
+    let affects = &finding.affects;
     format!("  {severity:<9} {finding}\n            For {age}{place}. {affects}")
 }

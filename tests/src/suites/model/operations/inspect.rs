@@ -6,7 +6,7 @@ use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Topic, split};
+use crate::suites::model::reference::{TENANT, Topic, is_tenants, split};
 use crate::suites::model::world::{GROUPS, World, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -45,6 +45,15 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
             let expected = json!(ranges.iter().zip(0..).map(lag).sum::<i64>());
             let lags: Value = api.get(&format!("/v1/group-lags?group={group}&topic={local}"))?;
             ensure!(lags["items"][0]["lag"] == expected, "the lag is {expected}, not {lags}");
+            if is_tenants(&name) {
+                let (operator, path) = (node.api_of("")?, "/v1/group-lags?group");
+                let named = operator.get(&format!("{path}={TENANT}/{group}&topic={name}"))?;
+                let within = operator.with(&format!("Strandline-Tenant: {TENANT}"));
+                let within = within.get(&format!("{path}={group}&topic={local}"))?;
+                for lags in [named, within] {
+                    ensure!(lags["items"][0]["lag"] == expected, "the operator sees {lags}");
+                }
+            }
         }
         Ok(())
     })?;

@@ -54,6 +54,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         // The source of a link decides about the cleanup policy.
         if !is_linked && random.random_bool(0.4) {
             table.extend([("table.upsert", "true"), ("cleanup.policy", "compact,delete")]);
+            table.extend(random.random_bool(0.6).then_some(("table.upsert.deletes", "true")));
         } else {
             let spec = ["day(timestamp)", "partition", "none"][random.random_range(0..3)];
             table.push(("table.partition.by", spec));

@@ -4,27 +4,29 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use strandline_security::Tenant;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::principal::Tenant;
 
 /// A tenant gets a quarter of the places, and the last quarter is kept for the operator.
 #[derive(Debug)]
-pub(crate) struct Pool {
+pub struct TenantPool {
     all: Arc<Semaphore>,
     of_tenants: Arc<Semaphore>,
     share: usize,
     shares: Mutex<HashMap<String, Weak<Semaphore>>>,
 }
 
-impl Pool {
-    pub(crate) fn new(places: usize) -> Self {
+impl TenantPool {
+    /// `places` is at least 4.
+    pub fn new(places: usize) -> Self {
         let (share, semaphore) = (places / 4, |permits| Arc::new(Semaphore::new(permits)));
         let (all, of_tenants) = (semaphore(places), semaphore(places - share));
         Self { all, of_tenants, share, shares: Mutex::default() }
     }
 
     /// Waits for a place, which is free again when the result is dropped.
-    pub(crate) async fn enter(&self, tenant: &Tenant) -> Vec<OwnedSemaphorePermit> {
+    pub async fn enter(&self, tenant: &Tenant) -> Vec<OwnedSemaphorePermit> {
         let mut permits = Vec::new();
         if !tenant.is_none() {
             permits.extend(self.share_of(tenant).acquire_owned().await);
@@ -53,7 +55,7 @@ mod tests {
 
     #[test]
     fn busy_tenants_leave_room_for_the_others() {
-        let pool = Pool::new(4);
+        let pool = TenantPool::new(4);
         let enter = |name: &str| pool.enter(&Tenant::new(name)).now_or_never();
         let first = enter("a").unwrap();
         assert!(enter("a").is_none());

@@ -16,7 +16,7 @@ const KEPT_BYTES: libc::c_int = 32 << 20;
 /// default it makes eight heaps per processor and raises the thresholds to 32 and 64 MiB after
 /// large blocks were freed: after a few large requests it keeps as much as `memory` allows in
 /// total.
-pub(super) fn limit_free_memory(threads: usize) {
+pub fn limit_free_memory(threads: usize) {
     #[cfg(not(target_env = "gnu"))]
     let _ = threads;
     #[cfg(target_env = "gnu")]
@@ -30,5 +30,15 @@ pub(super) fn limit_free_memory(threads: usize) {
         // others.
         let heaps = libc::c_int::try_from(threads).unwrap_or(libc::c_int::MAX);
         libc::mallopt(libc::M_ARENA_MAX, heaps);
+    }
+}
+
+/// Returns the free pages between blocks too. glibc keeps those however many they are.
+pub(crate) fn return_free_memory() {
+    #[cfg(target_env = "gnu")]
+    #[expect(unsafe_code, reason = "the allocator has no other interface")]
+    // SAFETY: it locks each heap, and touches only free blocks.
+    unsafe {
+        libc::malloc_trim(0);
     }
 }

@@ -1,0 +1,119 @@
+//! Debezium's change events. Each has the row `after` the change, the kind of change in `op`, and its
+//! place in the database's log in `source`.
+
+use strandline_schema::rows::{Datum, Member, Shape};
+
+/// What an event has for a large value that has not changed, unless the database logs whole rows.
+const UNAVAILABLE: &str = "__debezium_unavailable_value";
+
+/// The members of `source` that order the events of PostgreSQL, MySQL, SQL Server and Oracle, the
+/// most significant first.
+const POSITIONS: [&[&str]; 4] = [&["lsn"], &["file", "pos", "row"], &["change_lsn"], &["scn"]];
+
+/// Where the events of one schema have their parts.
+#[derive(Debug)]
+pub(crate) struct Events {
+    op: usize,
+    after: usize,
+    /// That of `source`, and those within it.
+    position: Option<(usize, Vec<usize>)>,
+}
+
+impl Events {
+    /// Returns the members of the rows too. An error is the reason to reject the records.
+    pub(crate) fn of(shape: &Shape) -> Result<(Self, Vec<Member>), String> {
+        let (Some((op, _)), Some((after, Shape::Struct(row)))) =
+            (member(shape, "op"), member(shape, "after"))
+        else {
+            return Err("the value is no change event, because it lacks `op` or `after`".to_owned());
+        };
+        let position = member(shape, "source").and_then(|(at, source)| {
+            let places =
+                |names: &&[&str]| names.iter().map(|of| Some(member(source, of)?.0)).collect();
+            Some((at, POSITIONS.iter().find_map(places)?))
+        });
+        Ok((Self { op, after, position }, row.clone()))
+    }
+
+    /// The new row, which is null after a deletion, and the position of the event.
+    pub(crate) fn unwrap<'a>(&self, event: Datum<'a>) -> Result<(Datum<'a>, Option<u128>), String> {
+        let Datum::Struct(mut members) = event else { return Ok((Datum::Null, None)) };
+        let position = self.position.as_ref().and_then(|(at, parts)| {
+            let Datum::Struct(source) = &members[*at] else { return None };
+            parts.iter().try_fold(0_u128, |high, at| {
+                high.checked_mul(1 << 48)?.checked_add(number(&source[*at])?)
+            })
+        });
+        let row = std::mem::take(&mut members[self.after]);
+        let op = if let Datum::Text(op) = &members[self.op] { &**op } else { "" };
+        match (op, &row) {
+            ("d", _) => Ok((Datum::Null, position)),
+            ("c" | "r" | "u", row) if is_unavailable(row) => {
+                Err("the event lacks a large value that \
+                has not changed; set REPLICA IDENTITY FULL on the database's table"
+                    .to_owned())
+            }
+            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, position)),
+            _ => Err(format!("an event with op={op:.10} and without a row cannot be applied")),
+        }
+    }
+}
+
+fn member<'a>(shape: &'a Shape, name: &str) -> Option<(usize, &'a Shape)> {
+    let Shape::Struct(members) = shape else { return None };
+    members.iter().enumerate().find(|(_, of)| of.name == name).map(|(at, of)| (at, &of.shape))
+}
+
+/// A number, also as `mysql-bin.000003` or as `00000027:00000758:0005`.
+fn number(datum: &Datum<'_>) -> Option<u128> {
+    match datum {
+        Datum::Int(number) => (*number).try_into().ok(),
+        Datum::Long(number) => (*number).try_into().ok(),
+        Datum::Text(text) if text.contains(':') => {
+            u128::from_str_radix(&text.replace(':', ""), 16).ok()
+        }
+        Datum::Text(text) => text.rsplit('.').next()?.parse().ok(),
+        _ => None,
+    }
+}
+
+fn is_unavailable(datum: &Datum<'_>) -> bool {
+    match datum {
+        Datum::Text(text) => text == UNAVAILABLE,
+        Datum::Bytes(bytes) => **bytes == *UNAVAILABLE.as_bytes(),
+        // An array of numbers has one for each byte of the text.
+        Datum::List(items) if matches!(items.first(), Some(Datum::Int(_) | Datum::Long(_))) => {
+            items.iter().map(number).eq(UNAVAILABLE.bytes().map(|byte| Some(byte.into())))
+        }
+        Datum::List(inner) | Datum::Struct(inner) => inner.iter().any(is_unavailable),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn unwrap(op: &str, value: &str, file: &str, pos: i64) -> Result<(bool, Option<u128>), String> {
+        let of = |names: &[&str]| {
+            Shape::Struct(names.iter().map(|name| Member::new(name, Shape::Text)).collect())
+        };
+        let shapes =
+            [("after", of(&["a"])), ("op", Shape::Text), ("source", of(&["pos", "file", "row"]))];
+        let shape = Shape::Struct(shapes.map(|(name, shape)| Member::new(name, shape)).into());
+        let source = Datum::Struct(vec![Datum::Long(pos), Datum::Text(file.into()), Datum::Int(0)]);
+        let after = Datum::Struct(vec![Datum::Text(value.into())]);
+        let event = Datum::Struct(vec![after, Datum::Text(op.into()), source]);
+        Events::of(&shape)?.0.unwrap(event).map(|(row, at)| (row != Datum::Null, at))
+    }
+
+    #[test]
+    fn events_are_ordered_by_their_place_in_the_log() {
+        let (update, deletion) =
+            (unwrap("u", "x", "bin.000009", 1 << 40), unwrap("d", "", "bin.000010", 4));
+        let ((has_row, earlier), (has_none, later)) = (update.unwrap(), deletion.unwrap());
+        assert!(has_row && !has_none && earlier.is_some() && earlier < later);
+        assert!(unwrap("u", UNAVAILABLE, "", 0).unwrap_err().contains("REPLICA IDENTITY"));
+        assert!(unwrap("t", "", "", 0).is_err());
+    }
+}

@@ -1,0 +1,103 @@
+//! Iceberg's own REST catalog, and mocks of Glue and Polaris.
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use strandline_harness::broker::BrokerOptions;
+use strandline_harness::command::Cmd;
+use strandline_harness::minio::Minio;
+use strandline_harness::ports::free_port;
+use strandline_harness::process::Process;
+use strandline_harness::tools::{iceberg_catalog, table_program};
+use strandline_harness::wait::wait_until;
+
+use super::Setting;
+use super::site::{Site, TIMEOUT, files, options};
+use crate::suites::admin::Api;
+
+fn start(command: Cmd) -> Result<Process> {
+    let process = Process::start("the catalog", command)?;
+    process.wait_for("it listens", TIMEOUT, |line| (line == "listening").then_some(()))?;
+    Ok(process)
+}
+
+fn with_catalog(setting: Setting<'_>, port: u16) -> BrokerOptions {
+    options(setting.dir).set("table.catalog.url", format!("http://127.0.0.1:{port}"))
+}
+
+/// It gets a new address, and another engine compacts a table.
+pub(super) fn apache(setting: Setting<'_>) -> Result<()> {
+    let ports = [free_port()?, free_port()?];
+    let _catalog = start(iceberg_catalog()?.args(ports.map(|port| port.to_string())))?;
+    let topics = ["avro", "avro-upsert"];
+    let mut broker = with_catalog(setting, ports[0]).start()?;
+    let site = Site::of(&broker);
+    site.create(topics[0], 2, "table.mode=schema")?;
+    site.create(
+        topics[1],
+        2,
+        "table.mode=schema table.upsert=true table.upsert.deletes=true cleanup.policy=compact",
+    )?;
+    for phase in [1, 2] {
+        site.workload(setting, phase, &topics)?.output()?;
+    }
+    site.compare(&["pyiceberg"], &topics)?;
+    broker.stop()?;
+
+    let mut broker = with_catalog(setting, ports[1]).set("tier.trash.retention", 1_000).start()?;
+    let site = Site::of(&broker);
+    site.workload(setting, 3, &topics)?.output()?;
+    site.compare(&["pyiceberg"], &topics)?;
+
+    site.create(
+        "visits",
+        1,
+        "table.mode=raw table.partition.by=none table.snapshot.retention.ms=1000",
+    )?;
+    site.produce("visits", "key:personal")?;
+    site.caught_up("visits")?;
+    let lines = site.run("table connect --for pyiceberg")?;
+    table_program("compact", "pyiceberg")?.arg("topics.visits").input(lines).output()?;
+    let foreign = || files(&setting.dir.join("store"), "/rows/data/00000-");
+    ensure!(foreign().len() == 1, "PyIceberg has written {:?}", foreign());
+    site.produce("visits", "key:later")?;
+    site.has_values("visits", &["personal", "later"])?;
+    // Retention continues while a table is off.
+    site.set("visits", "table.mode=none table.retention.ms=1000")?;
+    wait_until("the other engine's file is deleted", TIMEOUT, || Ok(foreign().is_empty()))?;
+    broker.stop()
+}
+
+pub(super) fn glue(setting: Setting<'_>) -> Result<()> {
+    let port = free_port()?;
+    let _catalog = start(table_program("catalog", "pyiceberg")?.arg(port.to_string()).arg("glue"))?;
+    let options = with_catalog(setting, port).set("table.catalog.sigv4.region", "eu-west-1");
+    let with_keys =
+        Minio::credentials().into_iter().fold(options, |of, (name, value)| of.env(name, value));
+    let mut broker = with_keys.start()?;
+    let site = Site::of(&broker);
+    site.create("users", 1, "table.mode=schema")?;
+    site.register("users-value", "JSON", r#"{"properties": {"userId": {"type": "integer"}}}"#)?;
+    site.produce_json("users", "", r#"{"userId": 1}"#)?;
+    site.caught_up("users")?;
+    // A new writer compares the catalog's columns with its own.
+    site.set("users", "table.commit.interval=1100")?;
+    site.produce_json("users", "", r#"{"userId": 2}"#)?;
+    let rows = site.rows("pyiceberg", "users")?;
+    ensure!(rows.len() == 2 && rows[1]["userid"] == 2, "{rows:?}");
+    broker.stop()
+}
+
+pub(super) fn polaris(setting: Setting<'_>) -> Result<()> {
+    let port = free_port()?;
+    let _catalog =
+        start(table_program("catalog", "pyiceberg")?.arg(port.to_string()).arg("polaris"))?;
+    let options = with_catalog(setting, port).set("table.catalog.credential", "writer:secret");
+    let mut broker = options.allow_warnings().start()?;
+    let site = Site::of(&broker);
+    site.create("raw", 1, "table.mode=raw")?;
+    site.wait_until_blocked("raw", "allowedLocations")?;
+    Api::new(&format!("127.0.0.1:{port}")).expect(200, "POST /allow", &Value::Null)?;
+    site.produce("raw", "key:first")?;
+    site.wait_for("raw", |table| table["rows"] == 1)?;
+    broker.stop()
+}

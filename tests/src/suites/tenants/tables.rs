@@ -1,0 +1,161 @@
+//! The tables of a tenant: what they may read, and what they count towards.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use strandline_protocol::compression::Codec;
+
+use super::kafka::batch;
+use super::site::{OPERATOR, Site, Store, eventually};
+use crate::suite::Run;
+use crate::suites::model::PASSWORD;
+
+const OWNER: &str = "acme/admin";
+
+pub(super) fn run(run: &mut Run) -> Result<()> {
+    let site = Site::start(
+        &run.dir().join("tables"),
+        1,
+        Store::Directory,
+        &[("tenant.usage.interval", "300ms")],
+    )?;
+    site.create_tenant("acme", None)?;
+    run.check("tables: only their topic's schemas, and those that an ACL allows", schemas(&site));
+    run.check("tables: they are metered, and stop at the limit", metered(&site));
+    run.check("tables: the built-in plans allow them", built_in(&site));
+    site.check_logs(&[])
+}
+
+fn create(site: &Site, name: &str, mut configs: Value) -> Result<()> {
+    configs["table.commit.interval"] = json!("1s");
+    let topic = json!({ "name": name, "partitions": 1, "configs": configs });
+    site.api(OWNER).expect(201, "POST /v1/topics", &topic).map(drop)
+}
+
+fn produce(site: &Site, topic: &str, value: &[u8]) -> Result<()> {
+    eventually(|| site.kafka(OWNER)?.produce(topic, 0, batch(Codec::None, &[value])?)).map(drop)
+}
+
+fn wait_for(site: &Site, topic: &str, is_wanted: impl Fn(&Value) -> bool) -> Result<Value> {
+    eventually(|| {
+        let details = site.api(OWNER).get(&format!("/v1/tables/{topic}"))?;
+        ensure!(is_wanted(&details["table"]), "{details}");
+        Ok(details)
+    })
+}
+
+/// Registers a schema with one field, and returns a record of it.
+fn record(site: &Site, subject: &str, field: &str) -> Result<Vec<u8>> {
+    let schema =
+        json!({ "type": "record", "name": "R", "fields": [{ "name": field, "type": "int" }] });
+    let line = format!("POST /registry/subjects/{subject}/versions");
+    let id = site.api(OWNER).expect(200, &line, &json!({ "schema": schema.to_string() }))?["id"]
+        .as_u64();
+    Ok(vec![0, 0, 0, 0, id.context("no id")?.try_into()?, 2])
+}
+
+fn acl(
+    site: &Site,
+    user: &str,
+    (effect, operation): (&str, &str),
+    (kind, name): (&str, &str),
+) -> Result<()> {
+    let acl = json!({ "user": user, "effect": effect, "operation": operation, "resource_type": kind, "name": name });
+    site.api(OWNER).expect(204, "POST /v1/acls", &acl).map(drop)
+}
+
+fn schemas(site: &Site) -> Result<()> {
+    let (own, secret) = (record(site, "mine-value", "plain")?, record(site, "payroll", "salary")?);
+    let shared = record(site, "common", "everyday")?;
+    create(site, "mine", json!({ "table.mode": "schema" }))?;
+    create(site, "named", json!({ "table.mode": "latest", "table.subject": "payroll" }))?;
+    produce(site, "named", &[2])?;
+    [&own, &secret, &shared].into_iter().try_for_each(|value| produce(site, "mine", value))?;
+    let is_blocked_by = |id: u8| {
+        move |table: &Value| {
+            table["problem"].to_string().contains(&format!("may not read the schema {id},"))
+        }
+    };
+    for topic in ["mine", "named"] {
+        let details = wait_for(site, topic, is_blocked_by(secret[4]))?;
+        ensure!(!details.to_string().contains("salary"), "{details}");
+    }
+    acl(site, "Table:mine", ("deny", "describe"), ("subject", "payroll"))?;
+    wait_for(site, "mine", is_blocked_by(shared[4]))?;
+    acl(site, "Table:mine", ("allow", "describe"), ("subject", "common"))?;
+    let details =
+        wait_for(site, "mine", |table| table["rows"] == 2 && table["rejected_rows"] == 1)?
+            .to_string();
+    ensure!(details.contains("everyday") && !details.contains("salary"), "{details}");
+
+    // A reference is no way around that.
+    site.api(OWNER).expect(204, "PUT /v1/users/ann", &json!({ "password": PASSWORD }))?;
+    acl(site, "ann", ("allow", "all"), ("topic", "hers"))?;
+    let references = json!([{ "name": "R", "subject": "payroll", "version": 1 }]);
+    let schema = json!({ "type": "record", "name": "S", "fields": [{ "name": "r", "type": "R" }] });
+    let body = json!({ "schema": schema.to_string(), "references": references }).to_string();
+    let answer = site.api("acme/ann").send("POST /registry/subjects/hers-value/versions", &body)?;
+    ensure!(answer.status == 403, "{answer:?}");
+    Ok(())
+}
+
+fn metered(site: &Site) -> Result<()> {
+    let operator = site.api(OPERATOR);
+    site.create_tenant("beta", None)?;
+    let topic =
+        json!({ "name": "t", "configs": { "table.mode": "raw", "table.commit.interval": "1s" } });
+    let (beta, kafka) = (site.api("beta/admin"), site.kafka("beta/admin")?);
+    let table = |is_wanted: fn(&Value) -> bool| {
+        eventually(|| {
+            let table = beta.get("/v1/tables/t")?["table"].take();
+            ensure!(is_wanted(&table), "{table}");
+            Ok(table)
+        })
+    };
+    beta.expect(201, "POST /v1/topics", &topic)?;
+    kafka.produce("t", 0, batch(Codec::None, &["first"])?)?;
+    let bytes = table(|table| table["rows"] == 1)?["bytes"].as_u64().context("no size")?;
+    let limits = beta.get("/v1/tenants/beta")?["limits"].take();
+    let stored = limits.as_array().into_iter().flatten().find(|it| it["name"] == "stored.bytes");
+    ensure!(stored.and_then(|it| it["used"].as_u64()) > Some(bytes), "{bytes}: {limits}");
+    eventually(|| {
+        let usage = beta.get("/v1/tenants/beta/usage")?["items"][0].take();
+        // The record alone has less than 100 bytes.
+        let mean = usage["tiered_byte_hours"].as_f64().zip(usage["partition_hours"].as_f64());
+        ensure!(
+            mean.is_some_and(|(all, hours)| all / hours > bytes as f64 / 2.0),
+            "{bytes}: {usage}"
+        );
+        Ok(())
+    })?;
+
+    let set_limit = |text: &str| {
+        operator.expect(
+            204,
+            "PATCH /v1/tenants/beta",
+            &json!({ "limits": { "stored.bytes": text } }),
+        )
+    };
+    set_limit(&bytes.to_string())?;
+    table(|table| {
+        table["state"] == "blocked" && table["problem"].to_string().contains("stored.bytes")
+    })?;
+    set_limit("none")?;
+    eventually(|| kafka.produce("t", 0, batch(Codec::None, &["second"])?))?;
+    table(|table| table["rows"] == 2 && table["problem"].is_null()).map(drop)
+}
+
+fn built_in(site: &Site) -> Result<()> {
+    site.create_tenant("gamma", Some("small"))?;
+    let api = site.api("gamma/admin");
+    api.expect(
+        201,
+        "POST /v1/topics",
+        &json!({ "name": "t", "configs": { "table.mode": "raw" } }),
+    )?;
+    for configs in
+        [json!({ "table.commit.interval": "1s" }), json!({ "table.snapshot.retention.ms": "1d" })]
+    {
+        api.expect(400, "PATCH /v1/topics/t/configs", &json!({ "configs": configs }))?;
+    }
+    Ok(())
+}
