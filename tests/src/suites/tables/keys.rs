@@ -24,6 +24,9 @@ const TOPICS: [(&str, &str); 3] = [
 /// More than are needed for every kind of merge.
 const COMMITS: i64 = 20;
 
+/// The last value of each key; `None` after a tombstone.
+type Expected = BTreeMap<i64, Option<i64>>;
+
 fn record(field: &str, of_type: &str, aliases: &[&str]) -> String {
     let fields = json!([{"name": field, "type": of_type, "aliases": aliases}]);
     json!({"type": "record", "name": "R", "fields": fields}).to_string()
@@ -61,43 +64,48 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
             site.produce_json(topic, &options, &lines)?;
         }
         site.caught_up("deletes")?;
+        // Later, a merge may have removed all delete files.
+        if commit == 1 {
+            move_and_merge(setting, &site, &expected)?;
+        }
     }
-    let expected: Vec<_> =
-        expected.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
-    let compare = |engine: &str, topic: &str| {
-        let pair = |row: &Value| row["kafka_decoded_key"]["number"].as_i64().zip(row["n"].as_i64());
-        let mut found: Vec<_> = site.rows(engine, topic)?.iter().filter_map(pair).collect();
-        found.sort_unstable();
-        ensure!(found == expected, "{engine} reads {found:?} from {topic} instead of {expected:?}");
-        Ok(())
-    };
-    setting.engines.iter().try_for_each(|engine| compare(engine, "deletes"))?;
-    compare("pyiceberg", "rewrites")?;
+    setting.engines.iter().try_for_each(|engine| compare(&site, engine, "deletes", &expected))?;
+    compare(&site, "pyiceberg", "rewrites", &expected)?;
     let notes = site.caught_up("former")?["notes"].to_string();
     ensure!(
         notes.contains("partitions were added") && notes.contains("several schemas"),
         "{notes}"
     );
-    let store = setting.dir.join("store");
-    ensure!(
-        site.table("deletes")?["files"].as_i64() < Some(COMMITS)
-            && !files(&store, "-deletes").is_empty()
-    );
+    site.wait_for("deletes", |table| table["files"].as_i64().is_some_and(|files| files < COMMITS))?;
+    site.run("table drop deletes --yes")?;
+    compare(&site, "pyiceberg", "deletes", &expected)?;
+    broker.stop()
+}
 
+/// Delete files follow a move of the store, and go when they are turned off.
+fn move_and_merge(setting: Setting<'_>, site: &Site, expected: &Expected) -> Result<()> {
     let moved = setting.dir.join("moved");
     std::fs::create_dir(&moved)?;
     site.command("tier move")?.arg(&moved).output()?;
-    compare("pyiceberg", "deletes")?;
+    setting.engines.iter().try_for_each(|engine| compare(site, engine, "deletes", expected))?;
+    let has_deletes = || !files(&moved, "-deletes").is_empty();
+    ensure!(has_deletes(), "the table has no delete file");
     site.set("deletes", "table.upsert.deletes=false")?;
-    wait_until(
-        "the delete files are merged",
-        TIMEOUT,
-        || Ok(files(&moved, "-deletes").is_empty()),
-    )?;
-    compare("pyiceberg", "deletes")?;
-    site.run("table drop deletes --yes")?;
-    compare("pyiceberg", "deletes")?;
-    broker.stop()
+    wait_until("the delete files are merged", TIMEOUT, || Ok(!has_deletes()))?;
+    compare(site, "pyiceberg", "deletes", expected)?;
+    site.set("deletes", "table.upsert.deletes=true")
+}
+
+fn compare(site: &Site, engine: &str, topic: &str, expected: &Expected) -> Result<()> {
+    let expected: Vec<_> = expected.iter().filter_map(|(key, n)| Some((*key, (*n)?))).collect();
+    let pair = |row: &Value| {
+        let key = &row["kafka_decoded_key"];
+        key.get("number").unwrap_or(&key["id"]).as_i64().zip(row["n"].as_i64())
+    };
+    let mut found: Vec<_> = site.rows(engine, topic)?.iter().filter_map(pair).collect();
+    found.sort_unstable();
+    ensure!(found == expected, "{engine} reads {found:?} from {topic} instead of {expected:?}");
+    Ok(())
 }
 
 /// The writer is restarted in between, so only the store remembers the deletion.
