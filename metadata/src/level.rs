@@ -136,9 +136,9 @@ fn has_value_of_fifth(command: &Command) -> bool {
 
 /// An older broker would ignore these, and check records or write a table in another way.
 fn is_of_fifth(name: &str, value: &str) -> bool {
-    const OF_TABLES: [&str; 4] =
-        ["table.upsert.scope", "table.upsert.deletes", "table.envelope", "table.time.type"];
-    (OF_TABLES.contains(&name) && !value.is_empty())
+    let is_of_tables =
+        name.starts_with("table.upsert.") || ["table.envelope", "table.time.type"].contains(&name);
+    (is_of_tables && !value.is_empty())
         || (validates(name, value) && value.trim().eq_ignore_ascii_case("strict"))
 }
 

@@ -78,6 +78,8 @@ pub struct Member {
     pub owner: Option<String>,
     /// The number of a Protobuf field, which stays the same when it is renamed.
     pub number: Option<u32>,
+    /// Whether it is a Protobuf field that has its zero value, and not null, when it is not set.
+    pub is_implicit: bool,
     /// For the branch of an Avro union: the full name of its type, and then its aliases.
     pub branch: Vec<String>,
     /// What a plain number counts, if the schema says so.
@@ -136,6 +138,7 @@ impl Member {
             aliases: Vec::new(),
             owner: None,
             number: None,
+            is_implicit: false,
             branch: Vec::new(),
             unit: None,
             shape,

@@ -56,6 +56,12 @@ pub struct TableConfig {
     pub has_topic_keys: bool,
     /// Whether replaced rows are marked in delete files.
     pub writes_deletes: bool,
+    /// The fields of decoded keys that do not identify a row.
+    pub ignored_fields: Vec<String>,
+    /// Whether keys with different types or fields get separate rows.
+    pub has_mixed_keys: bool,
+    /// Whether the time of change events decides when their positions disagree; `None` blocks.
+    pub orders_by_time: Option<bool>,
     /// Whether the values are Debezium's change events.
     pub is_debezium: bool,
     /// Whether times of day are text; `None` leaves that to the table.
@@ -104,6 +110,9 @@ impl TableConfig {
             has_topic_keys: is_debezium
                 || values.get::<String>(&topic::TABLE_UPSERT_SCOPE) == "topic",
             writes_deletes: (is_debezium && !is_set) || values.get(&topic::TABLE_UPSERT_DELETES),
+            ignored_fields: values.get(&topic::TABLE_UPSERT_IGNORED_FIELDS),
+            has_mixed_keys: values.get(&topic::TABLE_UPSERT_MIXED_KEYS),
+            orders_by_time: values.get(&topic::TABLE_UPSERT_ORDER).map(|name| name == "time"),
             is_debezium,
             times_as_text: values.get(&topic::TABLE_TIME_TYPE).map(|name| name == "string"),
             decodes_keys: is_debezium || values.get(&topic::TABLE_KEY_DECODE),

@@ -479,6 +479,27 @@ settings! {
             default: Fallback::Text("false"),
             stored_data: "when it is turned off, the delete files are merged into the data files.",
         };
+    TABLE_UPSERT_IGNORED_FIELDS: Vec<String> = Topic "table.upsert.ignored.fields",
+        "Fields of decoded keys that do not identify a row, such as one that a new schema has added. \
+         Keys that differ only in these share a row. `kafka_type` is the name of the key's type." {
+            default: Fallback::Text(""),
+            stored_data: "if the table has applied keys with a value in such a field, it is blocked \
+                 until it is dropped, or the change is undone.",
+        };
+    TABLE_UPSERT_MIXED_KEYS: bool = Topic "table.upsert.mixed.keys",
+        "Whether decoded keys with different types or fields get separate rows. If not, they block \
+         the table, because they may be meant to replace each other." {
+            default: Fallback::Text("false"),
+            stored_data: "turning it off blocks a table that has such keys.",
+        };
+    TABLE_UPSERT_ORDER: Option<String> = Topic "table.upsert.order",
+        "What orders the change events of a key across partitions: their position in the database's \
+         log, or the database's time. If not set, the table is blocked when the two disagree, as \
+         they can after a failover." {
+            validator: Validator::OneOf(&["position", "time"]),
+            stored_data: "once it has decided between two events, a change blocks the table until \
+                 it is dropped, or the change is undone.",
+        };
     TABLE_ENVELOPE: String = Topic "table.envelope",
         "With `debezium`, the table mirrors the database table whose change events the topic has. \
          That implies table.upsert, table.upsert.scope=topic, table.upsert.deletes and \

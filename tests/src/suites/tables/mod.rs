@@ -1,6 +1,7 @@
 //! Iceberg tables: other projects' engines read them through the catalog, and find exactly the
 //! committed records of their topics.
 
+mod ambiguity;
 mod bad_days;
 mod catalogs;
 mod election;
@@ -52,7 +53,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 27] = [
+const CHECKS: [(&str, Check); 29] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -60,6 +61,8 @@ const CHECKS: [(&str, Check); 27] = [
     ("keys across partitions, with delete files", keys::run),
     ("an older record does not revive a key", keys::late_record),
     ("a rebuild after compaction does not revive a key", keys::rebuild),
+    ("keys gain a field", ambiguity::added_field),
+    ("a mirror's database fails over, and changes its keys", ambiguity::failover),
     ("a mock of the catalog Glue", catalogs::glue),
     ("a mock of the catalog Polaris", catalogs::polaris),
     ("an unclean election loses markers", election::run),

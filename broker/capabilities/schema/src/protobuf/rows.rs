@@ -48,7 +48,8 @@ fn message_shape(
             _ => shape,
         };
         let (owner, number) = (Some(name.to_owned()), Some(field.number()));
-        members.push(Member { owner, number, ..Member::new(field.name(), shape) });
+        let is_implicit = !field.supports_presence();
+        members.push(Member { owner, number, is_implicit, ..Member::new(field.name(), shape) });
     }
     outer.pop();
     Ok(Shape::Struct(members))

@@ -98,6 +98,10 @@ pub struct Definition {
     pub is_upsert: bool,
     pub has_topic_keys: bool,
     pub writes_deletes: bool,
+    pub ignored_fields: Vec<String>,
+    pub has_mixed_keys: bool,
+    /// `None` blocks the table when the times and the positions of change events disagree.
+    pub orders_by_time: Option<bool>,
     pub is_debezium: bool,
     pub decodes_keys: bool,
     /// `None` leaves it to the columns that the table has.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::columns::Source;
 use crate::deleted_keys::DeletedKeysFile;
+use crate::key_form::SeenKeys;
 use crate::layout::Layout;
 use crate::position::Position;
 use crate::renames::Renames;
@@ -45,9 +46,12 @@ pub(crate) struct Checkpoint {
     /// The id of a schema that keys have had, if their bytes identify rows.
     #[serde(default)]
     pub(crate) key_schema: Option<i32>,
-    /// The type and the members of the first key, if the values of keys identify rows.
+    /// Empty unless the values of keys identify rows.
     #[serde(default)]
-    pub(crate) key_form: Option<String>,
+    pub(crate) seen_keys: SeenKeys,
+    /// `table.upsert.order`, once it has decided between two events.
+    #[serde(default)]
+    pub(crate) orders_by_time: Option<bool>,
     /// The history of the topic that the positions were last compared with.
     pub(crate) history: String,
     /// By partition.

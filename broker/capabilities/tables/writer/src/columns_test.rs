@@ -127,6 +127,7 @@ fn random_members(rng: &mut SmallRng, depth: usize) -> Vec<Member> {
     numbers.shuffle(rng);
     let (count, is_protobuf) = (rng.random_range(1..4), rng.random_bool(0.3));
     let member = |at: usize| Member {
+        is_implicit: false,
         name: names[at].to_owned(),
         aliases: names
             .choose(rng)

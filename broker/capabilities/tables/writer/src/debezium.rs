@@ -3,6 +3,8 @@
 
 use strandline_schema::rows::{Datum, Member, Shape};
 
+use crate::version::LogPoint;
+
 /// What an event has for a large value that has not changed, unless the database logs whole rows.
 const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
@@ -15,8 +17,12 @@ const POSITIONS: [&[&str]; 4] = [&["lsn"], &["file", "pos", "row"], &["change_ls
 pub(crate) struct Events {
     op: usize,
     after: usize,
-    /// That of `source`, and those within it.
-    position: Option<(usize, Vec<usize>)>,
+    source: Option<usize>,
+    /// Within `source`.
+    position: Vec<usize>,
+    time: Option<usize>,
+    /// The names of the members of `after`.
+    pub(crate) columns: Vec<String>,
 }
 
 impl Events {
@@ -27,33 +33,37 @@ impl Events {
         else {
             return Err("the value is no change event, because it lacks `op` or `after`".to_owned());
         };
-        let position = member(shape, "source").and_then(|(at, source)| {
-            let places =
-                |names: &&[&str]| names.iter().map(|of| Some(member(source, of)?.0)).collect();
-            Some((at, POSITIONS.iter().find_map(places)?))
-        });
-        Ok((Self { op, after, position }, row.clone()))
+        let (source, of_source) = member(shape, "source").unzip();
+        let place = |name: &&str| Some(member(of_source?, name)?.0);
+        let position = POSITIONS.iter().find_map(|names| names.iter().map(place).collect());
+        let (position, time) = (position.unwrap_or_default(), place(&"ts_ms"));
+        let columns = row.iter().map(|column| column.name.clone()).collect();
+        Ok((Self { op, after, source, position, time, columns }, row.clone()))
     }
 
-    /// The new row, which is null after a deletion, and the position of the event.
-    pub(crate) fn unwrap<'a>(&self, event: Datum<'a>) -> Result<(Datum<'a>, Option<u128>), String> {
-        let Datum::Struct(mut members) = event else { return Ok((Datum::Null, None)) };
-        let position = self.position.as_ref().and_then(|(at, parts)| {
-            let Datum::Struct(source) = &members[*at] else { return None };
-            parts.iter().try_fold(0_u128, |high, at| {
-                high.checked_mul(1 << 48)?.checked_add(number(&source[*at])?)
-            })
-        });
+    /// The new row, which is null after a deletion, and the place of the event in the log.
+    pub(crate) fn unwrap<'a>(&self, event: Datum<'a>) -> Result<(Datum<'a>, LogPoint), String> {
+        let Datum::Struct(mut members) = event else { return Ok(Default::default()) };
+        let part = |at: usize| match &members[self.source?] {
+            Datum::Struct(source) => number(&source[at]),
+            _ => None,
+        };
+        let position = self
+            .position
+            .iter()
+            .try_fold(0_u128, |high, at| high.checked_mul(1 << 48)?.checked_add(part(*at)?));
+        let time_ms = self.time.and_then(|at| part(at)?.try_into().ok());
+        let point = LogPoint { position: position.unwrap_or(0), time_ms: time_ms.unwrap_or(0) };
         let row = std::mem::take(&mut members[self.after]);
         let op = if let Datum::Text(op) = &members[self.op] { &**op } else { "" };
         match (op, &row) {
-            ("d", _) => Ok((Datum::Null, position)),
+            ("d", _) => Ok((Datum::Null, point)),
             ("c" | "r" | "u", row) if is_unavailable(row) => {
                 Err("the event lacks a large value that \
                 has not changed; set REPLICA IDENTITY FULL on the database's table"
                     .to_owned())
             }
-            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, position)),
+            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, point)),
             _ => Err(format!("an event with op={op:.10} and without a row cannot be applied")),
         }
     }
@@ -94,7 +104,7 @@ fn is_unavailable(datum: &Datum<'_>) -> bool {
 mod tests {
     use super::*;
 
-    fn unwrap(op: &str, value: &str, file: &str, pos: i64) -> Result<(bool, Option<u128>), String> {
+    fn unwrap(op: &str, value: &str, file: &str, pos: i64) -> Result<(bool, u128), String> {
         let of = |names: &[&str]| {
             Shape::Struct(names.iter().map(|name| Member::new(name, Shape::Text)).collect())
         };
@@ -104,7 +114,7 @@ mod tests {
         let source = Datum::Struct(vec![Datum::Long(pos), Datum::Text(file.into()), Datum::Int(0)]);
         let after = Datum::Struct(vec![Datum::Text(value.into())]);
         let event = Datum::Struct(vec![after, Datum::Text(op.into()), source]);
-        Events::of(&shape)?.0.unwrap(event).map(|(row, at)| (row != Datum::Null, at))
+        Events::of(&shape)?.0.unwrap(event).map(|(row, at)| (row != Datum::Null, at.position))
     }
 
     #[test]
@@ -112,7 +122,7 @@ mod tests {
         let (update, deletion) =
             (unwrap("u", "x", "bin.000009", 1 << 40), unwrap("d", "", "bin.000010", 4));
         let ((has_row, earlier), (has_none, later)) = (update.unwrap(), deletion.unwrap());
-        assert!(has_row && !has_none && earlier.is_some() && earlier < later);
+        assert!(has_row && !has_none && earlier > 0 && earlier < later);
         assert!(unwrap("u", UNAVAILABLE, "", 0).unwrap_err().contains("REPLICA IDENTITY"));
         assert!(unwrap("t", "", "", 0).is_err());
     }

@@ -13,9 +13,10 @@ use strandline_table_protocol::{Call, Definition, FoundSchema, Mode, Selector};
 use crate::broker::Broker;
 use crate::columns::{Binding, Columns, Origin};
 use crate::debezium::Events;
-use crate::row_key::{KeyForm, RowKey};
+use crate::key_form::KeyForm;
 use crate::session::Session;
 use crate::task::Blocked;
+use crate::version::LogPoint;
 
 /// The estimated memory of the schemas and plans that a round keeps.
 const CACHE_BYTES_MAX: usize = 32 << 20;
@@ -56,8 +57,8 @@ pub(crate) struct Decoded<'a> {
     pub(crate) plan: &'a Plan,
     /// The struct that the plan's binding is for. It is null in the event of a deletion.
     pub(crate) members: Datum<'a>,
-    /// That of a change event in its database.
-    pub(crate) position: Option<u128>,
+    /// Unknown except for a change event.
+    pub(crate) source: LogPoint,
 }
 
 #[derive(Debug)]
@@ -100,28 +101,33 @@ impl Prepared<'_> {
         let datum = plan.schema.read_row(&plan.format, payload);
         let datum = datum
             .map_err(|error| format!("the {} does not match its schema: {error}", part.name()))?;
-        let (mut members, position) = match &plan.form {
+        let (mut members, source) = match &plan.form {
             Form::Key(_) if plan.schema.format() == Format::Json && may_be_rounded(&datum) => {
                 return Err("the key has a `number` above 2^53; declare it as an `integer`".into());
             }
-            Form::Key(_) | Form::Single => (Datum::Struct(vec![datum]), None),
-            Form::Struct => (datum, None),
+            Form::Key(_) | Form::Single => (Datum::Struct(vec![datum]), LogPoint::default()),
+            Form::Struct => (datum, LogPoint::default()),
             Form::Event(events) => events.unwrap(datum)?,
         };
         if let (Datum::Struct(members), true) = (&mut members, plan.has_type) {
             members.push(Datum::Text(plan.format.type_name().unwrap_or_default().into()));
         }
-        Ok(Some(Decoded { plan, members, position }))
+        Ok(Some(Decoded { plan, members, source }))
     }
 }
 
 impl Decoded<'_> {
-    /// What identifies the row of this key.
-    pub(crate) fn row_key(&self) -> (RowKey, &KeyForm) {
+    /// The form and the value of a key.
+    pub(crate) fn as_key(&self) -> (&KeyForm, &Datum<'_>) {
         match (&self.plan.form, &self.members) {
-            (Form::Key(form), Datum::Struct(only)) => (RowKey::of_value(&only[0], form), form),
+            (Form::Key(form), Datum::Struct(only)) => (form, &only[0]),
             _ => unreachable!("the plan of a key has this form"),
         }
+    }
+
+    /// The columns of the database's table, if this is a change event.
+    pub(crate) fn source_columns(&self) -> &[String] {
+        if let Form::Event(events) = &self.plan.form { &events.columns } else { &[] }
     }
 }
 
@@ -179,7 +185,7 @@ impl<'a> Decoder<'a> {
                 framed.map_or(MessageChoice::Named(message), |_| MessageChoice::Indexes(&indexes));
             let format = known.schema.row_format(choice, self.typing);
             let format = format.map_err(|error| format!("schema {}: {error}", known.id));
-            let (mut columns, role) = (self.columns.clone(), (part, self.definition.is_debezium));
+            let (mut columns, role) = (self.columns.clone(), (part, self.definition));
             let plan = match format.and_then(|format| plan(known, format, &mut columns, role)) {
                 Ok(_) if columns != self.columns => {
                     return Ok(Prepared::Evolved(Box::new(columns)));
@@ -262,9 +268,9 @@ fn plan(
     known: &Known,
     format: RowFormat,
     columns: &mut Columns,
-    (part, is_debezium): (Part, bool),
+    (part, definition): (Part, &Definition),
 ) -> Result<Plan, String> {
-    let (shape, is_key) = (format.shape(), part == Part::Key);
+    let (shape, is_key, is_debezium) = (format.shape(), part == Part::Key, definition.is_debezium);
     let only = |name| vec![Member::new(name, shape.clone())];
     let (mut form, mut members) = match shape {
         _ if is_key => (Form::Single, only(KEY_COLUMN)),
@@ -279,7 +285,12 @@ fn plan(
     let binding = columns.bind(&members, Origin { schema_id: known.id, is_key })?;
     if is_key {
         let shape = columns.with_original_names(shape.clone(), &binding);
-        form = Form::Key(KeyForm::new(format.type_name(), shape, is_debezium));
+        form = Form::Key(KeyForm::new(
+            format.type_name(),
+            shape,
+            &definition.ignored_fields,
+            is_debezium,
+        ));
     }
     let (schema, schema_id) = (Arc::clone(&known.schema), known.id);
     Ok(Plan { schema, format, schema_id, form, has_type, binding })

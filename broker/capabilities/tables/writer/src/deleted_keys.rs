@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 use strandline_checksum::crc32c;
 
 use crate::directory::{Directory, file_name_of};
-use crate::row_key::{RowKey, STATE_BYTES, Version};
+use crate::row_key::{RowKey, STATE_BYTES};
 use crate::task::{Blocked, Shared};
+use crate::version::Version;
 
 const FOLDER: &str = "deleted";
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use arrow_array::RecordBatch;
 
 use crate::dead_rows::DeadRows;
@@ -10,11 +10,17 @@ use crate::deleted_keys::DeletedKeysFile;
 use crate::key_index::{KeyIndex, Lookup};
 use crate::partitioning::select;
 use crate::rewrite::copy_rows;
-use crate::row_key::{RowKey, Version};
+use crate::row_key::RowKey;
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
+use crate::task::Blocked;
 use crate::upsert::Place;
+use crate::version::{LogPoint, Version};
+
+const CONTRADICTION: &str = "a key has events in two partitions, and the newer one has the lower \
+    position in the database's log. If the database has failed over or was replaced, set \
+    table.upsert.order=time. Otherwise, set table.upsert.order=position";
 
 pub(crate) struct KeyChanges<'a> {
     /// `None` while the table is built again, and its files do not count.
@@ -23,20 +29,22 @@ pub(crate) struct KeyChanges<'a> {
     latest: HashMap<RowKey, (Version, Option<Place>)>,
     /// The committed rows that these replace.
     replaced: DeadRows,
-    /// Whether the timestamps and the positions of two events have contradicted each other.
-    has_inversion: bool,
-    /// By partition, the last event that was too old to count, and its position.
-    outdated: HashMap<i32, (RowKey, u128)>,
+    orders_by_time: Option<bool>,
+    /// Whether the times and the positions of two events have disagreed.
+    has_contradiction: bool,
+    /// By partition, the last event that was too old to count.
+    outdated: HashMap<i32, (RowKey, LogPoint)>,
 }
 
 impl<'a> KeyChanges<'a> {
-    pub(crate) fn new(index: Option<&'a KeyIndex>) -> Result<Self> {
+    pub(crate) fn new(index: Option<&'a KeyIndex>, orders_by_time: Option<bool>) -> Result<Self> {
         let index = index.map(|index| index.lookup().map(|lookup| (index, lookup))).transpose()?;
         Ok(Self {
             index,
             latest: HashMap::new(),
             replaced: DeadRows::default(),
-            has_inversion: false,
+            orders_by_time,
+            has_contradiction: false,
             outdated: HashMap::new(),
         })
     }
@@ -54,10 +62,10 @@ impl<'a> KeyChanges<'a> {
         place: Option<Place>,
     ) -> Result<Option<Version>> {
         // Debezium follows a deletion with a tombstone, which has no position of its own.
-        if let Some((former, position)) = self.outdated.remove(&version.partition)
-            && (former, version.position, place) == (key, 0, None)
+        if let Some((former, source)) = self.outdated.remove(&version.partition)
+            && (former, version.source.position, place) == (key, 0, None)
         {
-            version.position = position;
+            version.source = source;
         }
         let (current, row) = match (self.latest.get(&key), &self.index) {
             (Some((current, _)), _) => (Some(*current), None),
@@ -66,9 +74,14 @@ impl<'a> KeyChanges<'a> {
             }
             (None, None) => (None, None),
         };
-        self.has_inversion |= current.is_some_and(|current| version.contradicts(current));
-        let Some(version) = current.map_or(Some(version), |current| version.after(current)) else {
-            self.outdated.insert(version.partition, (key, version.position));
+        if current.is_some_and(|current| version.contradicts(current)) {
+            ensure!(self.orders_by_time.is_some(), Blocked(CONTRADICTION.to_owned()));
+            self.has_contradiction = true;
+        }
+        // Without the setting both orders agree here, and only times survive a failover.
+        let after = |current| version.after(current, self.orders_by_time.unwrap_or(true));
+        let Some(version) = current.map_or(Some(version), after) else {
+            self.outdated.insert(version.partition, (key, version.source));
             return Ok(None);
         };
         if let Some((file, row)) = row {
@@ -85,12 +98,8 @@ impl<'a> KeyChanges<'a> {
         (session, writes_deletes): (&mut Session<'_>, bool),
         sink: &mut Sink,
     ) -> Result<Change> {
-        if self.has_inversion {
-            session.checkpoint.note(
-                "some newer events have lower log positions than events in other partitions, and \
-                 were not applied. If the database has failed over, mirror it into a new topic"
-                    .to_owned(),
-            );
+        if self.has_contradiction {
+            session.checkpoint.orders_by_time = self.orders_by_time;
         }
         let (mut rows, mut deleted) = (vec![Vec::new(); batches.len()], Vec::new());
         for (key, (version, place)) in self.latest.drain() {

@@ -32,6 +32,7 @@ mod directory;
 mod divergence;
 mod foreign_files;
 mod key_changes;
+mod key_form;
 mod key_index;
 mod key_merging;
 mod layout;
@@ -56,6 +57,7 @@ mod table;
 mod task;
 mod trash;
 mod upsert;
+mod version;
 
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;

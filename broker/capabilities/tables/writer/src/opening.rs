@@ -324,7 +324,8 @@ impl Opening<'_> {
                 has_connect_types: true,
                 deleted_keys: Vec::new(),
                 key_schema: None,
-                key_form: None,
+                seen_keys: Default::default(),
+                orders_by_time: None,
                 history: self.assignment.history.clone(),
                 positions: vec![Position::default(); self.assignment.partitions],
                 skipped: 0,
@@ -367,6 +368,19 @@ fn check_definition(checkpoint: &Checkpoint, definition: &Definition) -> Result<
         }
         _ if checkpoint.has_topic_keys && checkpoint.decodes_keys != definition.decodes_keys => {
             format!("table.key.decode={}", checkpoint.decodes_keys)
+        }
+        _ if let Some(names) =
+            checkpoint.seen_keys.formerly_ignored(&definition.ignored_fields) =>
+        {
+            format!("table.upsert.ignored.fields='{names}'")
+        }
+        _ if !definition.has_mixed_keys && !checkpoint.seen_keys.conflicts().is_empty() => {
+            "table.upsert.mixed.keys=true".to_owned()
+        }
+        _ if let Some(by_time) = checkpoint.orders_by_time
+            && definition.orders_by_time != Some(by_time) =>
+        {
+            format!("table.upsert.order={}", if by_time { "time" } else { "position" })
         }
         own if own == layout(definition) => return Ok(()),
         Layout::Decoded => "table.mode=schema or latest".to_owned(),

@@ -19,12 +19,12 @@ use crate::decoder::{Decoded, Decoder, Prepared};
 use crate::key_index::KeyIndex;
 use crate::position::Position;
 use crate::reader::{Chunk, Event, Reader};
-use crate::row_key::Version;
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
 use crate::task::{Blocked, problem};
 use crate::upsert::{Outcome, Upserts};
+use crate::version::Version;
 
 /// A table that is behind commits this often, and lets the others have their turns.
 const DURATION_MAX: Duration = Duration::from_secs(15);
@@ -89,7 +89,7 @@ impl<'a> Session<'a> {
         round.hand_on(true).await?;
         let mut rows = Change::default();
         if let Some(upserts) = round.upserts {
-            rows = upserts.apply((self, definition), &mut round.sink).boxed().await?;
+            rows = upserts.apply(self, &mut round.sink).boxed().await?;
             if round.has_rejected {
                 let table = &self.assignment.rejected_name;
                 self.checkpoint.note(format!(
@@ -142,7 +142,7 @@ impl<'a> Session<'a> {
     }
 }
 
-impl<'a, 'b> Round<'a, 'b> {
+impl<'a: 'b, 'b> Round<'a, 'b> {
     fn new(
         session: &Session<'a>,
         definition: &'a Definition,
@@ -156,7 +156,10 @@ impl<'a, 'b> Round<'a, 'b> {
             skipped: 0,
             rows: Rows::new(session.rows.metadata.current_schema())?,
             sink: Sink::new(&session.rows, session.next_commit)?,
-            upserts: definition.is_upsert.then(|| Upserts::new(session, index)).transpose()?,
+            upserts: definition
+                .is_upsert
+                .then(|| Upserts::new(session, definition, index))
+                .transpose()?,
             rejected_rows: Rows::new(session.rejected.metadata.current_schema())?,
             rejected_sink: Sink::new(&session.rejected, session.next_commit)?,
             has_rejected: false,
@@ -241,7 +244,11 @@ impl<'a, 'b> Round<'a, 'b> {
         let envelope =
             Envelope { partition, offset, timestamp_ms, key: record.key, headers, row_state: None };
         match self.decode(record, (&key, &value)) {
-            Ok(parts) => self.append(record, envelope, parts)?,
+            Ok(parts) => {
+                if let Err(error) = self.append(record, envelope, parts) {
+                    return Ok(Some(Stop::Failed(error)));
+                }
+            }
             Err(reason) => self.reject(&envelope, record.value, reason),
         }
         self.positions[partition.unsigned_abs() as usize].end = offset + 1;
@@ -283,12 +290,17 @@ impl<'a, 'b> Round<'a, 'b> {
         let mut state = None;
         if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
             let Envelope { partition, timestamp_ms, .. } = envelope;
-            let position = value.as_ref().and_then(|value| value.position).unwrap_or(0);
+            let source = value.as_ref().map(|value| value.source).unwrap_or_default();
             let is_deletion = record.value.is_none()
                 || (self.definition.is_debezium
                     && value.as_ref().is_some_and(|of| of.members == Datum::Null));
-            let (version, row) = (Version { partition, position, timestamp_ms }, self.rows.len());
-            match upserts.set((bytes, key.as_ref()), version, (!is_deletion).then_some(row))? {
+            let (version, row) = (Version { partition, source, timestamp_ms }, self.rows.len());
+            match upserts.set(
+                (bytes, key.as_ref()),
+                value.as_ref(),
+                version,
+                (!is_deletion).then_some(row),
+            )? {
                 Outcome::Row(own) => state = own,
                 Outcome::NoRow => return Ok(()),
             }

@@ -143,6 +143,7 @@ impl<'a> Session<'a> {
             // The rows that those records have replaced are only in the topic.
             self.checkpoint.positions.fill(Position::default());
             self.checkpoint.deleted_keys.clear();
+            (self.checkpoint.seen_keys, self.checkpoint.orders_by_time) = Default::default();
             (rows.removed, self.is_stale) = (urls(&self.rows), true);
             self.checkpoint.note(format!("{cause}, so the table was built again"));
         } else if lost > 0 {

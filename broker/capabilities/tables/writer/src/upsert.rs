@@ -1,19 +1,22 @@
 //! The changes of one round to a table with one row per key.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use arrow_array::RecordBatch;
 use strandline_table_protocol::Definition;
 
 use crate::buckets::BucketChanges;
 use crate::decoder::Decoded;
 use crate::key_changes::KeyChanges;
+use crate::key_form::SeenKeys;
 use crate::key_index::KeyIndex;
-use crate::row_key::{RowKey, STATE_BYTES, Version};
+use crate::row_key::{RowKey, STATE_BYTES};
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
+use crate::task::Blocked;
+use crate::version::Version;
 
 /// The memory of the changes at which a round ends, and an estimate of that of each key.
 const CHANGES_BYTES_MAX: usize = 128 << 20;
@@ -27,15 +30,17 @@ pub(crate) type Place = (usize, usize);
 
 pub(crate) struct Upserts<'a> {
     method: Method<'a>,
-    has_topic_keys: bool,
+    definition: &'a Definition,
     batches: Vec<RecordBatch>,
     bytes: usize,
     /// For noticing that the bytes of keys do not identify their rows.
     partitions: HashMap<RowKey, i32>,
     key_schema: Option<i32>,
     doubt: Option<&'static str>,
-    /// For noticing that the values of keys do not: by the id of their schema.
-    key_forms: Vec<(i32, String)>,
+    /// For noticing that the values of keys do not.
+    seen_keys: SeenKeys,
+    /// The schemas of a key and a value whose columns `seen_keys` has.
+    seen_schemas: HashSet<[i32; 2]>,
 }
 
 enum Method<'a> {
@@ -57,34 +62,44 @@ pub(crate) fn duplicates_note(cause: &str) -> String {
 }
 
 impl<'a> Upserts<'a> {
-    pub(crate) fn new(session: &Session<'_>, index: Option<&'a KeyIndex>) -> Result<Self> {
+    pub(crate) fn new(
+        session: &Session<'_>,
+        definition: &'a Definition,
+        index: Option<&'a KeyIndex>,
+    ) -> Result<Self> {
         let checkpoint = &session.checkpoint;
         Ok(Self {
             method: match checkpoint.is_indexed {
-                true => Method::Index(Box::new(KeyChanges::new(index)?)),
+                true => Method::Index(Box::new(KeyChanges::new(index, definition.orders_by_time)?)),
                 false => Method::Buckets(BucketChanges::default()),
             },
-            has_topic_keys: checkpoint.has_topic_keys,
+            definition,
             batches: Vec::new(),
             bytes: 0,
             partitions: HashMap::new(),
             key_schema: checkpoint.key_schema,
             doubt: None,
-            key_forms: Vec::new(),
+            seen_keys: checkpoint.seen_keys.clone(),
+            seen_schemas: HashSet::new(),
         })
     }
 
-    /// `row` is a position in the batch that is pushed next; `None` deletes the key.
+    /// `row` is a position in the batch that is pushed next; `None` deletes the key. An error
+    /// leaves the rows as they are.
     pub(crate) fn set(
         &mut self,
         (bytes, decoded): (&[u8], Option<&Decoded<'_>>),
+        value: Option<&Decoded<'_>>,
         version: Version,
         row: Option<usize>,
     ) -> Result<Outcome> {
         let (place, partition) = (row.map(|row| (self.batches.len(), row)), version.partition);
-        if !self.has_topic_keys {
+        let has_topic_keys = self.definition.has_topic_keys;
+        if !has_topic_keys {
             self.watch(bytes, decoded, partition);
         }
+        let key =
+            decoded.filter(|_| has_topic_keys).map(|key| self.identify(key, value)).transpose()?;
         let state = match &mut self.method {
             Method::Buckets(changes) => {
                 self.bytes +=
@@ -92,25 +107,40 @@ impl<'a> Upserts<'a> {
                 None
             }
             Method::Index(changes) => {
-                let key = match decoded.filter(|_| self.has_topic_keys) {
-                    Some(decoded) => {
-                        let ((key, form), id) = (decoded.row_key(), decoded.plan.schema_id);
-                        if self.key_forms.iter().all(|(known, _)| *known != id) {
-                            self.key_forms.push((id, form.to_string()));
-                        }
-                        key
-                    }
-                    None => RowKey::of_bytes((!self.has_topic_keys).then_some(partition), bytes),
-                };
+                let scope = (!has_topic_keys).then_some(partition);
+                let key = key.unwrap_or_else(|| RowKey::of_bytes(scope, bytes));
                 let known = changes.len();
                 let Some(version) = changes.set(key, version, place)? else {
                     return Ok(Outcome::NoRow);
                 };
                 self.bytes += (changes.len() - known) * KEY_BYTES;
-                self.has_topic_keys.then(|| key.state(version))
+                has_topic_keys.then(|| key.state(version))
             }
         };
         Ok(if row.is_some() { Outcome::Row(state) } else { Outcome::NoRow })
+    }
+
+    /// The row of a decoded key, if that is comparable with the keys before it.
+    fn identify(&mut self, key: &Decoded<'_>, value: Option<&Decoded<'_>>) -> Result<RowKey> {
+        let (id, (form, key)) = (key.plan.schema_id, key.as_key());
+        ensure!(
+            !form.ignores_all(),
+            Blocked(format!(
+                "table.upsert.ignored.fields lists every field of the keys of schema {id}; remove \
+                 those that identify a row"
+            ))
+        );
+        let value = value.filter(|value| self.seen_schemas.insert([id, value.plan.schema_id]));
+        let columns = value.map(Decoded::source_columns).unwrap_or_default();
+        if let Some(seen) = self.seen_keys.with(form, key, columns) {
+            let conflicts = seen.conflicts();
+            ensure!(
+                conflicts.is_empty() || self.definition.has_mixed_keys,
+                incomparable(id, &conflicts, self.definition.is_debezium)
+            );
+            self.seen_keys = seen;
+        }
+        Ok(form.row_key(key))
     }
 
     fn watch(&mut self, bytes: &[u8], decoded: Option<&Decoded<'_>>, partition: i32) {
@@ -134,24 +164,11 @@ impl<'a> Upserts<'a> {
     }
 
     /// Writes the new rows to `sink`. Returns the rest of the change, and updates the checkpoint.
-    pub(crate) async fn apply(
-        self,
-        (session, definition): (&mut Session<'_>, &Definition),
-        sink: &mut Sink,
-    ) -> Result<Change> {
+    pub(crate) async fn apply(self, session: &mut Session<'_>, sink: &mut Sink) -> Result<Change> {
         session.checkpoint.key_schema = self.key_schema;
+        session.checkpoint.seen_keys = self.seen_keys;
         if let Some(cause) = self.doubt {
             session.checkpoint.note(duplicates_note(cause));
-        }
-        for (id, form) in self.key_forms {
-            let first = session.checkpoint.key_form.get_or_insert_with(|| form.clone());
-            if *first != form {
-                let note = format!(
-                    "keys of schema {id} can have other rows than earlier keys for the same things, \
-                     because they are {form} and not {first}"
-                );
-                session.checkpoint.note(note);
-            }
         }
         match self.method {
             Method::Buckets(changes) => {
@@ -159,8 +176,21 @@ impl<'a> Upserts<'a> {
                 Ok(Change { removed, ..Change::default() })
             }
             Method::Index(changes) => {
-                changes.apply(&self.batches, (session, definition.writes_deletes), sink).await
+                changes.apply(&self.batches, (session, self.definition.writes_deletes), sink).await
             }
         }
     }
+}
+
+fn incomparable(schema_id: i32, fields: &[&str], is_debezium: bool) -> Blocked {
+    let alternative = match is_debezium {
+        true => "Otherwise, mirror the database's table into a new topic",
+        false => "To give such keys separate rows, set table.upsert.mixed.keys=true",
+    };
+    Blocked(format!(
+        "a key of schema {schema_id} cannot be matched with earlier keys, because these fields were \
+         added, removed or changed: {:.200}. If the other fields alone identify a row, add these to \
+         table.upsert.ignored.fields. {alternative}",
+        fields.join(",")
+    ))
 }

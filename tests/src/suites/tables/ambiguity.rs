@@ -1,0 +1,94 @@
+//! An upsert table that cannot tell which row a record replaces is blocked, and its advice helps.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use super::Setting;
+use super::site::{Site, options};
+
+fn longs(name: &str, fields: &[&str]) -> Value {
+    let fields: Vec<_> = fields.iter().map(|name| json!({"name": name, "type": "long"})).collect();
+    json!({"type": "record", "name": name, "fields": fields})
+}
+
+fn set_key(site: &Site, topic: &str, fields: &[&str]) -> Result<()> {
+    site.register(&format!("{topic}-key"), "AVRO", &longs("Key", fields).to_string()).map(drop)
+}
+
+fn write(site: &Site, topic: &str, partition: i32, key: &Value, value: &Value) -> Result<()> {
+    let options = format!(" --key-schema {topic}-key --key-separator | --partition {partition}");
+    site.produce_json(topic, &options, &format!("{key}|{value}"))
+}
+
+/// Checks the column `n`.
+fn has_rows(site: &Site, topic: &str, expected: &[i64]) -> Result<()> {
+    let rows = site.rows("pyiceberg", topic)?;
+    let mut found: Vec<_> = rows.iter().filter_map(|row| row["n"].as_i64()).collect();
+    found.sort_unstable();
+    ensure!(found == expected, "{topic} has {found:?} instead of {expected:?}");
+    Ok(())
+}
+
+pub(super) fn added_field(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).allow_warnings().start()?;
+    let site = Site::of(&broker);
+    let configs = "table.mode=schema table.upsert=true table.upsert.scope=topic \
+        table.key.decode=true cleanup.policy=compact";
+    for (topic, config, [value, wrong], expected) in [
+        ("same", "table.upsert.ignored.fields", ["region", "id"], &[2][..]),
+        ("separate", "table.upsert.mixed.keys", ["true", "false"], &[1, 2]),
+    ] {
+        site.create(topic, 2, configs)?;
+        site.register(&format!("{topic}-value"), "AVRO", &longs("Row", &["n"]).to_string())?;
+        set_key(&site, topic, &["id"])?;
+        write(&site, topic, 0, &json!({"id": 1}), &json!({"n": 1}))?;
+        site.caught_up(topic)?;
+        set_key(&site, topic, &["region", "id"])?;
+        write(&site, topic, 1, &json!({"id": 1, "region": 7}), &json!({"n": 2}))?;
+        site.wait_until_blocked(topic, config)?;
+        ensure!(site.table(topic)?["rows"] == 1, "the blocked table has changed");
+        site.set(topic, &format!("{config}={value}"))?;
+        has_rows(&site, topic, expected)?;
+
+        site.set(topic, &format!("{config}={wrong}"))?;
+        site.wait_until_blocked(topic, "set that again")?;
+        site.set(topic, &format!("{config}={value}"))?;
+        site.run(&format!("table drop {topic} --yes"))?;
+        has_rows(&site, topic, expected)?;
+    }
+    broker.stop()
+}
+
+pub(super) fn failover(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).allow_warnings().start()?;
+    let site = Site::of(&broker);
+    site.create("items", 2, "table.mode=schema table.envelope=debezium cleanup.policy=compact")?;
+    let envelope = json!({"type": "record", "name": "Envelope", "fields": [
+        {"name": "op", "type": "string"},
+        {"name": "after", "type": longs("Row", &["id", "n"])},
+        {"name": "source", "type": longs("Source", &["lsn", "ts_ms"])},
+    ]});
+    site.register("items-value", "AVRO", &envelope.to_string())?;
+    set_key(&site, "items", &["id"])?;
+    let event = |lsn: i64, n: i64| json!({"op": "u", "after": {"id": 1, "n": n}, "source": {"lsn": lsn, "ts_ms": n}});
+    let key = json!({"id": 1});
+    write(&site, "items", 0, &key, &event(900, 2))?;
+    // A connector that restarts sends older events again.
+    write(&site, "items", 1, &key, &event(800, 1))?;
+    has_rows(&site, "items", &[2])?;
+
+    write(&site, "items", 1, &key, &event(5, 3))?;
+    site.wait_until_blocked("items", "has failed over")?;
+    site.set("items", "table.upsert.order=time")?;
+    has_rows(&site, "items", &[3])?;
+    site.set("items", "table.upsert.order=position")?;
+    site.wait_until_blocked("items", "set that again")?;
+    site.set("items", "table.upsert.order=time")?;
+    site.run("table drop items --yes")?;
+    has_rows(&site, "items", &[3])?;
+
+    set_key(&site, "items", &["n"])?;
+    write(&site, "items", 1, &json!({"n": 4}), &event(6, 4))?;
+    site.wait_until_blocked("items", "into a new topic")?;
+    broker.stop()
+}
