@@ -37,6 +37,10 @@ pub(super) fn is_upsert(topic: &Topic) -> bool {
     topic.configs.contains_key("table.upsert")
 }
 
+fn has_topic_keys(topic: &Topic) -> bool {
+    topic.configs.contains_key("table.upsert.scope")
+}
+
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     // The plans of tenants forbid tables.
     let topics = world
@@ -55,6 +59,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         if !is_linked && random.random_bool(0.4) {
             table.extend([("table.upsert", "true"), ("cleanup.policy", "compact,delete")]);
             table.extend(random.random_bool(0.6).then_some(("table.upsert.deletes", "true")));
+            table.extend(random.random_bool(0.5).then_some(("table.upsert.scope", "topic")));
         } else {
             let spec = ["day(timestamp)", "partition", "none"][random.random_range(0..3)];
             table.push(("table.partition.by", spec));
@@ -120,13 +125,30 @@ fn caught_up(world: &World, name: &str) -> Result<String> {
     Ok(format!("topics.{}", details["table"]["name"].as_str().context("no name")?))
 }
 
+/// Whether the last record of `key` in `partition` can decide about its row.
+///
+/// Across partitions, the highest timestamp that the table has read decides. It has read the records
+/// that are left, and perhaps those that are gone.
+fn may_decide(topic: &Topic, logs: &[Read], partition: usize, key: &str) -> bool {
+    let left = logs.iter().flat_map(|log| &log.records).filter(|(_, record)| record.key == key);
+    topic.logs[partition].timestamp_max(key) >= left.map(|(_, record)| record.timestamp).max()
+}
+
 /// The ids of the records that must have a row, by partition and offset.
 fn expected(topic: &Topic, logs: &[Read]) -> BTreeMap<(usize, i64), String> {
     let mut ids = BTreeMap::new();
     for (partition, log) in logs.iter().enumerate() {
         let mut later_keys = BTreeSet::new();
+        let has_rival = |key: &str| {
+            has_topic_keys(topic)
+                && (0..logs.len()).any(|at| at != partition && may_decide(topic, logs, at, key))
+        };
         for (offset, record) in log.records.iter().rev() {
-            if !is_upsert(topic) || (later_keys.insert(&record.key) && record.value.is_some()) {
+            if !is_upsert(topic)
+                || (later_keys.insert(&record.key)
+                    && record.value.is_some()
+                    && !has_rival(&record.key))
+            {
                 ids.insert((partition, *offset), record.id.clone());
             }
         }
@@ -148,11 +170,13 @@ fn compare(topic: &Topic, logs: &[Read], rows: &[Value]) -> Result<()> {
                 topic.logs.get(partition).zip(logs.get(partition)).is_some_and(|(log, read)| {
                     log.may_have_had(offset, &id)
                         && !(is_upsert(topic) && log.had_key_from(read.start.max(offset + 1), &key))
+                        && (!has_topic_keys(topic) || may_decide(topic, logs, partition, &key))
                 })
             }
         };
-        let is_single = places.insert((partition, offset))
-            && (keys.insert((partition, key)) || !is_upsert(topic));
+        let scope = (!has_topic_keys(topic)).then_some(partition);
+        let is_single =
+            places.insert((partition, offset)) && (keys.insert((scope, key)) || !is_upsert(topic));
         if !is_right || !is_single {
             let what = "a row is no committed record, is outdated, or is there twice";
             return Err(Mismatch::wrong(what, row.to_string()).into());

@@ -153,6 +153,13 @@ impl Log {
             .any(|(_, (record, outcome))| record.key == key && outcome.is_visible())
     }
 
+    /// The highest timestamp that a committed record with `key` may have had.
+    pub(crate) fn timestamp_max(&self, key: &str) -> Option<i64> {
+        let visible = self.entries.values().filter(|(_, outcome)| outcome.is_visible());
+        let records = visible.map(|(record, _)| record).chain(&self.unanswered);
+        records.filter(|record| record.key == key).map(|record| record.timestamp).max()
+    }
+
     pub(crate) fn has_record_after(&self, time: i64) -> bool {
         self.entries.values().any(|(record, _)| record.timestamp > time)
     }
