@@ -66,7 +66,8 @@ fn contains(bytes: &Bytes, markers: &[memmem::Finder<'_>]) -> bool {
             let _ =
                 frame.single_frame().take(DECOMPRESSED_BYTES_MAX as u64).read_to_end(&mut plain);
         }
-        has_marker(&plain)
+        // Frames are nested: a restore point has a snapshot, which has schemas.
+        contains(&plain.into(), markers)
     };
     has_marker(bytes)
         || memchr_iter(MAGIC, bytes).filter_map(|at| at.checked_sub(MAGIC_AT)).any(is_in_batch)
