@@ -121,6 +121,9 @@ pub struct Typing {
     pub of_connect: bool,
     /// Whether times of day are [`Shape::TimeText`].
     pub times_as_text: bool,
+    /// Whether values are read to be compared, and not to be stored. Times then keep their
+    /// nanoseconds, and Protobuf's enums are numbers, which survive a rename.
+    pub is_exact: bool,
 }
 
 /// How the records of one schema become rows.
@@ -197,6 +200,11 @@ pub(crate) struct Types {
 }
 
 impl Types {
+    /// The shape for [`parse_timestamp`].
+    pub(crate) fn parsed_timestamp(&self) -> Shape {
+        if self.typing.is_exact { Shape::DecimalText } else { Shape::Timestamp }
+    }
+
     pub(crate) fn time(&self) -> Shape {
         if self.typing.times_as_text { Shape::TimeText } else { Shape::Time }
     }
@@ -251,14 +259,22 @@ pub(crate) fn end_of_time(is_future: bool) -> Datum<'static> {
     Datum::Long(if is_future { *MICROS.end() } else { *MICROS.start() })
 }
 
-/// Reads a time as in RFC 3339. One without a zone counts as UTC.
-pub(crate) fn parse_timestamp(text: &str) -> Result<Datum<'static>> {
+/// Reads a time as in RFC 3339. One without a zone counts as UTC. As [`Shape::DecimalText`], it is
+/// the number of nanoseconds since 1970.
+pub(crate) fn parse_timestamp(text: &str, shape: &Shape) -> Result<Datum<'static>> {
     if let "infinity" | "-infinity" = text {
-        return Ok(end_of_time(text == "infinity"));
+        return Ok(match shape {
+            Shape::DecimalText => Datum::Text(text.to_owned().into()),
+            _ => end_of_time(text == "infinity"),
+        });
     }
     let parse = |text: &str| OffsetDateTime::parse(text, &Rfc3339);
-    match parse(text).or_else(|_| parse(&format!("{text}Z"))) {
-        Ok(time) => zoned_timestamp(time.unix_timestamp_nanos().div_euclid(1_000).try_into().ok()),
+    match parse(text)
+        .or_else(|_| parse(&format!("{text}Z")))
+        .map(OffsetDateTime::unix_timestamp_nanos)
+    {
+        Ok(nanos) if *shape == Shape::DecimalText => Ok(Datum::Text(nanos.to_string().into())),
+        Ok(nanos) => zoned_timestamp(nanos.div_euclid(1_000).try_into().ok()),
         Err(_) => refuse!("the text is not a time such as 2026-01-31T12:00:00Z"),
     }
 }

@@ -84,6 +84,7 @@ fn definition(config: TableConfig) -> Option<Definition> {
         has_topic_keys: config.has_topic_keys,
         writes_deletes: config.writes_deletes,
         ignored_fields: config.ignored_fields,
+        renamed_fields: config.renamed_fields,
         has_mixed_keys: config.has_mixed_keys,
         orders_by_time: config.orders_by_time,
         is_debezium: config.is_debezium,

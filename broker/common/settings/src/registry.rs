@@ -274,6 +274,7 @@ mod tests {
             "table.upsert.scope",
             "table.upsert.deletes",
             "table.upsert.ignored.fields",
+            "table.upsert.renamed.fields",
             "table.upsert.mixed.keys",
             "table.upsert.order",
             "table.envelope",

@@ -117,12 +117,13 @@ fn table(values: &Values<'_>) -> Result<(), Refused> {
     if !config.table.is_upsert && (config.table.has_topic_keys || config.table.writes_deletes) {
         return refuse("table.upsert.scope and table.upsert.deletes need table.upsert=true");
     }
-    if (config.table.has_mixed_keys || !config.table.ignored_fields.is_empty())
-        && !(config.table.has_topic_keys && config.table.decodes_keys)
-    {
+    let has_key_rules = config.table.has_mixed_keys
+        || !config.table.ignored_fields.is_empty()
+        || !config.table.renamed_fields.is_empty();
+    if has_key_rules && !(config.table.has_topic_keys && config.table.decodes_keys) {
         return refuse(
-            "table.upsert.ignored.fields and table.upsert.mixed.keys need \
-             table.upsert.scope=topic and table.key.decode=true",
+            "table.upsert.ignored.fields, table.upsert.renamed.fields and table.upsert.mixed.keys \
+             need table.upsert.scope=topic and table.key.decode=true",
         );
     }
     if config.table.is_debezium && config.table.has_mixed_keys {

@@ -1,5 +1,6 @@
 //! How a topic is written to an Iceberg table.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use super::own_settings::TABLE_RETENTION_WAIT;
@@ -27,6 +28,20 @@ pub(super) const PARTITION_BY: Validator = Validator::Rule(
      bucket(N, COLUMN)",
     |value| PartitionField::parse_all(&value.text().unwrap_or_default()).map(drop),
 );
+
+pub(super) const RENAMED_FIELDS: Validator = Validator::Rule("OLD:NEW[:NEWER],...", |value| {
+    let (text, mut seen) = (value.text().unwrap_or_default(), HashSet::new());
+    for names in text.split_terminator(',').map(names_of) {
+        if names.len() < 2 || names.into_iter().any(|name| name.is_empty() || !seen.insert(name)) {
+            return Err("write each field once, with all its names, as in id:order_id".to_owned());
+        }
+    }
+    Ok(())
+});
+
+fn names_of(field: &str) -> Vec<String> {
+    field.split(':').map(|name| name.trim().to_owned()).collect()
+}
 
 /// `table.mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +73,8 @@ pub struct TableConfig {
     pub writes_deletes: bool,
     /// The fields of decoded keys that do not identify a row.
     pub ignored_fields: Vec<String>,
+    /// The names of each field of decoded keys that was renamed without an alias.
+    pub renamed_fields: Vec<Vec<String>>,
     /// Whether keys with different types or fields get separate rows.
     pub has_mixed_keys: bool,
     /// Whether the time of change events decides when their positions disagree; `None` blocks.
@@ -95,6 +112,7 @@ impl TableConfig {
         let is_upsert = is_debezium || values.get(&topic::TABLE_UPSERT);
         // A mirror can still do without delete files, for engines that cannot read them.
         let is_set = values.overrides.contains_key(topic::TABLE_UPSERT_DELETES.name);
+        let renamed = values.get(&topic::TABLE_UPSERT_RENAMED_FIELDS);
         let partition_by = PartitionField::parse_all(&values.get(&topic::TABLE_PARTITION_BY));
         Self {
             mode: match values.get(&topic::TABLE_MODE).as_str() {
@@ -111,6 +129,7 @@ impl TableConfig {
                 || values.get::<String>(&topic::TABLE_UPSERT_SCOPE) == "topic",
             writes_deletes: (is_debezium && !is_set) || values.get(&topic::TABLE_UPSERT_DELETES),
             ignored_fields: values.get(&topic::TABLE_UPSERT_IGNORED_FIELDS),
+            renamed_fields: renamed.iter().map(|field| names_of(field)).collect(),
             has_mixed_keys: values.get(&topic::TABLE_UPSERT_MIXED_KEYS),
             orders_by_time: values.get(&topic::TABLE_UPSERT_ORDER).map(|name| name == "time"),
             is_debezium,

@@ -486,6 +486,13 @@ settings! {
             stored_data: "if the table has applied keys with a value in such a field, it is blocked \
                  until it is dropped, or the change is undone.",
         };
+    TABLE_UPSERT_RENAMED_FIELDS: Vec<String> = Topic "table.upsert.renamed.fields",
+        "Fields of decoded keys that were renamed without an alias, each with all its names." {
+            default: Fallback::Text(""),
+            validator: table_config::RENAMED_FIELDS,
+            stored_data: "if the table has applied them as separate fields, it is blocked until it is \
+                 dropped, or the change is undone.",
+        };
     TABLE_UPSERT_MIXED_KEYS: bool = Topic "table.upsert.mixed.keys",
         "Whether decoded keys with different types or fields get separate rows. If not, they block \
          the table, because they may be meant to replace each other." {

@@ -11,6 +11,13 @@ fn longs(name: &str, fields: &[&str]) -> Value {
     json!({"type": "record", "name": name, "fields": fields})
 }
 
+fn create(site: &Site, topic: &str) -> Result<()> {
+    let configs = "table.mode=schema table.upsert=true table.upsert.scope=topic \
+        table.key.decode=true cleanup.policy=compact";
+    site.create(topic, 2, configs)?;
+    site.register(&format!("{topic}-value"), "AVRO", &longs("Row", &["n"]).to_string()).map(drop)
+}
+
 fn set_key(site: &Site, topic: &str, fields: &[&str]) -> Result<()> {
     site.register(&format!("{topic}-key"), "AVRO", &longs("Key", fields).to_string()).map(drop)
 }
@@ -32,14 +39,11 @@ fn has_rows(site: &Site, topic: &str, expected: &[i64]) -> Result<()> {
 pub(super) fn added_field(setting: Setting<'_>) -> Result<()> {
     let mut broker = options(setting.dir).allow_warnings().start()?;
     let site = Site::of(&broker);
-    let configs = "table.mode=schema table.upsert=true table.upsert.scope=topic \
-        table.key.decode=true cleanup.policy=compact";
     for (topic, config, [value, wrong], expected) in [
         ("same", "table.upsert.ignored.fields", ["region", "id"], &[2][..]),
         ("separate", "table.upsert.mixed.keys", ["true", "false"], &[1, 2]),
     ] {
-        site.create(topic, 2, configs)?;
-        site.register(&format!("{topic}-value"), "AVRO", &longs("Row", &["n"]).to_string())?;
+        create(&site, topic)?;
         set_key(&site, topic, &["id"])?;
         write(&site, topic, 0, &json!({"id": 1}), &json!({"n": 1}))?;
         site.caught_up(topic)?;
@@ -87,8 +91,35 @@ pub(super) fn failover(setting: Setting<'_>) -> Result<()> {
     site.run("table drop items --yes")?;
     has_rows(&site, "items", &[3])?;
 
-    set_key(&site, "items", &["n"])?;
-    write(&site, "items", 1, &json!({"n": 4}), &event(6, 4))?;
-    site.wait_until_blocked("items", "into a new topic")?;
+    set_key(&site, "items", &["uid"])?;
+    write(&site, "items", 1, &json!({"uid": 1}), &event(6, 4))?;
+    site.wait_until_blocked("items", "table.upsert.renamed.fields")?;
+    ensure!(site.set("items", "table.upsert.renamed.fields=uid").is_err(), "one name is accepted");
+    // The order of the names does not matter.
+    site.set("items", "table.upsert.renamed.fields=uid:id")?;
+    has_rows(&site, "items", &[4])?;
+    broker.stop()
+}
+
+pub(super) fn exact_keys(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    create(&site, "protobuf")?;
+    create(&site, "json")?;
+    let schema = json!({"properties": {"at": {"type": "string", "format": "date-time"}}});
+    site.register("json-key", "JSON", &schema.to_string())?;
+    for (n, symbol, end) in [(1, "OLD", "1Z"), (2, "OLD", "2Z"), (3, "NEW", "1+00:00")] {
+        let schema = format!(
+            r#"syntax = "proto3"; import "google/protobuf/timestamp.proto";
+            message Key {{ Kind kind = 1; google.protobuf.Timestamp at = 2; }}
+            enum Kind {{ NONE = 0; {symbol} = 1; }}"#
+        );
+        site.register("protobuf-key", "PROTOBUF", &schema)?;
+        let (at, value) = (format!("2026-01-01T00:00:00.00000000{end}"), json!({ "n": n }));
+        write(&site, "protobuf", 0, &json!({"kind": symbol, "at": at}), &value)?;
+        write(&site, "json", 0, &json!({ "at": at }), &value)?;
+    }
+    has_rows(&site, "protobuf", &[2, 3])?;
+    has_rows(&site, "json", &[2, 3])?;
     broker.stop()
 }

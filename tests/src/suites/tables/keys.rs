@@ -100,7 +100,7 @@ fn compare(site: &Site, engine: &str, topic: &str, expected: &Expected) -> Resul
     let expected: Vec<_> = expected.iter().filter_map(|(key, n)| Some((*key, (*n)?))).collect();
     let pair = |row: &Value| {
         let key = &row["kafka_decoded_key"];
-        key.get("number").unwrap_or(&key["id"]).as_i64().zip(row["n"].as_i64())
+        key.get("number").unwrap_or_else(|| &key["id"]).as_i64().zip(row["n"].as_i64())
     };
     let mut found: Vec<_> = site.rows(engine, topic)?.iter().filter_map(pair).collect();
     found.sort_unstable();

@@ -53,7 +53,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 29] = [
+const CHECKS: [(&str, Check); 30] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -61,6 +61,7 @@ const CHECKS: [(&str, Check); 29] = [
     ("keys across partitions, with delete files", keys::run),
     ("an older record does not revive a key", keys::late_record),
     ("a rebuild after compaction does not revive a key", keys::rebuild),
+    ("keys keep their nanoseconds, and the numbers of enums", ambiguity::exact_keys),
     ("keys gain a field", ambiguity::added_field),
     ("a mirror's database fails over, and changes its keys", ambiguity::failover),
     ("a mock of the catalog Glue", catalogs::glue),

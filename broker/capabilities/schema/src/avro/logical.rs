@@ -64,7 +64,7 @@ impl Avro {
             Kind::Bytes | Kind::Fixed(_) => {
                 decimal.map_or(Shape::Bytes, |of| decimal_shape(of.precision, of.scale))
             }
-            Kind::String if name == Some(connect::ZONED_TIMESTAMP) => Shape::Timestamp,
+            Kind::String if name == Some(connect::ZONED_TIMESTAMP) => types.parsed_timestamp(),
             Kind::Null | Kind::String | Kind::Enum { .. } => Shape::Text,
             Kind::Record { fields, .. } if name == Some(connect::VARIABLE_DECIMAL) => {
                 let kinds: Vec<_> = fields.iter().map(|of| &self.types[of.of_type].kind).collect();

@@ -43,7 +43,7 @@ impl Graph {
             Some("boolean") => Shape::Boolean,
             Some("integer") => Shape::Long,
             Some("number") => Shape::Double,
-            Some("string") if nodes.iter().any(is_time) => Shape::Timestamp,
+            Some("string") if nodes.iter().any(is_time) => types.parsed_timestamp(),
             Some("string") => Shape::Text,
             Some("array") if may_nest && !has("prefixItems") => {
                 let items: Vec<_> = nodes.iter().map(|node| node.child("items")).collect();

@@ -25,7 +25,7 @@ fn message_shape(
 ) -> Result<Shape> {
     let name = message.full_name();
     match (name.strip_prefix("google.protobuf."), message.get_field(1)) {
-        (Some("Timestamp"), _) => return Ok(Shape::Timestamp),
+        (Some("Timestamp"), _) if !types.typing.is_exact => return Ok(Shape::Timestamp),
         (Some("Struct" | "Value" | "ListValue"), _) => return Ok(Shape::Json),
         (Some(wrapper), Some(value)) if wrapper.ends_with("Value") && value.name() == "value" => {
             return kind_shape(&value.kind(), outer, types);
@@ -60,7 +60,7 @@ fn connect_shape(field: &FieldDescriptor, types: &Types) -> Option<Shape> {
     let kind = item_kind(field);
     Some(match kind.as_message()?.full_name() {
         "google.type.Date" => Temporal::Days.shape(types),
-        "google.type.TimeOfDay" => types.time(),
+        "google.type.TimeOfDay" if !types.typing.is_exact => types.time(),
         "confluent.type.Decimal" => {
             let number = |name| parameter(field, name)?.parse().ok();
             let precision = number("precision").or_else(|| number(connect::PRECISION));
@@ -97,6 +97,7 @@ fn kind_shape(kind: &Kind, outer: &mut Vec<MessageDescriptor>, types: &mut Types
         Kind::Uint64 | Kind::Fixed64 => Shape::Decimal { precision: 20, scale: 0 },
         Kind::Float => Shape::Float,
         Kind::Double => Shape::Double,
+        Kind::Enum(_) if types.typing.is_exact => Shape::Int,
         Kind::String | Kind::Enum(_) => Shape::Text,
         Kind::Bytes => Shape::Bytes,
         Kind::Message(message) => message_shape(message, outer, types)?,
@@ -175,7 +176,7 @@ fn of_value(
     values.count(1)?;
     Ok(match (value, shape) {
         (Value::Bool(value), _) => Datum::Boolean(*value),
-        (Value::I32(number), _) => Datum::Int(*number),
+        (Value::I32(number), _) | (Value::EnumNumber(number), Shape::Int) => Datum::Int(*number),
         (Value::I64(number), _) => Datum::Long(*number),
         (Value::U32(number), _) => Datum::Long((*number).into()),
         (Value::U64(number), _) => Datum::Decimal((*number).into()),

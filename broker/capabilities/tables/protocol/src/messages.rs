@@ -99,6 +99,7 @@ pub struct Definition {
     pub has_topic_keys: bool,
     pub writes_deletes: bool,
     pub ignored_fields: Vec<String>,
+    pub renamed_fields: Vec<Vec<String>>,
     pub has_mixed_keys: bool,
     /// `None` blocks the table when the times and the positions of change events disagree.
     pub orders_by_time: Option<bool>,

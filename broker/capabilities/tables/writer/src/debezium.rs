@@ -3,7 +3,7 @@
 
 use strandline_schema::rows::{Datum, Member, Shape};
 
-use crate::version::LogPoint;
+use crate::version::{Kind, LogPoint};
 
 /// What an event has for a large value that has not changed, unless the database logs whole rows.
 const UNAVAILABLE: &str = "__debezium_unavailable_value";
@@ -21,8 +21,6 @@ pub(crate) struct Events {
     /// Within `source`.
     position: Vec<usize>,
     time: Option<usize>,
-    /// The names of the members of `after`.
-    pub(crate) columns: Vec<String>,
 }
 
 impl Events {
@@ -37,12 +35,14 @@ impl Events {
         let place = |name: &&str| Some(member(of_source?, name)?.0);
         let position = POSITIONS.iter().find_map(|names| names.iter().map(place).collect());
         let (position, time) = (position.unwrap_or_default(), place(&"ts_ms"));
-        let columns = row.iter().map(|column| column.name.clone()).collect();
-        Ok((Self { op, after, source, position, time, columns }, row.clone()))
+        Ok((Self { op, after, source, position, time }, row.clone()))
     }
 
     /// The new row, which is null after a deletion, and the place of the event in the log.
-    pub(crate) fn unwrap<'a>(&self, event: Datum<'a>) -> Result<(Datum<'a>, LogPoint), String> {
+    pub(crate) fn unwrap<'a>(
+        &self,
+        event: Datum<'a>,
+    ) -> Result<(Datum<'a>, (Kind, LogPoint)), String> {
         let Datum::Struct(mut members) = event else { return Ok(Default::default()) };
         let part = |at: usize| match &members[self.source?] {
             Datum::Struct(source) => number(&source[at]),
@@ -56,14 +56,20 @@ impl Events {
         let point = LogPoint { position: position.unwrap_or(0), time_ms: time_ms.unwrap_or(0) };
         let row = std::mem::take(&mut members[self.after]);
         let op = if let Datum::Text(op) = &members[self.op] { &**op } else { "" };
+        let kind = match op {
+            _ if point == LogPoint::default() => Kind::Record,
+            "r" => Kind::Snapshot,
+            "d" => Kind::Deletion,
+            _ => Kind::Write,
+        };
         match (op, &row) {
-            ("d", _) => Ok((Datum::Null, point)),
+            ("d", _) => Ok((Datum::Null, (kind, point))),
             ("c" | "r" | "u", row) if is_unavailable(row) => {
                 Err("the event lacks a large value that \
                 has not changed; set REPLICA IDENTITY FULL on the database's table"
                     .to_owned())
             }
-            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, point)),
+            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, (kind, point))),
             _ => Err(format!("an event with op={op:.10} and without a row cannot be applied")),
         }
     }
@@ -114,7 +120,7 @@ mod tests {
         let source = Datum::Struct(vec![Datum::Long(pos), Datum::Text(file.into()), Datum::Int(0)]);
         let after = Datum::Struct(vec![Datum::Text(value.into())]);
         let event = Datum::Struct(vec![after, Datum::Text(op.into()), source]);
-        Events::of(&shape)?.0.unwrap(event).map(|(row, at)| (row != Datum::Null, at.position))
+        Events::of(&shape)?.0.unwrap(event).map(|(row, (_, at))| (row != Datum::Null, at.position))
     }
 
     #[test]

@@ -13,10 +13,10 @@ use strandline_table_protocol::{Call, Definition, FoundSchema, Mode, Selector};
 use crate::broker::Broker;
 use crate::columns::{Binding, Columns, Origin};
 use crate::debezium::Events;
-use crate::key_form::KeyForm;
+use crate::key_form::{KeyForm, KeyRules};
 use crate::session::Session;
 use crate::task::Blocked;
-use crate::version::LogPoint;
+use crate::version::{Kind, LogPoint};
 
 /// The estimated memory of the schemas and plans that a round keeps.
 const CACHE_BYTES_MAX: usize = 32 << 20;
@@ -43,8 +43,8 @@ pub(crate) struct Plan {
 /// How a payload becomes the members of a row.
 #[derive(Debug)]
 enum Form {
-    /// One member.
-    Key(KeyForm),
+    /// One member. The exact format gives the value that identifies its row.
+    Key(KeyForm, RowFormat),
     /// One member, because the value is no struct.
     Single,
     Struct,
@@ -58,7 +58,8 @@ pub(crate) struct Decoded<'a> {
     /// The struct that the plan's binding is for. It is null in the event of a deletion.
     pub(crate) members: Datum<'a>,
     /// Unknown except for a change event.
-    pub(crate) source: LogPoint,
+    pub(crate) source: (Kind, LogPoint),
+    payload: &'a [u8],
 }
 
 #[derive(Debug)]
@@ -85,6 +86,7 @@ pub(crate) struct Decoder<'a> {
     topic_id: &'a str,
     definition: &'a Definition,
     typing: Typing,
+    key_rules: KeyRules<'a>,
     columns: Columns,
     known: HashMap<Selector, Result<Known, Reason>>,
     bytes: usize,
@@ -102,32 +104,27 @@ impl Prepared<'_> {
         let datum = datum
             .map_err(|error| format!("the {} does not match its schema: {error}", part.name()))?;
         let (mut members, source) = match &plan.form {
-            Form::Key(_) if plan.schema.format() == Format::Json && may_be_rounded(&datum) => {
+            Form::Key(..) if plan.schema.format() == Format::Json && may_be_rounded(&datum) => {
                 return Err("the key has a `number` above 2^53; declare it as an `integer`".into());
             }
-            Form::Key(_) | Form::Single => (Datum::Struct(vec![datum]), LogPoint::default()),
-            Form::Struct => (datum, LogPoint::default()),
+            Form::Key(..) | Form::Single => (Datum::Struct(vec![datum]), Default::default()),
+            Form::Struct => (datum, Default::default()),
             Form::Event(events) => events.unwrap(datum)?,
         };
         if let (Datum::Struct(members), true) = (&mut members, plan.has_type) {
             members.push(Datum::Text(plan.format.type_name().unwrap_or_default().into()));
         }
-        Ok(Some(Decoded { plan, members, source }))
+        Ok(Some(Decoded { plan, members, source, payload }))
     }
 }
 
 impl Decoded<'_> {
-    /// The form and the value of a key.
-    pub(crate) fn as_key(&self) -> (&KeyForm, &Datum<'_>) {
-        match (&self.plan.form, &self.members) {
-            (Form::Key(form), Datum::Struct(only)) => (form, &only[0]),
-            _ => unreachable!("the plan of a key has this form"),
-        }
-    }
-
-    /// The columns of the database's table, if this is a change event.
-    pub(crate) fn source_columns(&self) -> &[String] {
-        if let Form::Event(events) = &self.plan.form { &events.columns } else { &[] }
+    /// The form and the exact value of a key.
+    pub(crate) fn as_key(&self) -> Result<(&KeyForm, Datum<'_>)> {
+        let Form::Key(form, exact) = &self.plan.form else {
+            unreachable!("the plan of a key has this form");
+        };
+        Ok((form, self.plan.schema.read_row(exact, self.payload)?))
     }
 }
 
@@ -138,10 +135,24 @@ impl<'a> Decoder<'a> {
         let typing = Typing {
             of_connect: session.checkpoint.has_connect_types,
             times_as_text: definition.times_as_text.unwrap_or_else(|| !fields.any(is_time)),
+            is_exact: false,
         };
         let (broker, topic_id) = (&session.shared.broker, &*session.assignment.topic_id);
         let columns = session.columns();
-        Self { broker, topic_id, definition, typing, columns, known: HashMap::new(), bytes: 0 }
+        let key_rules = session
+            .checkpoint
+            .seen_keys
+            .rules(&definition.ignored_fields, &definition.renamed_fields);
+        Self {
+            broker,
+            topic_id,
+            definition,
+            typing,
+            key_rules,
+            columns,
+            known: HashMap::new(),
+            bytes: 0,
+        }
     }
 
     /// # Errors
@@ -183,10 +194,9 @@ impl<'a> Decoder<'a> {
         if !known.plans.contains_key(&indexes) {
             let choice =
                 framed.map_or(MessageChoice::Named(message), |_| MessageChoice::Indexes(&indexes));
-            let format = known.schema.row_format(choice, self.typing);
-            let format = format.map_err(|error| format!("schema {}: {error}", known.id));
-            let (mut columns, role) = (self.columns.clone(), (part, self.definition));
-            let plan = match format.and_then(|format| plan(known, format, &mut columns, role)) {
+            let mut columns = self.columns.clone();
+            let role = (is_key.then_some(&self.key_rules), self.definition.is_debezium);
+            let plan = match plan(known, (choice, self.typing), &mut columns, role) {
                 Ok(_) if columns != self.columns => {
                     return Ok(Prepared::Evolved(Box::new(columns)));
                 }
@@ -264,13 +274,21 @@ fn selector(id: SchemaId, is_key: bool) -> Selector {
     }
 }
 
+/// Only the plan of a key has `key_rules`.
 fn plan(
     known: &Known,
-    format: RowFormat,
+    (choice, typing): (MessageChoice<'_>, Typing),
     columns: &mut Columns,
-    (part, definition): (Part, &Definition),
+    (key_rules, is_debezium): (Option<&KeyRules<'_>>, bool),
 ) -> Result<Plan, String> {
-    let (shape, is_key, is_debezium) = (format.shape(), part == Part::Key, definition.is_debezium);
+    let format_with = |typing| {
+        known
+            .schema
+            .row_format(choice, typing)
+            .map_err(|error| format!("schema {}: {error}", known.id))
+    };
+    let format = format_with(typing)?;
+    let (shape, is_key) = (format.shape(), key_rules.is_some());
     let only = |name| vec![Member::new(name, shape.clone())];
     let (mut form, mut members) = match shape {
         _ if is_key => (Form::Single, only(KEY_COLUMN)),
@@ -283,14 +301,11 @@ fn plan(
     let has_type = type_member.is_some();
     members.extend(type_member);
     let binding = columns.bind(&members, Origin { schema_id: known.id, is_key })?;
-    if is_key {
-        let shape = columns.with_original_names(shape.clone(), &binding);
-        form = Form::Key(KeyForm::new(
-            format.type_name(),
-            shape,
-            &definition.ignored_fields,
-            is_debezium,
-        ));
+    if let Some(rules) = key_rules {
+        let exact = format_with(Typing { is_exact: true, times_as_text: true, ..typing })?;
+        let shape = columns.with_original_names(exact.shape().clone(), &binding);
+        let type_name = format.type_name().filter(|_| !is_debezium);
+        form = Form::Key(KeyForm::new(type_name, shape, rules), exact);
     }
     let (schema, schema_id) = (Arc::clone(&known.schema), known.id);
     Ok(Plan { schema, format, schema_id, form, has_type, binding })

@@ -16,7 +16,7 @@ use crate::sink::Sink;
 use crate::table::Change;
 use crate::task::Blocked;
 use crate::upsert::Place;
-use crate::version::{LogPoint, Version};
+use crate::version::{Kind, LogPoint, Version};
 
 const CONTRADICTION: &str = "a key has events in two partitions, and the newer one has the lower \
     position in the database's log. If the database has failed over or was replaced, set \
@@ -32,8 +32,8 @@ pub(crate) struct KeyChanges<'a> {
     orders_by_time: Option<bool>,
     /// Whether the times and the positions of two events have disagreed.
     has_contradiction: bool,
-    /// By partition, the last event that was too old to count.
-    outdated: HashMap<i32, (RowKey, LogPoint)>,
+    /// By partition, the last record, if that was the event of a deletion.
+    deletions: HashMap<i32, (RowKey, LogPoint)>,
 }
 
 impl<'a> KeyChanges<'a> {
@@ -45,7 +45,7 @@ impl<'a> KeyChanges<'a> {
             replaced: DeadRows::default(),
             orders_by_time,
             has_contradiction: false,
-            outdated: HashMap::new(),
+            deletions: HashMap::new(),
         })
     }
 
@@ -62,10 +62,12 @@ impl<'a> KeyChanges<'a> {
         place: Option<Place>,
     ) -> Result<Option<Version>> {
         // Debezium follows a deletion with a tombstone, which has no position of its own.
-        if let Some((former, source)) = self.outdated.remove(&version.partition)
-            && (former, version.source.position, place) == (key, 0, None)
+        if version.kind == Kind::Deletion {
+            self.deletions.insert(version.partition, (key, version.source));
+        } else if let Some((deleted, source)) = self.deletions.remove(&version.partition)
+            && (deleted, place) == (key, None)
         {
-            version.source = source;
+            (version.kind, version.source) = (Kind::Deletion, source);
         }
         let (current, row) = match (self.latest.get(&key), &self.index) {
             (Some((current, _)), _) => (Some(*current), None),
@@ -81,7 +83,6 @@ impl<'a> KeyChanges<'a> {
         // Without the setting both orders agree here, and only times survive a failover.
         let after = |current| version.after(current, self.orders_by_time.unwrap_or(true));
         let Some(version) = current.map_or(Some(version), after) else {
-            self.outdated.insert(version.partition, (key, version.source));
             return Ok(None);
         };
         if let Some((file, row)) = row {

@@ -17,6 +17,14 @@ const TYPE_FIELD: &str = "kafka_type";
 /// The only field of a key that is no struct.
 const ONLY_FIELD: &str = "key";
 
+/// What the topic's configs say about the fields of keys.
+#[derive(Debug)]
+pub(crate) struct KeyRules<'a> {
+    ignored: &'a [String],
+    /// The name that counts for each name of a renamed field.
+    names: BTreeMap<&'a String, &'a String>,
+}
+
 /// The fields of the keys of one schema.
 #[derive(Debug)]
 pub(crate) struct KeyForm {
@@ -27,8 +35,6 @@ pub(crate) struct KeyForm {
 
 #[derive(Debug)]
 struct Field {
-    name: String,
-    /// As it is hashed.
     member: Member,
     /// Values are comparable if their fields have the same label. An ignored field has none.
     label: Option<String>,
@@ -43,35 +49,24 @@ pub(crate) struct SeenKeys {
     counted: BTreeMap<String, BTreeSet<String>>,
     /// The names of the ignored fields that some key has set.
     ignored: BTreeSet<String>,
-    /// In a mirror, the columns that some row has had outside its key. They tell a new primary key
-    /// from a renamed one.
-    columns: BTreeSet<String>,
 }
 
 impl KeyForm {
-    pub(crate) fn new(
-        type_name: Option<&str>,
-        shape: Shape,
-        ignored: &[String],
-        is_debezium: bool,
-    ) -> Self {
+    pub(crate) fn new(type_name: Option<&str>, shape: Shape, rules: &KeyRules<'_>) -> Self {
         // As in Avro, the namespace does not count.
-        let type_name = type_name.filter(|_| !is_debezium).and_then(|of| of.rsplit('.').next());
+        let type_name = type_name.and_then(|of| of.rsplit('.').next());
         let of_type = type_name.map(|name| (name.to_owned(), Member::new(TYPE_FIELD, Shape::Text)));
         let members = match shape {
             Shape::Struct(members) => members,
             shape => vec![Member::new(ONLY_FIELD, shape)],
         };
         let members = members.into_iter().map(|member| (member_kind(&member), member));
-        let mut count = 0;
         let fields = of_type.into_iter().chain(members).map(|(kind, mut member)| {
-            let (name, counts) = (member.name.clone(), !ignored.contains(&member.name));
-            // Debezium has no aliases for renamed columns, but keeps those of a key in their order.
-            if is_debezium && counts {
-                count += 1;
-                member.name = format!("column {count}");
+            let counts = !rules.ignored.contains(&member.name);
+            if let Some(name) = rules.names.get(&member.name).copied().filter(|_| counts) {
+                member.name.clone_from(name);
             }
-            Field { name, label: counts.then(|| format!("{}: {kind}", member.name)), member }
+            Field { label: counts.then(|| format!("{}: {kind}", member.name)), member }
         });
         let type_name = type_name.map(|name| Datum::Text(name.to_owned().into()));
         Self { fields: fields.collect(), type_name }
@@ -102,8 +97,21 @@ impl KeyForm {
 }
 
 impl SeenKeys {
-    /// What is known with one more key, and the `columns` of its row; `None` if that adds nothing.
-    pub(crate) fn with(&self, form: &KeyForm, key: &Datum<'_>, columns: &[String]) -> Option<Self> {
+    /// A renamed field keeps the name under which the table has hashed it.
+    pub(crate) fn rules<'a>(
+        &self,
+        ignored: &'a [String],
+        renamed: &'a [Vec<String>],
+    ) -> KeyRules<'a> {
+        let names = renamed.iter().flat_map(|names| {
+            let known = names.iter().find(|name| self.counted.contains_key(*name));
+            names.iter().map(move |name| (name, known.unwrap_or(&names[0])))
+        });
+        KeyRules { ignored, names: names.collect() }
+    }
+
+    /// What is known with one more key; `None` if that adds nothing.
+    pub(crate) fn with(&self, form: &KeyForm, key: &Datum<'_>) -> Option<Self> {
         let mut next = None;
         let shared = || {
             form.labels().filter(|label| self.common.as_ref().is_none_or(|of| of.contains(*label)))
@@ -111,7 +119,7 @@ impl SeenKeys {
         if self.common.as_ref().is_none_or(|common| shared().count() < common.len()) {
             next = Some(Self { common: Some(shared().cloned().collect()), ..self.clone() });
         }
-        for (Field { name, label, .. }, _) in form.set_fields(key) {
+        for (Field { member: Member { name, .. }, label }, _) in form.set_fields(key) {
             match label {
                 Some(label) if self.counted.get(name).is_none_or(|of| !of.contains(label)) => {
                     let counted = &mut next.get_or_insert_with(|| self.clone()).counted;
@@ -123,22 +131,42 @@ impl SeenKeys {
                 _ => {}
             }
         }
-        for name in columns.iter().filter(|name| !self.columns.contains(*name)) {
-            if form.fields.iter().all(|field| field.name != *name) {
-                next.get_or_insert_with(|| self.clone()).columns.insert(name.clone());
-            }
-        }
         next
     }
 
-    /// The names of the fields that only some keys have, or that have several types or positions.
+    /// The names of the fields that only some keys have, or that have several types.
     pub(crate) fn conflicts(&self) -> Vec<&str> {
-        let differs = |(name, labels): &(&String, &BTreeSet<String>)| {
-            labels.len() > 1
-                || self.common.as_ref().is_some_and(|common| !labels.is_subset(common))
-                || self.columns.contains(*name)
-        };
-        self.counted.iter().filter(differs).map(|(name, _)| name.as_str()).collect()
+        let is_common = |labels| self.common.as_ref().is_none_or(|all| all.is_superset(labels));
+        let differing = self.counted.iter().filter(|(_, labels)| !is_common(labels));
+        differing.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// The conflicts that a key of this schema causes in `next`, and the remedies that can help.
+    pub(crate) fn explain(&self, next: &Self, schema_id: i32, is_debezium: bool) -> String {
+        let conflicts = next.conflicts();
+        let known = conflicts.iter().filter(|name| self.counted.contains_key(**name)).count();
+        let mut text = format!(
+            "a key of schema {schema_id} cannot be matched with earlier keys, because these fields \
+             were added, removed or changed: {:.200}. ",
+            conflicts.join(",")
+        );
+        if (1..conflicts.len()).contains(&known) {
+            text += "If one was renamed, add OLD:NEW to table.upsert.renamed.fields. ";
+        }
+        if next.counted.keys().any(|name| name != TYPE_FIELD && !conflicts.contains(&&**name)) {
+            text += "If the other fields alone identify a row, add these to table.upsert.ignored.fields";
+            text += if known > 0 { ", and drop the table to build it again. " } else { ". " };
+        }
+        text + match is_debezium {
+            true => "For a different primary key, mirror the database's table into a new topic",
+            false => "To give such keys separate rows, set table.upsert.mixed.keys=true",
+        }
+    }
+
+    /// Whether the table has hashed one of the `renamed` fields under several names.
+    pub(crate) fn has_separated(&self, renamed: &[Vec<String>]) -> bool {
+        let is_counted = |name: &&String| self.counted.contains_key(*name);
+        renamed.iter().any(|names| names.iter().filter(is_counted).count() > 1)
     }
 
     /// The value of `table.upsert.ignored.fields` that the rows were identified with, if `ignored`
@@ -186,9 +214,11 @@ fn kind(shape: &Shape) -> String {
 mod tests {
     use super::*;
 
-    /// Compares two keys such as `Type id=1 name=a unset=`, in both orders. Other words are columns
-    /// outside the key. Returns whether they share a row, or the fields that block the table.
-    fn compare(keys: [&str; 2], ignored: &str, is_debezium: bool) -> Result<bool, String> {
+    /// Compares two keys such as `Type id=1 name=a unset=`, in both orders. `id` was renamed to `uid`.
+    /// Returns whether they share a row, or the fields that block the table.
+    fn compare(keys: [&str; 2], ignored: &str) -> Result<bool, String> {
+        let (list, renamed) = ([ignored.to_owned()], [vec!["id".to_owned(), "uid".to_owned()]]);
+        let rules = SeenKeys::default().rules(&list, &renamed);
         let [one, other] = keys.map(|text| {
             let (type_name, words) = text.split_once(' ').unwrap();
             let field = |(name, value): (&str, &str)| match value.parse() {
@@ -198,18 +228,14 @@ mod tests {
             };
             let (members, values) =
                 words.split(' ').filter_map(|word| word.split_once('=')).map(field).unzip();
-            let columns = words.split(' ').filter(|word| !word.contains('=')).map(str::to_owned);
-            let (shape, ignored) = (Shape::Struct(members), [ignored.to_owned()]);
-            let form = KeyForm::new(Some(type_name), shape, &ignored, is_debezium);
-            (form, Datum::Struct(values), columns.collect::<Vec<_>>())
+            (KeyForm::new(Some(type_name), Shape::Struct(members), &rules), Datum::Struct(values))
         });
         let [seen, reversed] = [[&one, &other], [&other, &one]].map(|keys| {
-            keys.iter().fold(SeenKeys::default(), |seen, (form, key, columns)| {
-                seen.with(form, key, columns).unwrap_or(seen)
-            })
+            keys.iter()
+                .fold(SeenKeys::default(), |seen, (form, key)| seen.with(form, key).unwrap_or(seen))
         });
         assert_eq!(seen, reversed);
-        assert_eq!(seen.formerly_ignored(&[ignored.to_owned()]), None);
+        assert_eq!(seen.formerly_ignored(&list), None);
         assert_eq!(seen.formerly_ignored(&[]).unwrap_or_default(), ignored);
         match seen.conflicts().join(",") {
             names if names.is_empty() => Ok(one.0.row_key(&one.1) == other.0.row_key(&other.1)),
@@ -222,6 +248,7 @@ mod tests {
         for (other, ignored, expected) in [
             ("b.User id=1", "", Ok(true)),
             ("a.User id=2", "", Ok(false)),
+            ("a.User uid=1", "", Ok(true)),
             ("a.User region= id=1", "", Ok(true)),
             ("a.User region=eu id=1", "", Err("region")),
             ("a.User region=eu id=1", "region", Ok(true)),
@@ -230,23 +257,7 @@ mod tests {
             ("a.Order id=1", "", Err("kafka_type")),
             ("a.Order id=1", "kafka_type", Ok(true)),
         ] {
-            let found = compare(["a.User id=1", other], ignored, false);
-            assert_eq!(found, expected.map_err(str::to_owned), "{other}");
-        }
-    }
-
-    #[test]
-    fn a_primary_key_may_be_renamed_but_not_replaced() {
-        for (other, ignored, expected) in [
-            ("Id shop=1 number=2 code", "", Ok(true)),
-            ("Key shop=1 code=2", "", Err("code")),
-            ("Key shop=1 new=2 id", "", Err("id")),
-            ("Key id=2 shop=1", "", Err("id,shop")),
-            ("Key shop=1", "", Err("id")),
-            ("Key shop=1 id=2 code=3", "", Err("code")),
-            ("Key code=3 shop=1 id=2", "code", Ok(true)),
-        ] {
-            let found = compare(["Key shop=1 id=2 code", other], ignored, true);
+            let found = compare(["a.User id=1", other], ignored);
             assert_eq!(found, expected.map_err(str::to_owned), "{other}");
         }
     }

@@ -19,7 +19,7 @@ use crate::rewrite::read_file;
 use crate::row_key::RowKey;
 use crate::table::Table;
 use crate::task::{Blocked, Shared};
-use crate::version::{LogPoint, Version};
+use crate::version::{Kind, LogPoint, Version};
 
 const CACHE_BYTES: usize = 16 << 20;
 
@@ -27,7 +27,7 @@ const CACHE_BYTES: usize = 16 << 20;
 const CHUNK_ENTRIES: usize = 250_000;
 
 /// The number of a file, the row in it, and the parts of a version.
-type Entry = (u32, u32, i32, u128, i64, i64);
+type Entry = (u32, u32, i32, u8, u128, i64, i64);
 
 const KEYS: TableDefinition<'_, u128, Entry> = TableDefinition::new("keys");
 
@@ -193,10 +193,15 @@ impl KeyIndex {
 
     fn resolve(
         &self,
-        (file, row, partition, position, time_ms, timestamp_ms): Entry,
+        (file, row, partition, kind, position, time_ms, timestamp_ms): Entry,
     ) -> Option<Found<'_>> {
         let IndexedFile { name, has_rows } = self.files.get(&file)?;
-        let version = Version { partition, source: LogPoint { position, time_ms }, timestamp_ms };
+        let version = Version {
+            partition,
+            kind: Kind::of_number(kind)?,
+            source: LogPoint { position, time_ms },
+            timestamp_ms,
+        };
         (!self.dead.contains(name, row))
             .then_some(Found { version, row: has_rows.then_some((name, row)) })
     }
@@ -210,8 +215,8 @@ impl<'a> Lookup<'a> {
     }
 }
 
-fn entry(file: u32, row: u32, Version { partition, source, timestamp_ms }: Version) -> Entry {
-    (file, row, partition, source.position, source.time_ms, timestamp_ms)
+fn entry(file: u32, row: u32, Version { partition, kind, source, timestamp_ms }: Version) -> Entry {
+    (file, row, partition, kind as u8, source.position, source.time_ms, timestamp_ms)
 }
 
 /// From a batch with the state of rows, or with their partitions and keys.

@@ -374,6 +374,9 @@ fn check_definition(checkpoint: &Checkpoint, definition: &Definition) -> Result<
         {
             format!("table.upsert.ignored.fields='{names}'")
         }
+        _ if checkpoint.seen_keys.has_separated(&definition.renamed_fields) => {
+            "another value of table.upsert.renamed.fields".to_owned()
+        }
         _ if !definition.has_mixed_keys && !checkpoint.seen_keys.conflicts().is_empty() => {
             "table.upsert.mixed.keys=true".to_owned()
         }

@@ -290,17 +290,13 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
         let mut state = None;
         if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
             let Envelope { partition, timestamp_ms, .. } = envelope;
-            let source = value.as_ref().map(|value| value.source).unwrap_or_default();
+            let (kind, source) = value.as_ref().map(|value| value.source).unwrap_or_default();
             let is_deletion = record.value.is_none()
                 || (self.definition.is_debezium
                     && value.as_ref().is_some_and(|of| of.members == Datum::Null));
-            let (version, row) = (Version { partition, source, timestamp_ms }, self.rows.len());
-            match upserts.set(
-                (bytes, key.as_ref()),
-                value.as_ref(),
-                version,
-                (!is_deletion).then_some(row),
-            )? {
+            let (version, row) =
+                (Version { partition, kind, source, timestamp_ms }, self.rows.len());
+            match upserts.set((bytes, key.as_ref()), version, (!is_deletion).then_some(row))? {
                 Outcome::Row(own) => state = own,
                 Outcome::NoRow => return Ok(()),
             }

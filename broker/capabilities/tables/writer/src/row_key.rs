@@ -1,15 +1,20 @@
 //! What identifies a row of an upsert table. `docs/formats/tables.md` describes the stored form.
 
+use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 
+use serde_json::value::RawValue;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use strandline_schema::decimal::Number;
 use strandline_schema::rows::{Datum, Member, Shape};
 
-use crate::version::{LogPoint, Version};
+use crate::version::{Kind, LogPoint, Version};
 
 /// The size of a key with its version.
-pub(crate) const STATE_BYTES: usize = 52;
+pub(crate) const STATE_BYTES: usize = 53;
+
+/// JSON that is nested more deeply counts as text.
+const JSON_DEPTH_MAX: usize = 16;
 
 /// A hash that is wide enough to stand for the key. It is part of the stored format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,7 +45,8 @@ impl RowKey {
         state[16..20].copy_from_slice(&version.partition.to_be_bytes());
         state[20..36].copy_from_slice(&version.source.position.to_be_bytes());
         state[36..44].copy_from_slice(&version.source.time_ms.to_be_bytes());
-        state[44..].copy_from_slice(&version.timestamp_ms.to_be_bytes());
+        state[44..52].copy_from_slice(&version.timestamp_ms.to_be_bytes());
+        state[52] = version.kind as u8;
         state
     }
 
@@ -48,9 +54,11 @@ impl RowKey {
         let (key, rest) = state.split_first_chunk()?;
         let (partition, rest) = rest.split_first_chunk()?;
         let (position, rest) = rest.split_first_chunk()?;
-        let (time_ms, timestamp_ms) = rest.split_first_chunk()?;
+        let (time_ms, rest) = rest.split_first_chunk()?;
+        let (kind, timestamp_ms) = rest.split_last()?;
         let version = Version {
             partition: i32::from_be_bytes(*partition),
+            kind: Kind::of_number(*kind)?,
             source: LogPoint {
                 position: u128::from_be_bytes(*position),
                 time_ms: i64::from_be_bytes(*time_ms),
@@ -96,27 +104,58 @@ impl KeyHasher {
                 self.number(&number.to_string(), scale);
             }
             (Datum::Text(text), Shape::DecimalText) => self.number(text, 0),
+            (Datum::Text(text), Shape::Json) => self.json(text, 0),
             // Avro reads a string as bytes, and bytes as a string.
             (Datum::Text(text), _) => self.part(b'b', text.as_bytes()),
             (Datum::Bytes(bytes), _) => self.part(b'b', bytes),
             (Datum::Struct(values), Shape::Struct(members)) => {
                 self.fields(members.iter().zip(values))
             }
-            (Datum::List(items), Shape::List(inner) | Shape::Map(inner)) => {
-                self.part(b'[', &[]);
-                for item in items {
-                    match (item, shape) {
-                        (Datum::Struct(entry), Shape::Map(_)) => {
-                            self.value(&entry[0], &Shape::Text);
-                            self.value(&entry[1], inner);
-                        }
-                        _ => self.value(item, inner),
+            (Datum::List(items), Shape::List(inner)) => {
+                self.sequence(items, |hasher, item| hasher.value(item, inner));
+            }
+            (Datum::List(entries), Shape::Map(inner)) => {
+                let entries = entries.iter().map(|entry| match entry {
+                    Datum::Struct(entry) if let [Datum::Text(name), value] = &entry[..] => {
+                        (name, value)
                     }
-                }
-                self.part(b']', &[]);
+                    _ => unreachable!("a datum has its shape"),
+                });
+                self.map(entries.collect(), |hasher, value| hasher.value(value, inner));
             }
             (Datum::List(_) | Datum::Struct(_), _) => unreachable!("a datum has its shape"),
         }
+    }
+
+    /// Spaces, escapes and the order of properties do not count.
+    fn json(&mut self, text: &str, depth: usize) {
+        let inner = |hasher: &mut Self, value: &RawValue| hasher.json(value.get(), depth + 1);
+        match text.as_bytes().first().filter(|_| depth < JSON_DEPTH_MAX) {
+            Some(b'{') if let Ok(all) = serde_json::from_str(text) => {
+                self.map::<String, _>(all, inner)
+            }
+            Some(b'[') if let Ok(all) = serde_json::from_str::<Vec<_>>(text) => {
+                self.sequence(all, inner)
+            }
+            Some(b'"') if let Ok(text) = serde_json::from_str::<String>(text) => {
+                self.part(b'b', text.as_bytes())
+            }
+            _ => self.number(text, 0),
+        }
+    }
+
+    fn map<K: AsRef<str>, T>(&mut self, entries: BTreeMap<K, T>, hash: impl Fn(&mut Self, T)) {
+        self.part(b'{', &[]);
+        self.sequence(entries, |hasher, (name, value)| {
+            hasher.part(b'.', name.as_ref().as_bytes());
+            hash(hasher, value);
+        });
+    }
+
+    fn sequence<T>(&mut self, items: impl IntoIterator<Item = T>, hash: impl Fn(&mut Self, T)) {
+        self.part(b'[', &[]);
+        items.into_iter().for_each(|item| hash(self, item));
+        self.part(b']', &[]);
     }
 
     fn finish(self) -> RowKey {
@@ -148,6 +187,22 @@ mod tests {
             .map(|(name, shape, value)| (Member::new(name, shape.clone()), value))
             .collect();
         RowKey::of_fields(fields.iter().map(|(member, value)| (member, *value)))
+    }
+
+    #[test]
+    fn the_order_of_properties_and_of_map_entries_does_not_count() {
+        let json = |text: &'static str| key(&[("id", Shape::Json, Datum::Text(text.into()))]);
+        assert_eq!(json(r#"{"a":[1,"x"],"b":{}}"#), json(r#"{"b": {}, "a": [1.0, "\u0078"]}"#));
+        for [one, other] in [["1", r#""1""#], ["{}", "[]"], ["[1,2]", "[2,1]"], ["true", "false"]] {
+            assert_ne!(json(one), json(other));
+        }
+        let map = |entries: [(&'static str, i32); 2]| {
+            let entries = entries
+                .map(|(name, n)| Datum::Struct(vec![Datum::Text(name.into()), Datum::Int(n)]));
+            key(&[("id", Shape::Map(Box::new(Shape::Int)), Datum::List(entries.into()))])
+        };
+        assert_eq!(map([("a", 1), ("b", 2)]), map([("b", 2), ("a", 1)]));
+        assert_ne!(map([("a", 1), ("b", 2)]), map([("b", 1), ("a", 2)]));
     }
 
     #[test]

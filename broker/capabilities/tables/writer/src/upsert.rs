@@ -1,6 +1,6 @@
 //! The changes of one round to a table with one row per key.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use anyhow::{Result, ensure};
 use arrow_array::RecordBatch;
@@ -39,8 +39,6 @@ pub(crate) struct Upserts<'a> {
     doubt: Option<&'static str>,
     /// For noticing that the values of keys do not.
     seen_keys: SeenKeys,
-    /// The schemas of a key and a value whose columns `seen_keys` has.
-    seen_schemas: HashSet<[i32; 2]>,
 }
 
 enum Method<'a> {
@@ -80,7 +78,6 @@ impl<'a> Upserts<'a> {
             key_schema: checkpoint.key_schema,
             doubt: None,
             seen_keys: checkpoint.seen_keys.clone(),
-            seen_schemas: HashSet::new(),
         })
     }
 
@@ -89,7 +86,6 @@ impl<'a> Upserts<'a> {
     pub(crate) fn set(
         &mut self,
         (bytes, decoded): (&[u8], Option<&Decoded<'_>>),
-        value: Option<&Decoded<'_>>,
         version: Version,
         row: Option<usize>,
     ) -> Result<Outcome> {
@@ -98,8 +94,7 @@ impl<'a> Upserts<'a> {
         if !has_topic_keys {
             self.watch(bytes, decoded, partition);
         }
-        let key =
-            decoded.filter(|_| has_topic_keys).map(|key| self.identify(key, value)).transpose()?;
+        let key = decoded.filter(|_| has_topic_keys).map(|key| self.identify(key)).transpose()?;
         let state = match &mut self.method {
             Method::Buckets(changes) => {
                 self.bytes +=
@@ -121,8 +116,8 @@ impl<'a> Upserts<'a> {
     }
 
     /// The row of a decoded key, if that is comparable with the keys before it.
-    fn identify(&mut self, key: &Decoded<'_>, value: Option<&Decoded<'_>>) -> Result<RowKey> {
-        let (id, (form, key)) = (key.plan.schema_id, key.as_key());
+    fn identify(&mut self, key: &Decoded<'_>) -> Result<RowKey> {
+        let (id, (form, key)) = (key.plan.schema_id, key.as_key()?);
         ensure!(
             !form.ignores_all(),
             Blocked(format!(
@@ -130,17 +125,14 @@ impl<'a> Upserts<'a> {
                  those that identify a row"
             ))
         );
-        let value = value.filter(|value| self.seen_schemas.insert([id, value.plan.schema_id]));
-        let columns = value.map(Decoded::source_columns).unwrap_or_default();
-        if let Some(seen) = self.seen_keys.with(form, key, columns) {
-            let conflicts = seen.conflicts();
+        if let Some(seen) = self.seen_keys.with(form, &key) {
             ensure!(
-                conflicts.is_empty() || self.definition.has_mixed_keys,
-                incomparable(id, &conflicts, self.definition.is_debezium)
+                seen.conflicts().is_empty() || self.definition.has_mixed_keys,
+                Blocked(self.seen_keys.explain(&seen, id, self.definition.is_debezium))
             );
             self.seen_keys = seen;
         }
-        Ok(form.row_key(key))
+        Ok(form.row_key(&key))
     }
 
     fn watch(&mut self, bytes: &[u8], decoded: Option<&Decoded<'_>>, partition: i32) {
@@ -180,17 +172,4 @@ impl<'a> Upserts<'a> {
             }
         }
     }
-}
-
-fn incomparable(schema_id: i32, fields: &[&str], is_debezium: bool) -> Blocked {
-    let alternative = match is_debezium {
-        true => "Otherwise, mirror the database's table into a new topic",
-        false => "To give such keys separate rows, set table.upsert.mixed.keys=true",
-    };
-    Blocked(format!(
-        "a key of schema {schema_id} cannot be matched with earlier keys, because these fields were \
-         added, removed or changed: {:.200}. If the other fields alone identify a row, add these to \
-         table.upsert.ignored.fields. {alternative}",
-        fields.join(",")
-    ))
 }

@@ -1,11 +1,26 @@
 //! Which of two records of a key is the later one.
 
+use std::cmp::Ordering;
+
 /// The place of a record among those of its key.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Version {
     pub(crate) partition: i32,
+    pub(crate) kind: Kind,
     pub(crate) source: LogPoint,
     pub(crate) timestamp_ms: i64,
+}
+
+/// At one point of the log, the greater one is later: an update of a primary key is a deletion and
+/// then an insertion. Tables store the numbers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    /// No change event. It is later than its source, which it has inherited, by an unknown amount.
+    #[default]
+    Record = 0,
+    Snapshot = 1,
+    Deletion = 2,
+    Write = 3,
 }
 
 /// Where and when a database has logged a change. Each part is 0 if it is unknown.
@@ -16,39 +31,58 @@ pub(crate) struct LogPoint {
     pub(crate) time_ms: i64,
 }
 
+impl Kind {
+    pub(crate) fn of_number(number: u8) -> Option<Self> {
+        [Self::Record, Self::Snapshot, Self::Deletion, Self::Write]
+            .get(usize::from(number))
+            .copied()
+    }
+}
+
 impl Version {
     /// The version that a key has after this record; `None` if the record is older than `current`.
     ///
     /// Within a partition, the record that is read later always wins. It inherits the latest source
     /// and timestamp, so that the result does not depend on the order in which partitions are read.
     pub(crate) fn after(self, current: Self, orders_by_time: bool) -> Option<Self> {
-        let (has_positions, has_times) = self.known_in_both(current);
-        let time = |of: LogPoint| (orders_by_time && has_times).then_some(of.time_ms);
+        let (by_position, by_time) = self.orders(current);
+        let order = if orders_by_time { by_time.then(by_position) } else { by_position };
+        let keeps_source = order.is_lt() || self.kind == Kind::Record;
+        let next = Self { source: if keeps_source { current.source } else { self.source }, ..self };
         if self.partition == current.partition {
-            let rank = |of: &LogPoint| (time(*of), of.position, of.time_ms);
-            let source = std::cmp::max_by_key(self.source, current.source, rank);
-            let timestamp_ms = self.timestamp_ms.max(current.timestamp_ms);
-            return Some(Self { source, timestamp_ms, ..self });
+            return Some(Self {
+                timestamp_ms: self.timestamp_ms.max(current.timestamp_ms),
+                ..next
+            });
         }
-        let rank = |Self { partition, source, timestamp_ms }| {
-            let position = has_positions.then_some(source.position);
-            (time(source), position, timestamp_ms, source.position, partition)
+        let order = match (self.kind, current.kind) {
+            (Kind::Record, _) => Ordering::Equal,
+            (_, Kind::Record) => order.min(Ordering::Equal),
+            (own, other) if self.source == current.source => own.cmp(&other),
+            _ => order,
         };
-        (rank(self) > rank(current)).then_some(self)
+        let rank = |of: Self| (of.timestamp_ms, of.kind, of.partition);
+        order.then(rank(self).cmp(&rank(current))).is_gt().then_some(next)
     }
 
     /// Whether the positions of events in two partitions give another order than their times.
     pub(crate) fn contradicts(self, other: Self) -> bool {
-        let by_position = self.source.position.cmp(&other.source.position);
-        self.partition != other.partition
-            && self.known_in_both(other) == (true, true)
-            && by_position.is_ne()
-            && by_position == other.source.time_ms.cmp(&self.source.time_ms)
+        let (by_position, by_time) = self.orders(other);
+        self.partition != other.partition && by_position.is_ne() && by_position == by_time.reverse()
     }
 
-    /// Whether both have a position, and whether both have the database's time.
-    fn known_in_both(self, Self { source, .. }: Self) -> (bool, bool) {
-        (self.source.position.min(source.position) > 0, self.source.time_ms.min(source.time_ms) > 0)
+    /// The order by position, and that by the database's time. What one of them lacks is equal.
+    fn orders(self, other: Self) -> (Ordering, Ordering) {
+        fn known<T: Ord + Default>(own: &T, other: &T) -> Ordering {
+            if *own.min(other) == T::default() { Ordering::Equal } else { own.cmp(other) }
+        }
+        let by_position = known(&self.source.position, &other.source.position);
+        let by_time = known(&self.source.time_ms, &other.source.time_ms);
+        // A transaction can write below the position of a snapshot, and commit after it.
+        match if by_position.is_gt() { self.kind } else { other.kind } {
+            Kind::Snapshot if by_position.is_ne() => (by_time.then(by_position), by_time),
+            _ => (by_position, by_time),
+        }
     }
 }
 
@@ -60,7 +94,8 @@ mod tests {
     use super::*;
 
     fn version(partition: i32, position: u128, time_ms: i64, timestamp_ms: i64) -> Version {
-        Version { partition, source: LogPoint { position, time_ms }, timestamp_ms }
+        let kind = if position == 0 { Kind::Record } else { Kind::Write };
+        Version { partition, kind, source: LogPoint { position, time_ms }, timestamp_ms }
     }
 
     #[test]
@@ -73,6 +108,33 @@ mod tests {
         assert_eq!(failed_over.after(current, false), None);
         assert_eq!(failed_over.after(current, true), Some(failed_over));
         assert!(!Version { partition: 0, ..failed_over }.contradicts(current));
+    }
+
+    #[test]
+    fn a_tombstone_without_its_event_counts_by_its_timestamp() {
+        let deleted = version(0, 0, 0, 31).after(version(0, 100, 10, 11), true).unwrap();
+        let (update, repeated, inserted) =
+            (version(1, 200, 20, 21), version(1, 50, 5, 41), version(1, 400, 40, 41));
+        let found = [update, repeated, inserted].map(|event| event.after(deleted, true));
+        assert_eq!(found, [None, None, Some(inserted)]);
+    }
+
+    #[test]
+    fn a_write_follows_a_deletion_at_its_position_and_a_snapshot_before_its_commit() {
+        let write = version(0, 100, 10, 11);
+        for (earlier, by_time) in [
+            Version { kind: Kind::Deletion, ..version(1, 100, 10, 11) },
+            Version { kind: Kind::Snapshot, ..version(1, 101, 9, 11) },
+        ]
+        .into_iter()
+        .flat_map(|earlier| [(earlier, false), (earlier, true)])
+        {
+            assert!(!write.contradicts(earlier) && !earlier.contradicts(write));
+            assert_eq!(
+                (write.after(earlier, by_time), earlier.after(write, by_time)),
+                (Some(write), None)
+            );
+        }
     }
 
     #[test]
@@ -95,7 +157,7 @@ mod tests {
                     winner = after.map(|version| (version, next[at])).or(winner);
                     next[at] += 1;
                 }
-                winner
+                winner.map(|(version, offset)| (version.partition, offset))
             });
             assert!(winners.iter().all(|winner| *winner == winners[0]), "{logs:?}");
         }
