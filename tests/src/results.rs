@@ -15,6 +15,14 @@ use strandline_harness::workspace;
 
 use crate::suite::{Amount, Outcome, Suite, When};
 
+/// A run with one of these variables has other checks, so it neither reuses nor keeps a result.
+const SELECTIONS: [&str; 4] = [
+    "STRANDLINE_TEST_PARTS",
+    "STRANDLINE_TEST_SEEDS",
+    "STRANDLINE_TEST_HISTORY",
+    "STRANDLINE_TEST_WITHOUT",
+];
+
 /// The suites that have passed before this run.
 #[derive(Debug)]
 pub(crate) struct Results {
@@ -35,6 +43,9 @@ impl Results {
     pub(crate) fn open(suites: &[&'static Suite], amount: Amount) -> Result<Self> {
         let code = workspace::code()?;
         let mut contents = BTreeMap::new();
+        if SELECTIONS.iter().any(|name| std::env::var_os(name).is_some()) {
+            return Ok(Self { lines: Vec::new(), contents });
+        }
         for suite in
             suites.iter().filter(|suite| amount == Amount::Full || suite.when == When::Changed)
         {
