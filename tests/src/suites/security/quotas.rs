@@ -40,7 +40,7 @@ const COMMANDS: &[&str] = &[
 /// The user that is throttled.
 const USER: &str = "alice";
 
-/// Records of 1,000 bytes that a client with a quota of 1,000 of them a second writes and reads.
+/// Records of 1,000 bytes that a client with a quota of 1,000 of them a second reads.
 const RECORDS: u64 = 5_000;
 
 type Throttled = fn(&Side) -> Result<()>;
@@ -73,20 +73,26 @@ fn limit(side: &Side, quota: &str, entity: &str) -> Result<()> {
     side.ask(&alter)?.succeeded().map(drop)
 }
 
-fn producer_is_throttled(side: &Side) -> Result<()> {
-    side.ask("TopicCommand --create --topic limited --partitions 1")?.succeeded()?;
-    limit(side, "producer_byte_rate=1000000", &format!("users --entity-name {USER}"))?;
+/// Creates a topic with records of 1,000 bytes, and returns what the producer prints.
+fn fill(side: &Side, user: &str, topic: &str, records: u64) -> Result<String> {
+    side.ask(&format!("TopicCommand --create --topic {topic} --partitions 1"))?.succeeded()?;
     let write = format!(
-        "ProducerPerformance --topic limited --num-records {RECORDS} --record-size 1000 --throughput -1 \
+        "ProducerPerformance --topic {topic} --num-records {records} --record-size 1000 --throughput -1 \
          --print-metrics"
     );
-    let produced = side.ask_as(USER, &write)?;
-    let text = produced.succeeded()?.stdout;
-    ensure!(text.contains(&format!("{RECORDS} records sent")), "not all were sent: {text}");
-    was_throttled(&text, "produce-throttle-time-max")
+    let text = side.ask_as(user, &write)?.succeeded()?.stdout;
+    ensure!(text.contains(&format!("{records} records sent")), "not all were sent: {text}");
+    Ok(text)
+}
+
+/// The quota is three batches a second, which even a cold JVM on a busy machine exceeds.
+fn producer_is_throttled(side: &Side) -> Result<()> {
+    limit(side, "producer_byte_rate=50000", &format!("users --entity-name {USER}"))?;
+    was_throttled(&fill(side, USER, "written", 250)?, "produce-throttle-time-max")
 }
 
 fn consumer_is_throttled(side: &Side) -> Result<()> {
+    fill(side, ADMIN, "limited", RECORDS)?;
     limit(side, "consumer_byte_rate=1000000", "clients --entity-name reader")?;
     let consumed = side.ask(&format!(
         "ConsumerPerformance --topic limited --num-records {RECORDS} --timeout 60000 --print-metrics \
