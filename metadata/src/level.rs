@@ -157,7 +157,7 @@ fn sets_config(command: &Command, is_meant: impl Fn(&str, &str) -> bool) -> bool
 }
 
 /// Whether a cluster at `level` may have what needs another one. 0 is a cluster without entries.
-pub(crate) const fn allows(level: i32, needed: i32) -> bool {
+pub const fn allows(level: i32, needed: i32) -> bool {
     level == 0 || level >= needed
 }
 

@@ -206,7 +206,7 @@ impl Image {
         index: u64,
         command: CreateStoredTopic,
     ) -> Outcome {
-        let CreateStoredTopic { topic, origins, histories } = command;
+        let CreateStoredTopic { topic, origins, histories, table_may_differ } = command;
         let topic_id = topic.topic_id;
         if histories.len() != topic.partitions.len() {
             return Err(Refusal::Malformed);
@@ -227,6 +227,11 @@ impl Image {
         let table = note.former.as_ref().and_then(|former| former.table.as_deref());
         topic.table = table
             .map(|table| Arc::new(TableStateRecord { name: StrBytes::default(), ..table.clone() }));
+        if table_may_differ && level::allows(self.topology.level, level::FIFTH) {
+            let mut table = TableStateRecord { version: 1, ..Default::default() };
+            table.progress.rebuild_may_differ = true;
+            topic.table = Some(Arc::new(table));
+        }
         for (partition, history) in topic.partitions.iter_mut().zip(&histories) {
             // Above all epochs in the records (I10).
             partition.leader_epoch = history.leader_epoch.max(-1) + 1;

@@ -1,6 +1,9 @@
 //! The state of a topic's Iceberg table. It is the commit point of the built-in catalog, and tells
 //! retention and compaction what the table has not read yet.
 
+use strandline_protocol::TopicPartition;
+
+use super::tables::Tables;
 use super::topology::{Topic, Topology};
 use crate::records::TableStateRecord;
 
@@ -25,6 +28,18 @@ impl Topic {
     pub fn table_end(&self, partition: i32) -> i64 {
         let ends = self.table.as_ref().map_or(&[][..], |table| &table.progress.ends);
         usize::try_from(partition).ok().and_then(|at| ends.get(at)).copied().unwrap_or(0)
+    }
+
+    /// Whether its upsert table depends on records that are deleted, or that compaction can remove.
+    pub fn table_rebuild_may_differ(&self, tables: &Tables) -> bool {
+        let has_deleted = |partition| {
+            let key = TopicPartition { topic_id: self.id, partition };
+            tables.partition_state(&key).log_start_offset > 0
+        };
+        self.table.as_ref().is_some_and(|table| {
+            table.progress.rebuild_may_differ
+                || (table.progress.is_upsert && (0..).take(self.partitions.len()).any(has_deleted))
+        })
     }
 }
 

@@ -2201,6 +2201,7 @@ pub struct CreateStoredTopic {
     pub topic: CreateTopic,
     pub origins: Vec<Uuid>,
     pub histories: Vec<StoredHistory>,
+    pub table_may_differ: bool,
 }
 
 impl CreateStoredTopic {
@@ -2210,7 +2211,15 @@ impl CreateStoredTopic {
         s.topic = CreateTopic::read(r, v)?;
         s.origins = r.array(f, "origins", |r| Ok(r.uuid()?))?;
         s.histories = r.array(f, "histories", |r| Ok(StoredHistory::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.table_may_differ = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -2220,7 +2229,10 @@ impl CreateStoredTopic {
         s.topic.write(w, v)?;
         w.array(f, &s.origins, |w, x| { w.uuid(*x); Ok(()) })?;
         w.array(f, &s.histories, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.table_may_differ));
+            if s.table_may_differ { w.tagged_field(0, |w| { w.bool(s.table_may_differ); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -2232,6 +2244,7 @@ impl CreateStoredTopic {
         s.topic = CreateTopic::sample(g, v);
         s.origins = (0..g.count()).map(|_| g.uuid()).collect();
         s.histories = (0..g.count()).map(|_| StoredHistory::sample(g, v)).collect();
+        s.table_may_differ = g.bool();
         let _ = (g, v);
         s
     }
@@ -4062,6 +4075,7 @@ pub struct TableStateRecord {
     pub problem: StrBytes,
     pub is_blocked: bool,
     pub progress: TableProgress,
+    pub accepted_configs: i32,
 }
 
 impl TableStateRecord {
@@ -4076,7 +4090,15 @@ impl TableStateRecord {
         s.problem = r.string(f, "problem")?;
         s.is_blocked = r.bool()?;
         s.progress = TableProgress::read(r, v)?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.accepted_configs = r.i32()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -4091,7 +4113,10 @@ impl TableStateRecord {
         w.string(f, &s.problem)?;
         w.bool(s.is_blocked);
         s.progress.write(w, v)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.accepted_configs != 0));
+            if s.accepted_configs != 0 { w.tagged_field(0, |w| { w.i32(s.accepted_configs); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -4108,6 +4133,7 @@ impl TableStateRecord {
         s.problem = g.string();
         s.is_blocked = g.bool();
         s.progress = TableProgress::sample(g, v);
+        s.accepted_configs = g.i32();
         let _ = (g, v);
         s
     }
@@ -4127,6 +4153,7 @@ pub struct TableProgress {
     pub notes: Vec<StrBytes>,
     pub rows: TableContents,
     pub rejected: TableContents,
+    pub rebuild_may_differ: bool,
 }
 
 impl TableProgress {
@@ -4145,7 +4172,15 @@ impl TableProgress {
         s.notes = r.array(f, "notes", |r| Ok(r.string(f, "notes")?))?;
         s.rows = TableContents::read(r, v)?;
         s.rejected = TableContents::read(r, v)?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.rebuild_may_differ = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -4164,7 +4199,10 @@ impl TableProgress {
         w.array(f, &s.notes, |w, x| { w.string(f, x)?; Ok(()) })?;
         s.rows.write(w, v)?;
         s.rejected.write(w, v)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.rebuild_may_differ));
+            if s.rebuild_may_differ { w.tagged_field(0, |w| { w.bool(s.rebuild_may_differ); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -4185,6 +4223,7 @@ impl TableProgress {
         s.notes = (0..g.count()).map(|_| g.string()).collect();
         s.rows = TableContents::sample(g, v);
         s.rejected = TableContents::sample(g, v);
+        s.rebuild_may_differ = g.bool();
         let _ = (g, v);
         s
     }

@@ -89,7 +89,7 @@ pub(crate) async fn metadata(
         }
         let (name, configs) = (name.into(), config_values(&configs));
         let topic = CreateTopic { name, topic_id, configs, ..CreateTopic::default() };
-        topics.push(CreateStoredTopic { topic, origins: Vec::new(), histories });
+        topics.push(CreateStoredTopic { topic, histories, ..Default::default() });
     }
     RestoredMetadata::of_topics(cluster_id, topics).map_err(|refusal| {
         RestoreError::NoPoint(format!("cannot create topics from the segments: {refusal}"))

@@ -132,6 +132,7 @@ pub(crate) struct Target {
     configs: BTreeMap<String, String>,
     replication_factor: usize,
     origins: Vec<Uuid>,
+    table_may_differ: bool,
 }
 
 impl Target {
@@ -144,6 +145,7 @@ impl Target {
             configs: clone_configs(&topic.configs),
             replication_factor: point.metadata.topology().wanted_replication_factor(topic),
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
+            table_may_differ: topic.table_rebuild_may_differ(point.metadata.tables()),
         }
     }
 
@@ -188,7 +190,12 @@ impl WrittenTopic {
             partitions: placed,
             configs: config_values(&target.configs),
         };
-        let create = CreateStoredTopic { topic, origins: target.origins.clone(), histories };
+        let create = CreateStoredTopic {
+            topic,
+            origins: target.origins.clone(),
+            histories,
+            table_may_differ: target.table_may_differ,
+        };
         metadata.propose(create).await?;
         Ok(())
     }
@@ -399,6 +406,7 @@ impl StoredTopics {
             name: topic.name.to_owned(),
             id: note.topic_id,
             configs: BTreeMap::clone(&former.configs),
+            table_may_differ: false,
             replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
             origins: note.origins.to_vec(),
         };

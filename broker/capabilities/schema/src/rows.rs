@@ -48,6 +48,8 @@ pub enum Shape {
     },
     /// A decimal that [`Self::Decimal`] cannot hold, as a [`Datum::Text`].
     DecimalText,
+    /// Nanoseconds since 1970, as a [`Datum::Text`]. Only [`Typing::is_exact`] gives it.
+    NanosText,
     /// Days since 1970, as a [`Datum::Int`].
     Date,
     /// Microseconds since midnight, as a [`Datum::Long`].
@@ -202,7 +204,7 @@ pub(crate) struct Types {
 impl Types {
     /// The shape for [`parse_timestamp`].
     pub(crate) fn parsed_timestamp(&self) -> Shape {
-        if self.typing.is_exact { Shape::DecimalText } else { Shape::Timestamp }
+        if self.typing.is_exact { Shape::NanosText } else { Shape::Timestamp }
     }
 
     pub(crate) fn time(&self) -> Shape {
@@ -259,12 +261,11 @@ pub(crate) fn end_of_time(is_future: bool) -> Datum<'static> {
     Datum::Long(if is_future { *MICROS.end() } else { *MICROS.start() })
 }
 
-/// Reads a time as in RFC 3339. One without a zone counts as UTC. As [`Shape::DecimalText`], it is
-/// the number of nanoseconds since 1970.
+/// Reads a time as in RFC 3339. One without a zone counts as UTC.
 pub(crate) fn parse_timestamp(text: &str, shape: &Shape) -> Result<Datum<'static>> {
     if let "infinity" | "-infinity" = text {
         return Ok(match shape {
-            Shape::DecimalText => Datum::Text(text.to_owned().into()),
+            Shape::NanosText => Datum::Text(text.to_owned().into()),
             _ => end_of_time(text == "infinity"),
         });
     }
@@ -273,7 +274,7 @@ pub(crate) fn parse_timestamp(text: &str, shape: &Shape) -> Result<Datum<'static
         .or_else(|_| parse(&format!("{text}Z")))
         .map(OffsetDateTime::unix_timestamp_nanos)
     {
-        Ok(nanos) if *shape == Shape::DecimalText => Ok(Datum::Text(nanos.to_string().into())),
+        Ok(nanos) if *shape == Shape::NanosText => Ok(Datum::Text(nanos.to_string().into())),
         Ok(nanos) => zoned_timestamp(nanos.div_euclid(1_000).try_into().ok()),
         Err(_) => refuse!("the text is not a time such as 2026-01-31T12:00:00Z"),
     }

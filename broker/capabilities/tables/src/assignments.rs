@@ -1,5 +1,7 @@
 //! What the writer of a broker has to work on.
 
+use serde_json::json;
+use strandline_checksum::crc32c;
 use strandline_metadata::{EPOCHS_PER_LIFE, REJECTED_SUFFIX, Topic, Topology};
 use strandline_protocol::Uuid;
 use strandline_settings::{TableConfig, TableMode};
@@ -32,7 +34,7 @@ impl Tables {
     ) -> Option<Assignment> {
         let (table, config) = (topic.table.as_ref()?, self.config(topic));
         let name = config.name_for(&topic.name);
-        let TableConfig { retention, snapshot_retention, .. } = config;
+        let TableConfig { retention, snapshot_retention, rebuilds_exactly, .. } = config;
         let definition = definition(config).filter(|_| table.following_since_ms > 0);
         let is_renamed =
             !table.progress.catalog.is_empty() && *table.progress.catalog_name != *name;
@@ -61,6 +63,7 @@ impl Tables {
             location: location.url(topic),
             retention,
             snapshot_retention,
+            rebuilds_exactly,
             definition,
         })
     }
@@ -71,6 +74,16 @@ fn history(topology: &Topology, topic: &Topic) -> String {
     let life = topic.partitions.iter().map(|of| of.leader_epoch / EPOCHS_PER_LIFE).max();
     let unclean: i64 = topic.partitions.iter().map(|of| i64::from(of.unclean_epoch) + 1).sum();
     format!("{}/{}/{}/{unclean}", topology.tier_store_id, life.unwrap_or(0), topic.created_index)
+}
+
+/// Changes with each config that an existing table can refuse. It is never 0.
+pub(crate) fn configs_checksum(config: &TableConfig) -> i32 {
+    let configs = json!([
+        [config.mode == Some(TableMode::Raw), config.is_upsert, config.is_debezium],
+        [config.has_topic_keys, config.decodes_keys, config.has_mixed_keys],
+        [config.ignored_fields, config.renamed_fields, config.orders_by_time],
+    ]);
+    crc32c(configs.to_string().as_bytes()).max(1).cast_signed()
 }
 
 fn definition(config: TableConfig) -> Option<Definition> {

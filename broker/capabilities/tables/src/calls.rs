@@ -114,7 +114,9 @@ impl Tables {
     async fn load(&self, assignment: &Assignment) -> Result<Stored> {
         self.confirm().await?;
         let topology = self.parts.metadata.topology();
-        let table = self.assigned(&topology, assignment)?.table.clone().unwrap_or_default();
+        let topic = self.assigned(&topology, assignment)?;
+        let rebuild_may_differ = topic.table_rebuild_may_differ(self.parts.metadata.tables());
+        let table = topic.table.clone().unwrap_or_default();
         let progress = &table.progress;
         let start = match (progress.store_id == topology.tier_store_id, table.exists()) {
             (true, true) => Start::At(progress.rows.metadata.to_string()),
@@ -124,7 +126,15 @@ impl Tables {
         let (catalog, catalog_name) =
             (progress.catalog.to_string(), progress.catalog_name.to_string());
         let location = progress.location.to_string();
-        Ok(Stored { commit: progress.commit, start, location, catalog, catalog_name })
+        Ok(Stored {
+            commit: progress.commit,
+            ends: progress.ends.clone(),
+            start,
+            location,
+            catalog,
+            catalog_name,
+            rebuild_may_differ,
+        })
     }
 
     async fn limit(&self, tenant: String) -> Option<Problem> {

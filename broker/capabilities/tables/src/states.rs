@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use strandline_admin_api::{Code, Result};
 use strandline_metadata::records::{SetTableState, TableContents, TableProgress, TableStateRecord};
-use strandline_metadata::{ProposeError, Refusal, Topic, Topology};
+use strandline_metadata::{ProposeError, Refusal, Topic, Topology, level};
 use strandline_protocol::Uuid;
-use strandline_table_protocol::{Assignment, Commit, Contents, Report};
+use strandline_table_protocol::{Assignment, Commit, Contents, LOSSY_REMEDY, Report};
 
 use crate::Tables;
+use crate::assignments::configs_checksum;
 
 /// How often an idle table records that it is still complete.
 const REFRESH_INTERVAL_MAX: Duration = Duration::from_secs(60);
@@ -62,10 +63,18 @@ impl Tables {
     /// Drops the table of a topic. Its files stay for `tier.trash.retention`.
     ///
     /// # Errors
-    /// If the metadata does not accept the change.
+    /// If `table.upsert.rebuild` forbids it, or the metadata does not accept the change.
     pub async fn drop_table(&self, topic_id: Uuid) -> Result<()> {
         let now_ms = self.parts.metadata.cluster_now_ms();
-        self.change_state(topic_id, |topology, _, state| {
+        self.change_state(topic_id, |topology, topic, state| {
+            if self.config(topic).rebuilds_exactly
+                && topic.table_rebuild_may_differ(self.parts.metadata.tables())
+            {
+                return Err(Code::Conflict.because(format!(
+                    "the topic may no longer give the table's rows: it has deleted records, or the \
+                     table has keys at risk (see `strandline table describe`). {LOSSY_REMEDY}"
+                )));
+            }
             let (commit, store_id) = (state.progress.commit, topology.tier_store_id);
             // A copy of the cluster must not take the original's location for one of its own.
             let is_own = state.progress.store_id == store_id;
@@ -138,6 +147,12 @@ impl Tables {
                 }
                 state.progress = self.progress(topology, assignment, commit);
             }
+            if (report.commit.is_some() || report.complete_ms.is_some())
+                && assignment.definition.is_some()
+                && level::allows(topology.level, level::FIFTH)
+            {
+                state.accepted_configs = configs_checksum(&self.config(topic));
+            }
             let is_blocked = report.problem.as_ref().is_some_and(|problem| problem.is_blocked);
             let is_news = report.commit.is_some() || state.problem.is_empty() != problem.is_empty();
             // The text of a passing problem changes with every attempt.
@@ -181,6 +196,8 @@ impl Tables {
             catalog_name: catalog.as_ref().map_or("", |_| &assignment.name).into(),
             catalog: catalog.unwrap_or_default().into(),
             is_upsert: commit.is_upsert,
+            rebuild_may_differ: commit.has_keys_at_risk
+                && level::allows(topology.level, level::FIFTH),
             ends: commit.ends.clone(),
             skipped: commit.skipped,
             notes: commit.notes.iter().map(|note| note.as_str().into()).collect(),

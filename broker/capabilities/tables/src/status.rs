@@ -15,7 +15,7 @@ use strandline_metrics::{MetricsSource, Sample};
 use strandline_settings::topic_settings::TABLE_MODE;
 
 use crate::Tables;
-use crate::assignments::PARTITIONS_MAX;
+use crate::assignments::{PARTITIONS_MAX, configs_checksum};
 use crate::tables::{is_store_moving, label, namespace};
 
 /// How much later than two commit intervals a table may be before it counts as behind.
@@ -73,6 +73,10 @@ impl Tables {
         table: &TableStateRecord,
         wanted: &str,
     ) -> Option<(String, bool)> {
+        let has_new_configs = || match (table.accepted_configs, self.config(topic)) {
+            (0, config) => table.progress.is_upsert != config.is_upsert,
+            (accepted, config) => accepted != configs_checksum(&config),
+        };
         Some(if *table.name != *wanted && topology.table_name_owner(topic, wanted).is_some() {
             (
                 format!("another topic has a table named {wanted}; set table.name to a free name"),
@@ -84,11 +88,8 @@ impl Tables {
             ("the table waits for the end of `strandline tier move`".to_owned(), false)
         } else if !table.problem.is_empty() {
             (table.problem.to_string(), table.is_blocked)
-        } else if table.exists()
-            && topic.wants_table()
-            && table.progress.is_upsert != self.config(topic).is_upsert
-        {
-            ("the table was created with another value of table.upsert".to_owned(), false)
+        } else if table.exists() && topic.wants_table() && has_new_configs() {
+            ("the table is being checked after a change of its configs".to_owned(), false)
         } else if table.exists() && !self.is_readable(topology, topic) {
             ("the table is being checked after a restore or a move of the store".to_owned(), false)
         } else {

@@ -277,6 +277,7 @@ mod tests {
             "table.upsert.renamed.fields",
             "table.upsert.mixed.keys",
             "table.upsert.order",
+            "table.upsert.rebuild",
             "table.envelope",
             "table.time.type",
             "table.key.decode",

@@ -79,6 +79,8 @@ pub struct TableConfig {
     pub has_mixed_keys: bool,
     /// Whether the time of change events decides when their positions disagree; `None` blocks.
     pub orders_by_time: Option<bool>,
+    /// Whether a rebuild that may change the rows is refused.
+    pub rebuilds_exactly: bool,
     /// Whether the values are Debezium's change events.
     pub is_debezium: bool,
     /// Whether times of day are text; `None` leaves that to the table.
@@ -110,6 +112,8 @@ impl TableConfig {
     pub(super) fn new(settings: &Settings, values: &Values<'_>) -> Self {
         let is_debezium = values.get::<String>(&topic::TABLE_ENVELOPE) == "debezium";
         let is_upsert = is_debezium || values.get(&topic::TABLE_UPSERT);
+        let has_topic_keys =
+            is_debezium || values.get::<String>(&topic::TABLE_UPSERT_SCOPE) == "topic";
         // A mirror can still do without delete files, for engines that cannot read them.
         let is_set = values.overrides.contains_key(topic::TABLE_UPSERT_DELETES.name);
         let renamed = values.get(&topic::TABLE_UPSERT_RENAMED_FIELDS);
@@ -125,13 +129,15 @@ impl TableConfig {
             commit_interval: values.get(&topic::TABLE_COMMIT_INTERVAL),
             partition_by: partition_by.ok().filter(|_| !is_upsert).unwrap_or_default(),
             is_upsert,
-            has_topic_keys: is_debezium
-                || values.get::<String>(&topic::TABLE_UPSERT_SCOPE) == "topic",
+            has_topic_keys,
             writes_deletes: (is_debezium && !is_set) || values.get(&topic::TABLE_UPSERT_DELETES),
             ignored_fields: values.get(&topic::TABLE_UPSERT_IGNORED_FIELDS),
             renamed_fields: renamed.iter().map(|field| names_of(field)).collect(),
             has_mixed_keys: values.get(&topic::TABLE_UPSERT_MIXED_KEYS),
             orders_by_time: values.get(&topic::TABLE_UPSERT_ORDER).map(|name| name == "time"),
+            rebuilds_exactly: values
+                .get(&topic::TABLE_UPSERT_REBUILD)
+                .map_or(has_topic_keys, |name| name == "exact"),
             is_debezium,
             times_as_text: values.get(&topic::TABLE_TIME_TYPE).map(|name| name == "string"),
             decodes_keys: is_debezium || values.get(&topic::TABLE_KEY_DECODE),

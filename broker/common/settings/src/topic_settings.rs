@@ -507,6 +507,12 @@ settings! {
             stored_data: "once it has decided between two events, a change blocks the table until \
                  it is dropped, or the change is undone.",
         };
+    TABLE_UPSERT_REBUILD: Option<String> = Topic "table.upsert.rebuild",
+        "With `exact`, an upsert table is not built again by a drop, a clone or a restore if that may \
+         change its rows, because the topic lacks records that they depend on. `lossy` allows it. If \
+         not set, it is `exact` with table.upsert.scope=topic, and otherwise `lossy`." {
+            validator: Validator::OneOf(&["exact", "lossy"]),
+        };
     TABLE_ENVELOPE: String = Topic "table.envelope",
         "With `debezium`, the table mirrors the database table whose change events the topic has. \
          That implies table.upsert, table.upsert.scope=topic, table.upsert.deletes and \

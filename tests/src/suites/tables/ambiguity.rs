@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Setting;
 use super::site::{Site, options};
 
-fn longs(name: &str, fields: &[&str]) -> Value {
+pub(super) fn longs(name: &str, fields: &[&str]) -> Value {
     let fields: Vec<_> = fields.iter().map(|name| json!({"name": name, "type": "long"})).collect();
     json!({"type": "record", "name": name, "fields": fields})
 }
@@ -18,8 +18,9 @@ fn create(site: &Site, topic: &str) -> Result<()> {
     site.register(&format!("{topic}-value"), "AVRO", &longs("Row", &["n"]).to_string()).map(drop)
 }
 
-fn set_key(site: &Site, topic: &str, fields: &[&str]) -> Result<()> {
-    site.register(&format!("{topic}-key"), "AVRO", &longs("Key", fields).to_string()).map(drop)
+/// Returns the id of the schema.
+pub(super) fn set_key(site: &Site, topic: &str, fields: &[&str]) -> Result<i64> {
+    site.register(&format!("{topic}-key"), "AVRO", &longs("Key", fields).to_string())
 }
 
 fn write(site: &Site, topic: &str, partition: i32, key: &Value, value: &Value) -> Result<()> {
@@ -28,7 +29,7 @@ fn write(site: &Site, topic: &str, partition: i32, key: &Value, value: &Value) -
 }
 
 /// Checks the column `n`.
-fn has_rows(site: &Site, topic: &str, expected: &[i64]) -> Result<()> {
+pub(super) fn has_rows(site: &Site, topic: &str, expected: &[i64]) -> Result<()> {
     let rows = site.rows("pyiceberg", topic)?;
     let mut found: Vec<_> = rows.iter().filter_map(|row| row["n"].as_i64()).collect();
     found.sort_unstable();
@@ -55,6 +56,7 @@ pub(super) fn added_field(setting: Setting<'_>) -> Result<()> {
         has_rows(&site, topic, expected)?;
 
         site.set(topic, &format!("{config}={wrong}"))?;
+        ensure!(site.table(topic)?["state"] != "following", "an unchecked config looks healthy");
         site.wait_until_blocked(topic, "set that again")?;
         site.set(topic, &format!("{config}={value}"))?;
         site.run(&format!("table drop {topic} --yes"))?;
@@ -102,7 +104,7 @@ pub(super) fn failover(setting: Setting<'_>) -> Result<()> {
 }
 
 pub(super) fn exact_keys(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).start()?;
+    let mut broker = options(setting.dir).allow_warnings().start()?;
     let site = Site::of(&broker);
     create(&site, "protobuf")?;
     create(&site, "json")?;
@@ -121,5 +123,8 @@ pub(super) fn exact_keys(setting: Setting<'_>) -> Result<()> {
     }
     has_rows(&site, "protobuf", &[2, 3])?;
     has_rows(&site, "json", &[2, 3])?;
+    site.register("json-key", "JSON", r#"{"properties": {"at": {"type": "integer"}}}"#)?;
+    write(&site, "json", 0, &json!({"at": 1}), &json!({"n": 4}))?;
+    site.wait_until_blocked("json", "table.upsert.mixed.keys")?;
     broker.stop()
 }

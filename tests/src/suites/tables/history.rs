@@ -73,7 +73,7 @@ fn restore_into(store: &Path, point: i64, data: &Path) -> Result<()> {
 }
 
 /// Replaces the broker with one that is restored to `point`.
-fn go_back(setting: Setting<'_>, broker: &mut Broker, point: i64) -> Result<Site> {
+pub(super) fn go_back(setting: Setting<'_>, broker: &mut Broker, point: i64) -> Result<Site> {
     broker.kill()?;
     let data = setting.dir.join("restored");
     restore_into(&setting.dir.join("store"), point, &data)?;

@@ -11,6 +11,7 @@ mod keys;
 mod kills;
 mod manual;
 mod mirror;
+mod rebuilds;
 mod rights;
 mod site;
 mod upkeep;
@@ -53,7 +54,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 30] = [
+const CHECKS: [(&str, Check); 33] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -61,6 +62,9 @@ const CHECKS: [(&str, Check); 30] = [
     ("keys across partitions, with delete files", keys::run),
     ("an older record does not revive a key", keys::late_record),
     ("a rebuild after compaction does not revive a key", keys::rebuild),
+    ("a rebuild with timestamps out of order is refused", rebuilds::timestamps),
+    ("a rebuild of a mirror keeps the keys at risk", rebuilds::mirror),
+    ("a rebuild after a restore keeps the rows of deleted records", rebuilds::deleted_records),
     ("keys keep their nanoseconds, and the numbers of enums", ambiguity::exact_keys),
     ("keys gain a field", ambiguity::added_field),
     ("a mirror's database fails over, and changes its keys", ambiguity::failover),

@@ -142,7 +142,7 @@ impl<'a> Reader<'a, '_> {
             (Kind::Double, _) => Datum::Double(f64::from_le_bytes(decoder.array()?)),
             (Kind::Bytes, _) => bytes(decoder.sized()?, of_type, shape)?,
             (Kind::Fixed(size), _) => bytes(take(&mut decoder.rest, *size)?, of_type, shape)?,
-            (Kind::String, Shape::Timestamp | Shape::DecimalText) => {
+            (Kind::String, Shape::Timestamp | Shape::NanosText) => {
                 rows::parse_timestamp(utf8(decoder.sized()?)?, shape)?
             }
             (Kind::String, _) => Datum::Text(utf8(decoder.sized()?)?.into()),

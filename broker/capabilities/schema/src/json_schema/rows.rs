@@ -58,7 +58,7 @@ impl Seed<'_> {
     fn text<'de, E: de::Error>(self, text: Cow<'de, str>) -> Result<Datum<'de>, E> {
         match self.shape {
             Shape::Text => Ok(Datum::Text(text)),
-            Shape::Timestamp | Shape::DecimalText => rows::parse_timestamp(&text, self.shape)
+            Shape::Timestamp | Shape::NanosText => rows::parse_timestamp(&text, self.shape)
                 .map_err(|error| E::custom(format_args!("{}: {error}", self.name))),
             _ => self.mismatch(Unexpected::Other("string")),
         }

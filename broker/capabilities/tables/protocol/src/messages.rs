@@ -7,7 +7,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// Raise it with every change of this file.
-pub const PROTOCOL: u32 = 4;
+pub const PROTOCOL: u32 = 5;
+
+/// Follows each refusal of a rebuild that may change the rows.
+pub const LOSSY_REMEDY: &str = "To accept missing, outdated or revived rows, set \
+    table.upsert.rebuild=lossy on the topic";
 
 /// The answer to a call. An error is expected to pass.
 pub type Answer = Result<serde_json::Value, String>;
@@ -87,6 +91,8 @@ pub struct Assignment {
     /// The age at which rows are deleted, and the time for which replaced snapshots stay.
     pub retention: Option<Duration>,
     pub snapshot_retention: Duration,
+    /// Whether a rebuild that may change the rows of an upsert table is refused.
+    pub rebuilds_exactly: bool,
     /// `None` for a table that is off. It is found again after a restore or a move, and its
     /// retention continues.
     pub definition: Option<Definition>,
@@ -151,12 +157,15 @@ pub enum FoundSchema {
 pub struct Stored {
     /// The number of the last commit.
     pub commit: i64,
+    pub ends: Vec<i64>,
     pub start: Start,
     /// The URL of the directory in which it was made.
     pub location: String,
     /// The external catalog that owns the table, and the table's name there; empty for none.
     pub catalog: String,
     pub catalog_name: String,
+    /// Whether a new table may have other rows than the former one, or that of a clone's source.
+    pub rebuild_may_differ: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,6 +194,8 @@ pub struct Commit {
     pub base: i64,
     pub number: i64,
     pub is_upsert: bool,
+    /// Whether some keys depend on records that compaction can remove.
+    pub has_keys_at_risk: bool,
     pub ends: Vec<i64>,
     pub skipped: i64,
     pub notes: Vec<String>,

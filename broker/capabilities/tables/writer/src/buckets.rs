@@ -174,6 +174,11 @@ fn hash(partition: i32, key: &[u8]) -> u64 {
     hasher.finish()
 }
 
+/// What the names of the files of a bucket share; empty for a file of no bucket.
+pub(crate) fn bucket_label(file: &LiveFile) -> String {
+    bits_of(&file.url).map(|bits| format!("{LABEL_PREFIX}{bits}")).unwrap_or_default()
+}
+
 fn bits_of(url: &str) -> Option<&str> {
     url.rsplit('/').next()?.split_once(LABEL_PREFIX)?.1.split(['-', '.']).next()
 }

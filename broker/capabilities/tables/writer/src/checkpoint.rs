@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::columns::Source;
 use crate::deleted_keys::DeletedKeysFile;
 use crate::key_form::SeenKeys;
+use crate::key_history::KeyHistory;
 use crate::layout::Layout;
 use crate::position::Position;
 use crate::renames::Renames;
@@ -49,13 +50,15 @@ pub(crate) struct Checkpoint {
     /// Empty unless the values of keys identify rows.
     #[serde(default)]
     pub(crate) seen_keys: SeenKeys,
-    /// `table.upsert.order`, once it has decided between two events.
     #[serde(default)]
-    pub(crate) orders_by_time: Option<bool>,
+    pub(crate) key_history: KeyHistory,
     /// The history of the topic that the positions were last compared with.
     pub(crate) history: String,
     /// By partition.
     pub(crate) positions: Vec<Position>,
+    /// While an upsert table reads its topic again: the positions up to which it has kept its rows.
+    #[serde(default)]
+    pub(crate) kept_positions: Vec<Position>,
     pub(crate) skipped: i64,
     /// By field id.
     pub(crate) sources: BTreeMap<i32, Source>,

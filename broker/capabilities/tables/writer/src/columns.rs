@@ -466,7 +466,9 @@ fn primitive(shape: &Shape) -> Option<PrimitiveType> {
         Shape::Time => PrimitiveType::Time,
         Shape::Timestamp => PrimitiveType::Timestamptz,
         Shape::LocalTimestamp => PrimitiveType::Timestamp,
-        Shape::Text | Shape::Json | Shape::TimeText | Shape::DecimalText => PrimitiveType::String,
+        Shape::Text | Shape::Json | Shape::TimeText | Shape::DecimalText | Shape::NanosText => {
+            PrimitiveType::String
+        }
         Shape::Bytes => PrimitiveType::Binary,
         Shape::List(_) | Shape::Map(_) | Shape::Struct(_) => return None,
     })

@@ -47,7 +47,7 @@ impl DeletedKeysFile {
         let url = self.url(directory);
         let content = directory.get(&url).await?;
         shared.limits.pay(content.len()).await;
-        if crc32c(&content) != self.crc {
+        if crc32c(&content) != self.crc || content.len() as u64 != self.keys * STATE_BYTES as u64 {
             return Err(Blocked::until_dropped(format_args!("{url} is damaged")));
         }
         Ok(content.chunks(STATE_BYTES).filter_map(RowKey::of_state).collect())

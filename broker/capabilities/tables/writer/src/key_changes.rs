@@ -2,25 +2,21 @@
 
 use std::collections::HashMap;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use arrow_array::RecordBatch;
 
 use crate::dead_rows::DeadRows;
 use crate::deleted_keys::DeletedKeysFile;
-use crate::key_index::{KeyIndex, Lookup};
+use crate::key_history::KeyState;
+use crate::key_index::{Found, KeyIndex, Lookup};
 use crate::partitioning::select;
 use crate::rewrite::copy_rows;
 use crate::row_key::RowKey;
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
-use crate::task::Blocked;
 use crate::upsert::Place;
-use crate::version::{Kind, LogPoint, Version};
-
-const CONTRADICTION: &str = "a key has events in two partitions, and the newer one has the lower \
-    position in the database's log. If the database has failed over or was replaced, set \
-    table.upsert.order=time. Otherwise, set table.upsert.order=position";
+use crate::version::Version;
 
 pub(crate) struct KeyChanges<'a> {
     /// `None` while the table is built again, and its files do not count.
@@ -29,67 +25,46 @@ pub(crate) struct KeyChanges<'a> {
     latest: HashMap<RowKey, (Version, Option<Place>)>,
     /// The committed rows that these replace.
     replaced: DeadRows,
-    orders_by_time: Option<bool>,
-    /// Whether the times and the positions of two events have disagreed.
-    has_contradiction: bool,
-    /// By partition, the last record, if that was the event of a deletion.
-    deletions: HashMap<i32, (RowKey, LogPoint)>,
 }
 
 impl<'a> KeyChanges<'a> {
-    pub(crate) fn new(index: Option<&'a KeyIndex>, orders_by_time: Option<bool>) -> Result<Self> {
+    pub(crate) fn new(index: Option<&'a KeyIndex>) -> Result<Self> {
         let index = index.map(|index| index.lookup().map(|lookup| (index, lookup))).transpose()?;
-        Ok(Self {
-            index,
-            latest: HashMap::new(),
-            replaced: DeadRows::default(),
-            orders_by_time,
-            has_contradiction: false,
-            deletions: HashMap::new(),
-        })
+        Ok(Self { index, latest: HashMap::new(), replaced: DeadRows::default() })
     }
 
     pub(crate) fn len(&self) -> usize {
         self.latest.len()
     }
 
-    /// Gives a key the row at `place`, or none. Returns the version to store with that row; `None`
-    /// if the key has a later record, and nothing changes.
-    pub(crate) fn set(
+    pub(crate) fn version(&self, key: RowKey) -> Result<Option<Version>> {
+        Ok(match (self.latest.get(&key), &self.index) {
+            (None, Some((_, lookup))) => lookup.find(key)?.map(|found| found.version),
+            (latest, _) => latest.map(|(version, _)| *version),
+        })
+    }
+
+    /// Gives a key the state that `decide` returns for its current one, with the row at `place`.
+    pub(crate) fn update(
         &mut self,
-        key: RowKey,
-        mut version: Version,
-        place: Option<Place>,
-    ) -> Result<Option<Version>> {
-        // Debezium follows a deletion with a tombstone, which has no position of its own.
-        if version.kind == Kind::Deletion {
-            self.deletions.insert(version.partition, (key, version.source));
-        } else if let Some((deleted, source)) = self.deletions.remove(&version.partition)
-            && (deleted, place) == (key, None)
-        {
-            (version.kind, version.source) = (Kind::Deletion, source);
-        }
+        (key, place): (RowKey, Option<Place>),
+        decide: impl FnOnce(Option<KeyState>) -> Result<Option<KeyState>>,
+    ) -> Result<Option<KeyState>> {
         let (current, row) = match (self.latest.get(&key), &self.index) {
-            (Some((current, _)), _) => (Some(*current), None),
-            (None, Some((_, lookup))) => {
-                lookup.find(key)?.map_or((None, None), |of| (Some(of.version), of.row))
+            (Some(&(version, place)), _) => {
+                (Some(KeyState { version, has_row: place.is_some() }), None)
             }
-            (None, None) => (None, None),
+            (None, Some((_, lookup))) if let Some(Found { version, row }) = lookup.find(key)? => {
+                (Some(KeyState { version, has_row: row.is_some() }), row)
+            }
+            (None, _) => (None, None),
         };
-        if current.is_some_and(|current| version.contradicts(current)) {
-            ensure!(self.orders_by_time.is_some(), Blocked(CONTRADICTION.to_owned()));
-            self.has_contradiction = true;
-        }
-        // Without the setting both orders agree here, and only times survive a failover.
-        let after = |current| version.after(current, self.orders_by_time.unwrap_or(true));
-        let Some(version) = current.map_or(Some(version), after) else {
-            return Ok(None);
-        };
+        let Some(next) = decide(current)? else { return Ok(None) };
         if let Some((file, row)) = row {
             self.replaced.add(file, row);
         }
-        self.latest.insert(key, (version, place));
-        Ok(Some(version))
+        self.latest.insert(key, (next.version, place.filter(|_| next.has_row)));
+        Ok(Some(next))
     }
 
     /// Writes the new rows to `sink`, and removes those that they replace.
@@ -99,9 +74,6 @@ impl<'a> KeyChanges<'a> {
         (session, writes_deletes): (&mut Session<'_>, bool),
         sink: &mut Sink,
     ) -> Result<Change> {
-        if self.has_contradiction {
-            session.checkpoint.orders_by_time = self.orders_by_time;
-        }
         let (mut rows, mut deleted) = (vec![Vec::new(); batches.len()], Vec::new());
         for (key, (version, place)) in self.latest.drain() {
             match place {

@@ -197,6 +197,7 @@ fn kind(shape: &Shape) -> String {
         Shape::Time => "time".into(),
         Shape::TimeText => "time as text".into(),
         Shape::Timestamp | Shape::LocalTimestamp => "timestamp".into(),
+        Shape::NanosText => "timestamp as text".into(),
         Shape::Text | Shape::Bytes => "text".into(),
         Shape::Json => "json".into(),
         Shape::List(item) => format!("list<{}>", kind(item)),

@@ -6,14 +6,14 @@ use std::collections::{HashMap, HashSet};
 use anyhow::{Context as _, Result};
 use arrow_array::RecordBatch;
 use arrow_array::cast::AsArray as _;
-use arrow_array::types::Int32Type;
+use arrow_array::types::{Int32Type, Int64Type};
 use redb::backends::FileBackend;
 use redb::{Database, ReadOnlyTable, ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use uuid::Uuid;
 
 use crate::checkpoint::Checkpoint;
 use crate::dead_rows::DeadRows;
-use crate::layout::{KEY, PARTITION, ROW_STATE};
+use crate::layout::{KEY, OFFSET, PARTITION, ROW_STATE};
 use crate::manifests::LiveFile;
 use crate::rewrite::read_file;
 use crate::row_key::RowKey;
@@ -27,7 +27,7 @@ const CACHE_BYTES: usize = 16 << 20;
 const CHUNK_ENTRIES: usize = 250_000;
 
 /// The number of a file, the row in it, and the parts of a version.
-type Entry = (u32, u32, i32, u8, u128, i64, i64);
+type Entry = (u32, u32, i32, u8, u128, i64, i64, i64, bool);
 
 const KEYS: TableDefinition<'_, u128, Entry> = TableDefinition::new("keys");
 
@@ -145,7 +145,7 @@ impl KeyIndex {
         file: &LiveFile,
     ) -> Result<()> {
         let fields = table.metadata.current_schema().as_struct().fields();
-        let columns = if has_topic_keys { &[ROW_STATE][..] } else { &[PARTITION, KEY] };
+        let columns = if has_topic_keys { &[ROW_STATE][..] } else { &[PARTITION, OFFSET, KEY] };
         let fields: Vec<_> = columns.iter().map(|at| fields[*at].clone()).collect();
         let (number, mut rows, mut entries) = (self.new_number(), 0.., Vec::new());
         for batch in read_file(shared, table, file).await?.batches_of(&fields)? {
@@ -193,7 +193,7 @@ impl KeyIndex {
 
     fn resolve(
         &self,
-        (file, row, partition, kind, position, time_ms, timestamp_ms): Entry,
+        (file, row, partition, kind, position, time_ms, timestamp_ms, offset, has_inherited): Entry,
     ) -> Option<Found<'_>> {
         let IndexedFile { name, has_rows } = self.files.get(&file)?;
         let version = Version {
@@ -201,6 +201,8 @@ impl KeyIndex {
             kind: Kind::of_number(kind)?,
             source: LogPoint { position, time_ms },
             timestamp_ms,
+            offset,
+            has_inherited,
         };
         (!self.dead.contains(name, row))
             .then_some(Found { version, row: has_rows.then_some((name, row)) })
@@ -215,16 +217,20 @@ impl<'a> Lookup<'a> {
     }
 }
 
-fn entry(file: u32, row: u32, Version { partition, kind, source, timestamp_ms }: Version) -> Entry {
-    (file, row, partition, kind as u8, source.position, source.time_ms, timestamp_ms)
+fn entry(file: u32, row: u32, version: Version) -> Entry {
+    let Version { partition, offset, kind, source, timestamp_ms, has_inherited } = version;
+    let LogPoint { position, time_ms } = source;
+    (file, row, partition, kind as u8, position, time_ms, timestamp_ms, offset, has_inherited)
 }
 
-/// From a batch with the state of rows, or with their partitions and keys.
+/// From a batch with the state of rows, or with their partitions, offsets and keys.
 fn key_of(batch: &RecordBatch, row: usize) -> Option<(RowKey, Version)> {
     let bytes = |column: usize| batch.column(column).as_binary::<i64>().value(row);
     if batch.num_columns() == 1 {
         return RowKey::of_state(bytes(0));
     }
     let partition = batch.column(0).as_primitive::<Int32Type>().value(row);
-    Some((RowKey::of_bytes(Some(partition), bytes(1)), Version { partition, ..Version::default() }))
+    let offset = batch.column(1).as_primitive::<Int64Type>().value(row);
+    let version = Version { partition, offset, ..Version::default() };
+    Some((RowKey::of_bytes(Some(partition), bytes(2)), version))
 }

@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use iceberg::spec::TableMetadata;
 use strandline_table_protocol::{
-    Assignment, Call, Definition, Mode, Start, Stored, Time, commit_of_file,
+    Assignment, Call, Definition, LOSSY_REMEDY, Mode, Start, Stored, Time, commit_of_file,
 };
 
 use crate::catalog::{CLUSTER, Catalog, TOPIC};
@@ -93,6 +93,12 @@ pub(crate) async fn open(
         }
         (Some(opened), _) => opened,
         (None, Some(definition)) if !matches!(stored.start, Start::At(_)) => {
+            if stored.rebuild_may_differ && assignment.rebuilds_exactly && definition.is_upsert {
+                bail!(Blocked(format!(
+                    "the topic was cloned or restored without its table, and may lack records that \
+                     the rows of that table depend on. {LOSSY_REMEDY}"
+                )));
+            }
             if let Some((commit, url)) =
                 files.iter().rfind(|(_, url)| url.ends_with(METADATA_SUFFIX))
             {
@@ -325,7 +331,8 @@ impl Opening<'_> {
                 deleted_keys: Vec::new(),
                 key_schema: None,
                 seen_keys: Default::default(),
-                orders_by_time: None,
+                key_history: Default::default(),
+                kept_positions: Vec::new(),
                 history: self.assignment.history.clone(),
                 positions: vec![Position::default(); self.assignment.partitions],
                 skipped: 0,
@@ -380,7 +387,7 @@ fn check_definition(checkpoint: &Checkpoint, definition: &Definition) -> Result<
         _ if !definition.has_mixed_keys && !checkpoint.seen_keys.conflicts().is_empty() => {
             "table.upsert.mixed.keys=true".to_owned()
         }
-        _ if let Some(by_time) = checkpoint.orders_by_time
+        _ if let Some(by_time) = checkpoint.key_history.orders_by_time
             && definition.orders_by_time != Some(by_time) =>
         {
             format!("table.upsert.order={}", if by_time { "time" } else { "position" })

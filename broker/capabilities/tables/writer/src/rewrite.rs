@@ -17,9 +17,11 @@ use iceberg::spec::{NestedFieldRef, Schema};
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use parquet::arrow::{PARQUET_FIELD_ID_META_KEY, ProjectionMask};
 
+use crate::buckets::bucket_label;
 use crate::dead_rows::DeadRows;
 use crate::layout::{OFFSET, PARTITION};
 use crate::manifests::LiveFile;
+use crate::risks::is_below;
 use crate::sink::Sink;
 use crate::table::{Change, Table};
 use crate::task::{Blocked, Shared};
@@ -189,9 +191,7 @@ pub(crate) async fn without_offsets(
     let keep = |batch: &RecordBatch| {
         let partitions = batch.column(PARTITION).as_primitive::<Int32Type>().values().iter();
         let rows = partitions.zip(batch.column(OFFSET).as_primitive::<Int64Type>().values());
-        let is_kept = rows.map(|(partition, offset)| {
-            ends.get(partition.unsigned_abs() as usize).is_some_and(|end| offset < end)
-        });
+        let is_kept = rows.map(|(partition, offset)| is_below((*partition, *offset), ends));
         BooleanArray::from(is_kept.collect::<Vec<_>>())
     };
     let (lowest, mut affected) = (ends.iter().copied().min().unwrap_or(0), Vec::new());
@@ -206,6 +206,13 @@ pub(crate) async fn without_offsets(
             }
         }
     }
-    rewrite(shared, table, (affected, commit), &DeadRows::default(), |batch| Some(keep(batch)))
-        .await
+    let dead = DeadRows::read(shared, table, &table.delete_files().collect::<Vec<_>>()).await?;
+    let (mut sink, mut change) = (Sink::new(table, commit)?, Change::default());
+    for file in affected {
+        sink.label = bucket_label(file);
+        copy_rows((shared, table), (file, &dead), &mut sink, |batch| Some(keep(batch))).await?;
+        change.removed.insert(file.url.clone());
+    }
+    let dead = dead.within(table.files().filter(|file| !change.removed.contains(&file.url)));
+    Ok(Change { added: sink.finish().await?, dead_rows: Some(dead.count()), ..change })
 }

@@ -119,7 +119,12 @@ impl<'a> Session<'a> {
             Some(Stop::Full) => {}
             Some(Stop::Evolved(columns)) => self.evolve(*columns).await?,
             Some(Stop::Diverged) => {
-                self.rewind().await?;
+                if self.assignment.rebuilds_exactly {
+                    // If the rewind is refused, the topic can grow again before the next attempt.
+                    self.checkpoint.history.push_str("/diverged");
+                    self.commit(Change::default(), None, None).await?;
+                }
+                self.rewind(&[]).await?;
                 return Ok(self.is_stale);
             }
             Some(Stop::Failed(error)) => return Err(error),
@@ -249,7 +254,14 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
                     return Ok(Some(Stop::Failed(error)));
                 }
             }
-            Err(reason) => self.reject(&envelope, record.value, reason),
+            Err(reason) => {
+                if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
+                    let version = Version { partition, offset, ..Version::default() };
+                    upserts
+                        .reject((bytes, key.read(Part::Key).ok().flatten().as_ref()), version)?;
+                }
+                self.reject(&envelope, record.value, reason);
+            }
         }
         self.positions[partition.unsigned_abs() as usize].end = offset + 1;
         if self.rows.is_full() || self.rejected_rows.is_full() {
@@ -289,13 +301,14 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
     ) -> Result<()> {
         let mut state = None;
         if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
-            let Envelope { partition, timestamp_ms, .. } = envelope;
+            let Envelope { partition, offset, timestamp_ms, .. } = envelope;
             let (kind, source) = value.as_ref().map(|value| value.source).unwrap_or_default();
             let is_deletion = record.value.is_none()
                 || (self.definition.is_debezium
                     && value.as_ref().is_some_and(|of| of.members == Datum::Null));
-            let (version, row) =
-                (Version { partition, kind, source, timestamp_ms }, self.rows.len());
+            let version =
+                Version { partition, offset, kind, source, timestamp_ms, has_inherited: false };
+            let row = self.rows.len();
             match upserts.set((bytes, key.as_ref()), version, (!is_deletion).then_some(row))? {
                 Outcome::Row(own) => state = own,
                 Outcome::NoRow => return Ok(()),

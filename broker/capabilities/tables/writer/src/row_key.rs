@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use strandline_schema::decimal::Number;
@@ -11,13 +12,13 @@ use strandline_schema::rows::{Datum, Member, Shape};
 use crate::version::{Kind, LogPoint, Version};
 
 /// The size of a key with its version.
-pub(crate) const STATE_BYTES: usize = 53;
+pub(crate) const STATE_BYTES: usize = 62;
 
 /// JSON that is nested more deeply counts as text.
 const JSON_DEPTH_MAX: usize = 16;
 
 /// A hash that is wide enough to stand for the key. It is part of the stored format.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct RowKey(pub(crate) u128);
 
 #[derive(Default)]
@@ -46,7 +47,8 @@ impl RowKey {
         state[20..36].copy_from_slice(&version.source.position.to_be_bytes());
         state[36..44].copy_from_slice(&version.source.time_ms.to_be_bytes());
         state[44..52].copy_from_slice(&version.timestamp_ms.to_be_bytes());
-        state[52] = version.kind as u8;
+        state[52..60].copy_from_slice(&version.offset.to_be_bytes());
+        state[60..].copy_from_slice(&[version.kind as u8, version.has_inherited.into()]);
         state
     }
 
@@ -55,7 +57,8 @@ impl RowKey {
         let (partition, rest) = rest.split_first_chunk()?;
         let (position, rest) = rest.split_first_chunk()?;
         let (time_ms, rest) = rest.split_first_chunk()?;
-        let (kind, timestamp_ms) = rest.split_last()?;
+        let (timestamp_ms, rest) = rest.split_first_chunk()?;
+        let (offset, [kind, has_inherited]) = rest.split_first_chunk()? else { return None };
         let version = Version {
             partition: i32::from_be_bytes(*partition),
             kind: Kind::of_number(*kind)?,
@@ -63,7 +66,9 @@ impl RowKey {
                 position: u128::from_be_bytes(*position),
                 time_ms: i64::from_be_bytes(*time_ms),
             },
-            timestamp_ms: i64::from_be_bytes(timestamp_ms.try_into().ok()?),
+            timestamp_ms: i64::from_be_bytes(*timestamp_ms),
+            offset: i64::from_be_bytes(*offset),
+            has_inherited: *has_inherited != 0,
         };
         Some((Self(u128::from_be_bytes(*key)), version))
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use anyhow::Result;
-use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
+use futures::FutureExt as _;
 use iceberg::spec::Schema;
 use strandline_client::Client;
 use strandline_table_protocol::{
@@ -16,7 +16,6 @@ use crate::catalog::Catalog;
 use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
 use crate::columns::Columns;
 use crate::dead_rows::DeadRows;
-use crate::divergence::common_end;
 use crate::opening::{Opened, open};
 use crate::partitioning::wanted_spec;
 use crate::position::Position;
@@ -26,8 +25,6 @@ use crate::table::{Change, CommitOptions, Table};
 use crate::task::Shared;
 use crate::trash;
 use crate::upsert::duplicates_note;
-
-const CONCURRENT_COMPARISONS: usize = 8;
 
 #[derive(Debug)]
 pub(crate) struct Session<'a> {
@@ -39,7 +36,7 @@ pub(crate) struct Session<'a> {
     /// What the next commit stores.
     pub(crate) checkpoint: Checkpoint,
     /// The number of the commit that the broker has, and that of the next one.
-    base: i64,
+    pub(crate) base: i64,
     pub(crate) next_commit: i64,
     /// What the last round has met. Other commits keep reporting it.
     pub(crate) problem: Option<Problem>,
@@ -86,6 +83,7 @@ impl<'a> Session<'a> {
             && session.rows.commit == base
             && shared.catalog.as_ref().is_none_or(|of| of.options.url == stored.catalog)
             && !has_grown
+            && (stored.rebuild_may_differ || session.checkpoint.key_history.risks.is_empty())
             && !session.rows.has_moved();
         // In an external catalog, the rejected records of a round are committed before its rows.
         let (ends, rejected_ends) = (
@@ -96,7 +94,7 @@ impl<'a> Session<'a> {
             own.iter().zip(ends.iter().chain(std::iter::repeat(&0))).any(|(own, end)| own > end)
         });
         if session.checkpoint.history != assignment.history {
-            session.rewind().await?;
+            session.rewind(if stored.rebuild_may_differ { &stored.ends } else { &[] }).await?;
         } else if is_ahead {
             let rejected = without_offsets(shared, &session.rejected, &ends, next_commit).await?;
             session.commit(Change::default(), Some(rejected), None).await?;
@@ -113,56 +111,6 @@ impl<'a> Session<'a> {
 
     pub(crate) async fn time(&self) -> Result<Time> {
         self.shared.broker.call(Call::Time).await
-    }
-
-    /// Removes the rows of records that the topic has lost in a restore or an unclean election.
-    pub(crate) async fn rewind(&mut self) -> Result<()> {
-        let (client, topic, before) =
-            (&*self.client, &*self.assignment.topic, self.checkpoint.ends());
-        // Within one life no branch is abandoned, even if an undelete has lost count of the commits.
-        let is_restored = !life(&self.checkpoint.history).eq(life(&self.assignment.history));
-        let known = if is_restored { self.base } else { self.rows.commit };
-        let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
-        let searches: Vec<_> = (0..)
-            .zip(positions)
-            .map(|(at, position)| {
-                common_end((client, &self.shared.limits), topic, at, position, known).boxed()
-            })
-            .collect();
-        let common: Vec<i64> =
-            futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;
-        for (at, position) in self.checkpoint.positions.iter_mut().enumerate() {
-            position.rewind(common.get(at).copied().unwrap_or(0));
-        }
-        let lost: i64 =
-            before.iter().zip(self.checkpoint.ends()).map(|(before, end)| before - end).sum();
-        let (mut rows, cause) =
-            (Change::default(), "the topic was restored or had an unclean election");
-        let _turn = self.shared.limits.turn().await;
-        if lost > 0 && self.checkpoint.is_upsert {
-            // The rows that those records have replaced are only in the topic.
-            self.checkpoint.positions.fill(Position::default());
-            self.checkpoint.deleted_keys.clear();
-            (self.checkpoint.seen_keys, self.checkpoint.orders_by_time) = Default::default();
-            (rows.removed, self.is_stale) = (urls(&self.rows), true);
-            self.checkpoint.note(format!("{cause}, so the table was built again"));
-        } else if lost > 0 {
-            rows =
-                without_offsets(self.shared, &self.rows, &self.checkpoint.ends(), self.next_commit)
-                    .await?;
-            self.checkpoint.note(format!("{cause}, so the table went back by {lost} offsets"));
-        }
-        let rejected =
-            without_offsets(self.shared, &self.rejected, &self.checkpoint.ends(), self.next_commit)
-                .await?;
-        self.keep_in_trash(&self.rejected, &rejected).await?;
-        if let Some(url) = self.keep_in_trash(&self.rows, &rows).await? {
-            self.checkpoint.note(format!("for tier.trash.retention, the former rows are in {url}"));
-        }
-        self.checkpoint.positions.truncate(self.assignment.partitions);
-        self.checkpoint.renames.abandon_after(known);
-        self.checkpoint.history.clone_from(&self.assignment.history);
-        if self.is_stale { Ok(()) } else { self.commit(rows, Some(rejected), None).await }
     }
 
     /// Keeps the rows that `change` is about to remove recoverable. Returns the URL of their table.
@@ -244,6 +192,9 @@ impl<'a> Session<'a> {
             snapshot_retention: self.assignment.snapshot_retention,
         };
         let ends = self.checkpoint.ends();
+        if self.checkpoint.kept_positions.iter().zip(&ends).all(|(kept, end)| kept.end <= *end) {
+            self.checkpoint.kept_positions.clear();
+        }
         if rejected.is_some() || self.rejected.commit == 0 || self.rejected.has_moved() {
             let ends = serde_json::to_string(&ends)?;
             self.rejected.commit(rejected.unwrap_or_default(), ends, options).boxed().await?;
@@ -251,6 +202,7 @@ impl<'a> Session<'a> {
         }
         self.rows.commit(rows, serde_json::to_string(&self.checkpoint)?, options).boxed().await?;
         let mut notes = self.checkpoint.notes.clone();
+        notes.extend(self.checkpoint.key_history.risks.note());
         if let Some(definition) = definition.filter(|_| self.rows.files().next().is_some()) {
             notes.extend(
                 wanted_spec(
@@ -265,6 +217,7 @@ impl<'a> Session<'a> {
             base: self.base,
             number: self.next_commit,
             is_upsert: self.checkpoint.is_upsert,
+            has_keys_at_risk: !self.checkpoint.key_history.risks.is_empty(),
             ends,
             skipped: self.checkpoint.skipped,
             notes,
@@ -278,12 +231,6 @@ impl<'a> Session<'a> {
     }
 }
 
-fn urls(table: &Table) -> HashSet<String> {
+pub(crate) fn urls(table: &Table) -> HashSet<String> {
     table.all_files().map(|file| file.url.clone()).collect()
-}
-
-/// The parts of [`Assignment::history`] that change with a restore. A cluster that takes its store
-/// back from a restored one has the same store id as that.
-fn life(history: &str) -> impl Iterator<Item = &str> {
-    history.split('/').take(2)
 }

@@ -59,6 +59,8 @@ pub(crate) struct Sink {
     directory: Directory,
     schema: SchemaRef,
     content: DataContentType,
+    /// That of the groups of [`Self::write`].
+    pub(crate) label: String,
     spec_id: i32,
     splitter: Splitter,
     commit: i64,
@@ -77,6 +79,7 @@ impl Sink {
             directory: table.directory.clone(),
             schema: table.metadata.current_schema().clone(),
             content: DataContentType::Data,
+            label: String::new(),
             spec_id: table.metadata.default_partition_spec_id(),
             splitter: Splitter::new(&table.metadata)?,
             commit,
@@ -90,7 +93,12 @@ impl Sink {
 
     /// The same for position deletes, in a table without partitions.
     pub(crate) fn of_deletes(table: &Table, schema: SchemaRef, commit: i64) -> Result<Self> {
-        Ok(Self { schema, content: DataContentType::PositionDeletes, ..Self::new(table, commit)? })
+        Ok(Self {
+            schema,
+            content: DataContentType::PositionDeletes,
+            label: "-deletes".to_owned(),
+            ..Self::new(table, commit)?
+        })
     }
 
     /// The number of files if it were finished now, or one more.
@@ -99,9 +107,8 @@ impl Sink {
     }
 
     pub(crate) async fn write(&mut self, batch: RecordBatch) -> Result<()> {
-        let label = if self.content == DataContentType::Data { "" } else { "-deletes" };
         for (partition, batch) in self.splitter.split(batch)? {
-            self.write_to(Group { partition, label: label.to_owned() }, batch).await?;
+            self.write_to(Group { partition, label: self.label.clone() }, batch).await?;
         }
         Ok(())
     }

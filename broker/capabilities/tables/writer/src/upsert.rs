@@ -10,6 +10,7 @@ use crate::buckets::BucketChanges;
 use crate::decoder::Decoded;
 use crate::key_changes::KeyChanges;
 use crate::key_form::SeenKeys;
+use crate::key_history::{KeyHistory, KeyState};
 use crate::key_index::KeyIndex;
 use crate::row_key::{RowKey, STATE_BYTES};
 use crate::session::Session;
@@ -39,6 +40,7 @@ pub(crate) struct Upserts<'a> {
     doubt: Option<&'static str>,
     /// For noticing that the values of keys do not.
     seen_keys: SeenKeys,
+    history: KeyHistory,
 }
 
 enum Method<'a> {
@@ -68,7 +70,7 @@ impl<'a> Upserts<'a> {
         let checkpoint = &session.checkpoint;
         Ok(Self {
             method: match checkpoint.is_indexed {
-                true => Method::Index(Box::new(KeyChanges::new(index, definition.orders_by_time)?)),
+                true => Method::Index(Box::new(KeyChanges::new(index)?)),
                 false => Method::Buckets(BucketChanges::default()),
             },
             definition,
@@ -78,6 +80,7 @@ impl<'a> Upserts<'a> {
             key_schema: checkpoint.key_schema,
             doubt: None,
             seen_keys: checkpoint.seen_keys.clone(),
+            history: checkpoint.key_history.clone(),
         })
     }
 
@@ -95,24 +98,59 @@ impl<'a> Upserts<'a> {
             self.watch(bytes, decoded, partition);
         }
         let key = decoded.filter(|_| has_topic_keys).map(|key| self.identify(key)).transpose()?;
-        let state = match &mut self.method {
+        let key = key.unwrap_or_else(|| self.key_of_bytes(partition, bytes));
+        let (record, order) =
+            (KeyState { version, has_row: row.is_some() }, self.definition.orders_by_time);
+        let mut decide = |state| self.history.apply((key, record), state, order);
+        let next = match &mut self.method {
             Method::Buckets(changes) => {
-                self.bytes +=
-                    usize::from(changes.set(partition, bytes, place)) * (KEY_BYTES + bytes.len());
-                None
+                let next = decide(None)?;
+                if next.is_some() && changes.set(partition, bytes, place) {
+                    self.bytes += KEY_BYTES + bytes.len();
+                }
+                next
             }
             Method::Index(changes) => {
-                let scope = (!has_topic_keys).then_some(partition);
-                let key = key.unwrap_or_else(|| RowKey::of_bytes(scope, bytes));
                 let known = changes.len();
-                let Some(version) = changes.set(key, version, place)? else {
-                    return Ok(Outcome::NoRow);
-                };
+                let next = changes.update((key, place), decide)?;
                 self.bytes += (changes.len() - known) * KEY_BYTES;
-                has_topic_keys.then(|| key.state(version))
+                next
             }
         };
-        Ok(if row.is_some() { Outcome::Row(state) } else { Outcome::NoRow })
+        Ok(match next.filter(|next| next.has_row) {
+            Some(next) => Outcome::Row(has_topic_keys.then(|| key.state(next.version))),
+            None => Outcome::NoRow,
+        })
+    }
+
+    /// Notes a record that changes no row, although compaction lets it replace earlier ones.
+    pub(crate) fn reject(
+        &mut self,
+        (bytes, decoded): (&[u8], Option<&Decoded<'_>>),
+        version: Version,
+    ) -> Result<()> {
+        let key = match decoded.filter(|_| self.definition.has_topic_keys) {
+            Some(key) => key.as_key().map(|(form, key)| form.row_key(&key))?,
+            None => self.key_of_bytes(version.partition, bytes),
+        };
+        let risks = &mut self.history.risks;
+        match &mut self.method {
+            // Without an index, any key may have a row.
+            Method::Buckets(_) => risks.reject(key, version),
+            Method::Index(changes) => {
+                if let Some(current) = changes.version(key)?
+                    && current.partition == version.partition
+                    && current.offset < version.offset
+                {
+                    risks.reject(key, current);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn key_of_bytes(&self, partition: i32, bytes: &[u8]) -> RowKey {
+        RowKey::of_bytes((!self.definition.has_topic_keys).then_some(partition), bytes)
     }
 
     /// The row of a decoded key, if that is comparable with the keys before it.
@@ -159,6 +197,7 @@ impl<'a> Upserts<'a> {
     pub(crate) async fn apply(self, session: &mut Session<'_>, sink: &mut Sink) -> Result<Change> {
         session.checkpoint.key_schema = self.key_schema;
         session.checkpoint.seen_keys = self.seen_keys;
+        session.checkpoint.key_history = self.history;
         if let Some(cause) = self.doubt {
             session.checkpoint.note(duplicates_note(cause));
         }

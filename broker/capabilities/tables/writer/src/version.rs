@@ -2,18 +2,23 @@
 
 use std::cmp::Ordering;
 
+use serde::{Deserialize, Serialize};
+
 /// The place of a record among those of its key.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Version {
     pub(crate) partition: i32,
+    pub(crate) offset: i64,
     pub(crate) kind: Kind,
     pub(crate) source: LogPoint,
     pub(crate) timestamp_ms: i64,
+    /// Whether the timestamp, or the source of an event, is that of an earlier record.
+    pub(crate) has_inherited: bool,
 }
 
 /// At one point of the log, the greater one is later: an update of a primary key is a deletion and
 /// then an insertion. Tables store the numbers.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Kind {
     /// No change event. It is later than its source, which it has inherited, by an unknown amount.
     #[default]
@@ -24,7 +29,7 @@ pub(crate) enum Kind {
 }
 
 /// Where and when a database has logged a change. Each part is 0 if it is unknown.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogPoint {
     pub(crate) position: u128,
     /// Unlike the record's timestamp, it stays the same when a connector sends the event again.
@@ -45,24 +50,70 @@ impl Version {
     /// Within a partition, the record that is read later always wins. It inherits the latest source
     /// and timestamp, so that the result does not depend on the order in which partitions are read.
     pub(crate) fn after(self, current: Self, orders_by_time: bool) -> Option<Self> {
-        let (by_position, by_time) = self.orders(current);
-        let order = if orders_by_time { by_time.then(by_position) } else { by_position };
-        let keeps_source = order.is_lt() || self.kind == Kind::Record;
-        let next = Self { source: if keeps_source { current.source } else { self.source }, ..self };
+        let order = self.source_order(current.as_event(), orders_by_time);
+        let next = match self.kind {
+            Kind::Record => Self { source: current.source, ..self },
+            _ if order.is_lt() => {
+                Self { kind: current.as_event().kind, source: current.source, ..self }
+            }
+            _ => self,
+        };
         if self.partition == current.partition {
-            return Some(Self {
-                timestamp_ms: self.timestamp_ms.max(current.timestamp_ms),
-                ..next
-            });
+            let timestamp_ms = self.timestamp_ms.max(current.timestamp_ms);
+            let has_inherited = order.is_lt() || timestamp_ms != self.timestamp_ms;
+            return Some(Self { timestamp_ms, has_inherited, ..next });
         }
         let order = match (self.kind, current.kind) {
             (Kind::Record, _) => Ordering::Equal,
             (_, Kind::Record) => order.min(Ordering::Equal),
-            (own, other) if self.source == current.source => own.cmp(&other),
             _ => order,
         };
-        let rank = |of: Self| (of.timestamp_ms, of.kind, of.partition);
+        let rank = |of: Self| (of.timestamp_ms, of.partition);
         order.then(rank(self).cmp(&rank(current))).is_gt().then_some(next)
+    }
+
+    /// Whether it wins against `other` even if compaction leaves only the tombstone of one of them.
+    pub(crate) fn exceeds(self, other: Self, orders_by_time: bool) -> bool {
+        if [self.source, other.source] == [LogPoint::default(); 2] {
+            return (self.timestamp_ms, self.partition) > (other.timestamp_ms, other.partition);
+        }
+        self.timestamp_ms > other.timestamp_ms
+            && (self.kind == Kind::Record
+                || self.source_order(other.as_event(), orders_by_time).is_ge())
+    }
+
+    /// The later source with the higher timestamp. What exceeds it exceeds both.
+    pub(crate) fn max(self, other: Self, orders_by_time: bool) -> Self {
+        let is_earlier = self.source == LogPoint::default()
+            || self.as_event().source_order(other.as_event(), orders_by_time).is_lt();
+        let (timestamp_ms, partition) =
+            (self.timestamp_ms, self.partition).max((other.timestamp_ms, other.partition));
+        Self { timestamp_ms, partition, ..if is_earlier { other } else { self } }
+    }
+
+    /// The partition and the offset.
+    pub(crate) fn place(self) -> (i32, i64) {
+        (self.partition, self.offset)
+    }
+
+    /// The latest event that a tombstone can have inherited its source from.
+    fn as_event(self) -> Self {
+        let has_source = self.kind == Kind::Record && self.source != LogPoint::default();
+        if has_source { Self { kind: Kind::Write, ..self } } else { self }
+    }
+
+    fn source_order(self, other: Self, orders_by_time: bool) -> Ordering {
+        let (by_position, by_time) = self.orders(other);
+        let order = if orders_by_time { by_time.then(by_position) } else { by_position };
+        let kinds = [self.kind, other.kind];
+        // SQL Server's snapshots have no position.
+        let is_tie =
+            self.source == other.source || (kinds.contains(&Kind::Snapshot) && by_time.is_eq());
+        if is_tie && !kinds.contains(&Kind::Record) {
+            order.then(self.kind.cmp(&other.kind))
+        } else {
+            order
+        }
     }
 
     /// Whether the positions of events in two partitions give another order than their times.
@@ -95,7 +146,13 @@ mod tests {
 
     fn version(partition: i32, position: u128, time_ms: i64, timestamp_ms: i64) -> Version {
         let kind = if position == 0 { Kind::Record } else { Kind::Write };
-        Version { partition, kind, source: LogPoint { position, time_ms }, timestamp_ms }
+        Version {
+            partition,
+            kind,
+            source: LogPoint { position, time_ms },
+            timestamp_ms,
+            ..Version::default()
+        }
     }
 
     #[test]
@@ -125,6 +182,7 @@ mod tests {
         for (earlier, by_time) in [
             Version { kind: Kind::Deletion, ..version(1, 100, 10, 11) },
             Version { kind: Kind::Snapshot, ..version(1, 101, 9, 11) },
+            Version { kind: Kind::Snapshot, ..version(1, 0, 10, 12) },
         ]
         .into_iter()
         .flat_map(|earlier| [(earlier, false), (earlier, true)])

@@ -129,6 +129,10 @@ fn expect_healthy(world: &mut World) -> Result<()> {
                     world.cluster.admin(remedy)?.output()?;
                 }
             }
+            for table in all.iter().filter(|it| it["kind"] == "table") {
+                let text = |field: &str| table[field].as_str().unwrap_or_default();
+                super::table::follow_remedy(world, text("topic"), text("cause"))?;
+            }
             ensure!(found == json!([]), "everything works, but broker {id} reports {found}");
         }
         Ok(())

@@ -43,6 +43,7 @@ mod pause;
 mod power_cut;
 mod produce;
 mod reassign;
+mod rebuild_table;
 mod recover_bucket;
 mod replace_broker;
 mod restore;
@@ -106,6 +107,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     rolling_restart::OPERATION,
     schema::OPERATION,
     table::OPERATION,
+    rebuild_table::OPERATION,
     undelete::OF_TABLE,
     // Faults.
     kill::OPERATION,

@@ -29,6 +29,9 @@ pub(super) const EVERY_TABLE: Operation = Operation {
     run: compare_all,
 };
 
+/// The reference does not have this config, because the checks change it.
+pub(super) const REBUILD: &str = "table.upsert.rebuild";
+
 pub(super) fn has_table(topic: &Topic) -> bool {
     topic.configs.contains_key("table.mode")
 }
@@ -101,7 +104,7 @@ pub(super) fn row_ids(world: &World, name: &str) -> Result<BTreeSet<String>> {
 }
 
 /// The committed records of each partition.
-fn committed(world: &World, name: &str, topic: &Topic) -> Result<Vec<Read>> {
+pub(super) fn committed(world: &World, name: &str, topic: &Topic) -> Result<Vec<Read>> {
     let (session, local) = world.cluster.address().owner_of(name)?;
     let read = |partition: usize| Ok(session.read_log(local, partition.try_into()?)?.committed);
     (0..topic.logs.len()).map(read).collect()
@@ -112,17 +115,26 @@ fn caught_up(world: &World, name: &str) -> Result<String> {
     let details = world.operator()?.get(&format!("/v1/tables/{name}"))?;
     let has_all = |of: &Value| of["topic_end"].as_i64().is_some_and(|end| of["table_end"] == end);
     let partitions = details["partitions"].as_array().context("no partitions")?;
-    // A restore keeps a table that was created after its point, perhaps with other settings.
-    let problem = details["table"]["problem"].as_str().unwrap_or_default();
-    if problem.starts_with("the table was created with") {
-        world.note(format!("{name}: {problem}"));
-        world.cluster.admin(&format!("table drop {name} --yes"))?.output()?;
-    }
+    follow_remedy(world, name, details["table"]["problem"].as_str().unwrap_or_default())?;
     ensure!(
         partitions.iter().all(has_all) && details["table"]["state"] == "following",
         "{details}"
     );
     Ok(format!("topics.{}", details["table"]["name"].as_str().context("no name")?))
+}
+
+/// Solves the problems that a restore or a clone causes by design.
+pub(super) fn follow_remedy(world: &World, name: &str, problem: &str) -> Result<()> {
+    // A restore keeps a table that was created after its point, perhaps with other settings.
+    let has_other_settings = problem.starts_with("the table was created with");
+    if has_other_settings || problem.contains(REBUILD) {
+        world.note(format!("{name}: {problem}"));
+        world.cluster.address().configure(name, &configs(&[(REBUILD, "lossy")]))?;
+    }
+    if has_other_settings {
+        world.cluster.admin(&format!("table drop {name} --yes"))?.output()?;
+    }
+    Ok(())
 }
 
 /// Whether the last record of `key` in `partition` can decide about its row.

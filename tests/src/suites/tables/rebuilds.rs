@@ -1,0 +1,165 @@
+//! No drop, clone or restore silently changes rows that depend on records which the topic has lost.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use strandline_harness::broker::Broker;
+use strandline_harness::wait::wait_until;
+
+use super::Setting;
+use super::ambiguity::{has_rows, longs, set_key};
+use super::history::go_back;
+use super::site::{Site, TIMEOUT, options};
+use crate::suites::model::now;
+
+const COMPACTED: &str = "cleanup.policy=compact,delete retention.ms=-1 segment.ms=100 \
+    min.cleanable.dirty.ratio=0";
+const LOSSY: &str = "table.upsert.rebuild=lossy";
+
+fn start(setting: Setting<'_>) -> Result<Broker> {
+    options(setting.dir).set("log.cleaner.backoff.ms", 100).allow_warnings().start()
+}
+
+/// A partition, a timestamp, a key and a value.
+type Record<'a> = (i32, i64, &'a str, Option<&'a str>);
+
+/// Each record gets its own commit.
+fn write(site: &Site, topic: &str, records: &[Record<'_>]) -> Result<()> {
+    records.iter().try_for_each(|(partition, timestamp, key, value)| {
+        let record =
+            json!({"key": key, "value": value, "partition": partition, "timestamp": timestamp});
+        site.command(&format!("produce {topic} --input json"))?
+            .input(record.to_string())
+            .output()?;
+        site.caught_up(topic).map(drop)
+    })
+}
+
+/// Waits until compaction has removed the record with a timestamp from the first partition.
+fn compact(site: &Site, topic: &str, filler_key: &str, timestamp: i64) -> Result<()> {
+    wait_until("compaction removes a record", TIMEOUT, || {
+        write(site, topic, &[(0, now(), filler_key, None)])?;
+        let printed = site.run(&format!("consume {topic} --output json"))?;
+        let records: Vec<Value> =
+            printed.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
+        Ok(records.iter().all(|of| of["timestamp"].as_i64().is_some_and(|own| own != timestamp)))
+    })
+}
+
+fn refuses_drop(site: &Site, topic: &str) -> Result<()> {
+    let dropped = site.run(&format!("table drop {topic} --yes"));
+    ensure!(dropped.is_err_and(|error| format!("{error:#}").contains(LOSSY)), "{topic} is dropped");
+    Ok(())
+}
+
+fn snapshot(site: &Site) -> Result<i64> {
+    site.run("tier snapshot").map(|_| now())
+}
+
+pub(super) fn timestamps(setting: Setting<'_>) -> Result<()> {
+    let mut broker = start(setting)?;
+    let site = Site::of(&broker);
+    let configs = format!("{COMPACTED} table.mode=raw table.upsert=true table.upsert.scope=topic");
+    site.create("state", 2, &configs)?;
+    let early = snapshot(&site)?;
+    let records = [(0, 30, "first"), (1, 20, "second"), (0, 10, "last")];
+    write(&site, "state", &records.map(|(at, time, value)| (at, time, "k", Some(value))))?;
+    compact(&site, "state", "filler", 30)?;
+    refuses_drop(&site, "state")?;
+    site.run("topic clone state copy")?;
+    site.wait_until_blocked("copy", LOSSY)?;
+    site.set("copy", LOSSY)?;
+    site.caught_up("copy")?;
+    let at_risk = snapshot(&site)?;
+
+    write(&site, "state", &[(0, 40, "k", Some("in order"))])?;
+    ensure!(site.table("state")?["notes"] == json!([]), "the key is still at risk");
+    // Neither the table nor the topic has the row of that time.
+    let site = go_back(setting, &mut broker, at_risk)?;
+    site.wait_until_blocked("state", LOSSY)?;
+    let site = go_back(setting, &mut broker, early)?;
+    site.set("state", LOSSY)?;
+    site.has_values("state", &[])?;
+    go_back(setting, &mut broker, at_risk)?.wait_until_blocked("state", LOSSY)?;
+    broker.stop()
+}
+
+/// A schema id and Avro's encoding of numbers below 64, which is all ASCII.
+fn framed(id: i64, numbers: &[u8], text: &str) -> Result<String> {
+    let mut bytes = vec![0, 0, 0, 0, id.try_into()?];
+    bytes.extend(numbers.iter().map(|number| 2 * number));
+    Ok(String::from_utf8(bytes)? + text)
+}
+
+pub(super) fn mirror(setting: Setting<'_>) -> Result<()> {
+    let mut broker = start(setting)?;
+    let site = Site::of(&broker);
+    site.create("items", 2, &format!("{COMPACTED} table.mode=schema table.envelope=debezium"))?;
+    let envelope = json!({"type": "record", "name": "Envelope", "fields": [
+        {"name": "after", "type": longs("Row", &["n"])},
+        {"name": "source", "type": longs("Source", &["lsn"])},
+        {"name": "op", "type": "string"},
+    ]});
+    let value_id = site.register("items-value", "AVRO", &envelope.to_string())?;
+    let key_id = set_key(&site, "items", &["id"])?;
+    // The row has the position of its event.
+    let event = |site: &Site, (partition, timestamp), id, op: &str, lsn| {
+        let (key, value) = (framed(key_id, &[id], "")?, framed(value_id, &[lsn, lsn, 1], op)?);
+        write(site, "items", &[(partition, timestamp, &key, Some(&value))])?;
+        if op == "d" {
+            write(site, "items", &[(partition, timestamp + 1, &key, None)])?;
+        }
+        anyhow::Ok(())
+    };
+    event(&site, (0, 9_000), 1, "d", 1)?;
+    event(&site, (1, 8_000), 1, "c", 2)?;
+    event(&site, (0, 10), 2, "c", 3)?;
+    event(&site, (0, 11), 2, "?", 4)?;
+    event(&site, (1, 12), 3, "c", 5)?;
+    compact(&site, "items", &framed(key_id, &[0], "")?, 10)?;
+    let table = site.table("items")?;
+    ensure!(table["notes"].to_string().contains("keys at risk: 2"), "{table}");
+    let point = snapshot(&site)?;
+    event(&site, (1, 13), 3, "d", 6)?;
+    event(&site, (1, 14), 4, "c", 7)?;
+    has_rows(&site, "items", &[2, 3, 7])?;
+
+    let site = go_back(setting, &mut broker, point)?;
+    has_rows(&site, "items", &[2, 3, 5])?;
+    for (id, lsn) in [(1, 8), (2, 9)] {
+        refuses_drop(&site, "items")?;
+        event(&site, (1, 10_000), id, "u", lsn)?;
+    }
+    site.run("table drop items --yes")?;
+    has_rows(&site, "items", &[5, 8, 9])?;
+    broker.stop()
+}
+
+pub(super) fn deleted_records(setting: Setting<'_>) -> Result<()> {
+    let mut broker = start(setting)?;
+    let site = Site::of(&broker);
+    let topics = [
+        ("buckets", ""),
+        ("deletes", "table.upsert.deletes=true"),
+        ("wide", "table.upsert.scope=topic"),
+    ];
+    for (topic, config) in topics {
+        site.create(topic, 1, &format!("{COMPACTED} table.mode=raw table.upsert=true {config}"))?;
+        site.produce(topic, "a:old\nb:old\nc:old\nd:replaced")?;
+        site.caught_up(topic)?;
+        site.run(&format!("topic empty {topic}"))?;
+        write(&site, topic, &[(0, now(), "d", Some("kept"))])?;
+    }
+    refuses_drop(&site, "wide")?;
+    let point = snapshot(&site)?;
+    for (topic, _) in topics {
+        write(&site, topic, &[(0, now(), "d", None), (0, now(), "e", Some("lost"))])?;
+    }
+    let site = go_back(setting, &mut broker, point)?;
+    site.wait_until_blocked("wide", LOSSY)?;
+    site.set("wide", LOSSY)?;
+    for (topic, _) in topics {
+        site.produce(topic, "a:new")?;
+        site.has_values(topic, &["new", "old", "old", "kept"])?;
+    }
+    broker.stop()
+}
