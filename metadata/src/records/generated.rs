@@ -4075,7 +4075,6 @@ pub struct TableStateRecord {
     pub problem: StrBytes,
     pub is_blocked: bool,
     pub progress: TableProgress,
-    pub accepted_configs: i32,
 }
 
 impl TableStateRecord {
@@ -4090,15 +4089,7 @@ impl TableStateRecord {
         s.problem = r.string(f, "problem")?;
         s.is_blocked = r.bool()?;
         s.progress = TableProgress::read(r, v)?;
-        if f {
-            r.tagged_fields(|tag, r| {
-                match tag {
-                    0 => s.accepted_configs = r.i32()?,
-                    _ => return Ok(false),
-                }
-                Ok(true)
-            })?;
-        }
+        if f { r.skip_tagged_fields()?; }
         Ok(s)
     }
 
@@ -4113,10 +4104,7 @@ impl TableStateRecord {
         w.string(f, &s.problem)?;
         w.bool(s.is_blocked);
         s.progress.write(w, v)?;
-        if f {
-            w.unsigned_varint(u32::from(s.accepted_configs != 0));
-            if s.accepted_configs != 0 { w.tagged_field(0, |w| { w.i32(s.accepted_configs); Ok(()) })?; }
-        }
+        if f { w.unsigned_varint(0); }
         Ok(())
     }
 }
@@ -4133,7 +4121,6 @@ impl TableStateRecord {
         s.problem = g.string();
         s.is_blocked = g.bool();
         s.progress = TableProgress::sample(g, v);
-        s.accepted_configs = g.i32();
         let _ = (g, v);
         s
     }
@@ -4154,6 +4141,7 @@ pub struct TableProgress {
     pub rows: TableContents,
     pub rejected: TableContents,
     pub rebuild_may_differ: bool,
+    pub accepted_configs: i32,
 }
 
 impl TableProgress {
@@ -4176,6 +4164,7 @@ impl TableProgress {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.rebuild_may_differ = r.bool()?,
+                    1 => s.accepted_configs = r.i32()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -4200,8 +4189,9 @@ impl TableProgress {
         s.rows.write(w, v)?;
         s.rejected.write(w, v)?;
         if f {
-            w.unsigned_varint(u32::from(s.rebuild_may_differ));
+            w.unsigned_varint(u32::from(s.rebuild_may_differ) + u32::from(s.accepted_configs != 0));
             if s.rebuild_may_differ { w.tagged_field(0, |w| { w.bool(s.rebuild_may_differ); Ok(()) })?; }
+            if s.accepted_configs != 0 { w.tagged_field(1, |w| { w.i32(s.accepted_configs); Ok(()) })?; }
         }
         Ok(())
     }
@@ -4224,6 +4214,7 @@ impl TableProgress {
         s.rows = TableContents::sample(g, v);
         s.rejected = TableContents::sample(g, v);
         s.rebuild_may_differ = g.bool();
+        s.accepted_configs = g.i32();
         let _ = (g, v);
         s
     }

@@ -59,6 +59,8 @@ pub trait CompactionHost: Send + Sync {
 /// Options of a compaction pass.
 #[derive(Clone, Debug)]
 pub struct TierCompactionOptions {
+    /// Objects that end above it stay as they are.
+    pub end_offset: Option<i64>,
     /// The time, ms since 1970.
     pub now_ms: i64,
     /// `delete.retention.ms`

@@ -198,7 +198,7 @@ impl Tier {
         let (reader, uploader) = (&self.reader, &self.uploader);
         let unreadable = Unreadable::default();
         let pass = Pass { reader, uploader, host, tp, leader_epoch, options, unreadable };
-        let Some(dirty) = pass.dirty(i64::MAX).await? else {
+        let Some(dirty) = pass.dirty(pass.options.end_offset.unwrap_or(i64::MAX)).await? else {
             return Ok(None);
         };
         // An orphan is recognised when the manifest's objects have the same bytes, which no object has

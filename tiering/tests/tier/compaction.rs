@@ -273,6 +273,7 @@ impl<'a> World<'a> {
         let left = if is_patient { u32::MAX } else { self.rng.random_range(1..12) };
         let has_small_map = self.rng.random_range(0..4) == 0;
         let options = TierCompactionOptions {
+            end_offset: None,
             now_ms: self.fixture.clock.unix_millis(),
             delete_retention_ms: DELETE_RETENTION_MS,
             lag_ms: 0,

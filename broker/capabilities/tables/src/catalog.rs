@@ -124,8 +124,8 @@ impl Tables {
         url: &str,
     ) -> Result<Value, Problem> {
         if !self.is_readable(topology, topic) {
-            let text = "the table is being checked after a restore or a move of the store; see \
-                        `strandline table describe`";
+            let text = "the table has not passed its check after a restore or a move of the \
+                        store; see `strandline table describe`";
             return Err(Code::Unavailable.because(text));
         }
         let metadata: Value = serde_json::from_slice(&self.read_metadata(topic, url).await?)

@@ -70,9 +70,12 @@ impl Tables {
             if self.config(topic).rebuilds_exactly
                 && topic.table_rebuild_may_differ(self.parts.metadata.tables())
             {
+                let cause = match state.progress.rebuild_may_differ {
+                    true => "the table has keys at risk (see `strandline table describe`)",
+                    false => "retention or DeleteRecords has deleted records of the topic",
+                };
                 return Err(Code::Conflict.because(format!(
-                    "the topic may no longer give the table's rows: it has deleted records, or the \
-                     table has keys at risk (see `strandline table describe`). {LOSSY_REMEDY}"
+                    "a new table may have other rows, because {cause}. {LOSSY_REMEDY}"
                 )));
             }
             let (commit, store_id) = (state.progress.commit, topology.tier_store_id);
@@ -145,13 +148,13 @@ impl Tables {
                 if commit.base != state.progress.commit {
                     return Err(Code::Conflict.because("another writer has committed first"));
                 }
-                state.progress = self.progress(topology, assignment, commit);
+                state.progress = self.progress(topology, assignment, commit, state.progress.accepted_configs);
             }
             if (report.commit.is_some() || report.complete_ms.is_some())
                 && assignment.definition.is_some()
                 && level::allows(topology.level, level::FIFTH)
             {
-                state.accepted_configs = configs_checksum(&self.config(topic));
+                state.progress.accepted_configs = configs_checksum(&self.config(topic));
             }
             let is_blocked = report.problem.as_ref().is_some_and(|problem| problem.is_blocked);
             let is_news = report.commit.is_some() || state.problem.is_empty() != problem.is_empty();
@@ -180,6 +183,7 @@ impl Tables {
         topology: &Topology,
         assignment: &Assignment,
         commit: &Commit,
+        accepted_configs: i32,
     ) -> TableProgress {
         let contents = |of: &Contents| TableContents {
             metadata: of.metadata.as_str().into(),
@@ -198,6 +202,7 @@ impl Tables {
             is_upsert: commit.is_upsert,
             rebuild_may_differ: commit.has_keys_at_risk
                 && level::allows(topology.level, level::FIFTH),
+            accepted_configs,
             ends: commit.ends.clone(),
             skipped: commit.skipped,
             notes: commit.notes.iter().map(|note| note.as_str().into()).collect(),

@@ -21,6 +21,9 @@ use crate::tables::{is_store_moving, label, namespace};
 /// How much later than two commit intervals a table may be before it counts as behind.
 const LATE_AFTER_SECONDS: u64 = 300;
 
+const COMPACTION_WAITS: &str = "the topic's new records are not compacted until the table reads \
+    them, or you set table.upsert.rebuild=lossy";
+
 impl Tables {
     /// The table of a topic for a user of the tenant `viewer`; `None` if there is none.
     pub fn describe(&self, topology: &Topology, viewer: &str, topic: &Topic) -> Option<Table> {
@@ -41,6 +44,13 @@ impl Tables {
             None if lag_seconds > Some(late_after) => TableState::Behind,
             None => TableState::Following,
         };
+        let mut notes: Vec<_> = progress.notes.iter().map(ToString::to_string).collect();
+        if config.rebuilds_exactly
+            && (progress.is_upsert || config.is_upsert)
+            && matches!(state, TableState::Off | TableState::Blocked)
+        {
+            notes.push(COMPACTION_WAITS.to_owned());
+        }
         Some(Table {
             topic: label(viewer, topic),
             namespace: namespace(
@@ -61,7 +71,7 @@ impl Tables {
             files: progress.rows.files,
             rejected_rows: progress.rejected.rows,
             skipped_offsets: progress.skipped,
-            notes: progress.notes.iter().map(ToString::to_string).collect(),
+            notes,
         })
     }
 
@@ -73,7 +83,7 @@ impl Tables {
         table: &TableStateRecord,
         wanted: &str,
     ) -> Option<(String, bool)> {
-        let has_new_configs = || match (table.accepted_configs, self.config(topic)) {
+        let has_new_configs = || match (table.progress.accepted_configs, self.config(topic)) {
             (0, config) => table.progress.is_upsert != config.is_upsert,
             (accepted, config) => accepted != configs_checksum(&config),
         };

@@ -509,8 +509,9 @@ settings! {
         };
     TABLE_UPSERT_REBUILD: Option<String> = Topic "table.upsert.rebuild",
         "With `exact`, an upsert table is not built again by a drop, a clone or a restore if that may \
-         change its rows, because the topic lacks records that they depend on. `lossy` allows it. If \
-         not set, it is `exact` with table.upsert.scope=topic, and otherwise `lossy`." {
+         change its rows, because the topic lacks records that they depend on, and compaction \
+         waits for the table. If not set, it is `exact` with table.upsert.scope=topic, and otherwise \
+         `lossy`." {
             validator: Validator::OneOf(&["exact", "lossy"]),
         };
     TABLE_ENVELOPE: String = Topic "table.envelope",

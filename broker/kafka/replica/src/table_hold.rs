@@ -25,11 +25,22 @@ pub(crate) fn retention_limit(metadata: &Metadata, partition: &Partition) -> i64
 /// With keys across partitions, it keeps them all: a tombstone also deletes records that compaction
 /// leaves, in other partitions or under other bytes, and a rebuild would bring their rows back.
 pub(crate) fn tombstone_limit(metadata: &Metadata, partition: &Partition) -> i64 {
+    let keeps_all = partition.topic().config().table.has_topic_keys;
+    upsert_end(metadata, partition).map_or(i64::MAX, |end| if keeps_all { 0 } else { end })
+}
+
+/// With `table.upsert.rebuild=exact`, compaction ends at this offset. Only the table can tell whether
+/// a record removes one that a rebuild needs.
+pub(crate) fn compaction_limit(metadata: &Metadata, partition: &Partition) -> Option<i64> {
+    partition.topic().config().table.rebuilds_exactly.then(|| upsert_end(metadata, partition))?
+}
+
+/// The first offset that the topic's upsert table has not read, if it has one.
+fn upsert_end(metadata: &Metadata, partition: &Partition) -> Option<i64> {
     let (tp, topology) = (partition.topic_partition(), metadata.topology());
     let topic = topology.topic(&tp.topic_id).filter(|topic| {
         (topic.wants_table() && partition.topic().config().table.is_upsert)
             || topic.table.as_ref().is_some_and(|table| table.exists() && table.progress.is_upsert)
     });
-    let keeps_all = partition.topic().config().table.has_topic_keys;
-    topic.map_or(i64::MAX, |topic| if keeps_all { 0 } else { topic.table_end(tp.partition) })
+    topic.map(|topic| topic.table_end(tp.partition))
 }

@@ -54,7 +54,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 33] = [
+const CHECKS: [(&str, Check); 34] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -65,6 +65,7 @@ const CHECKS: [(&str, Check); 33] = [
     ("a rebuild with timestamps out of order is refused", rebuilds::timestamps),
     ("a rebuild of a mirror keeps the keys at risk", rebuilds::mirror),
     ("a rebuild after a restore keeps the rows of deleted records", rebuilds::deleted_records),
+    ("a rebuild follows a restore that goes forward", rebuilds::forward),
     ("keys keep their nanoseconds, and the numbers of enums", ambiguity::exact_keys),
     ("keys gain a field", ambiguity::added_field),
     ("a mirror's database fails over, and changes its keys", ambiguity::failover),

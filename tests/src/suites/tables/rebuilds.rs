@@ -22,7 +22,7 @@ fn start(setting: Setting<'_>) -> Result<Broker> {
 /// A partition, a timestamp, a key and a value.
 type Record<'a> = (i32, i64, &'a str, Option<&'a str>);
 
-/// Each record gets its own commit.
+/// Each record gets its own commit, unless the table is off.
 fn write(site: &Site, topic: &str, records: &[Record<'_>]) -> Result<()> {
     records.iter().try_for_each(|(partition, timestamp, key, value)| {
         let record =
@@ -30,7 +30,10 @@ fn write(site: &Site, topic: &str, records: &[Record<'_>]) -> Result<()> {
         site.command(&format!("produce {topic} --input json"))?
             .input(record.to_string())
             .output()?;
-        site.caught_up(topic).map(drop)
+        if site.table(topic)?["state"] != "off" {
+            site.caught_up(topic)?;
+        }
+        Ok(())
     })
 }
 
@@ -38,11 +41,15 @@ fn write(site: &Site, topic: &str, records: &[Record<'_>]) -> Result<()> {
 fn compact(site: &Site, topic: &str, filler_key: &str, timestamp: i64) -> Result<()> {
     wait_until("compaction removes a record", TIMEOUT, || {
         write(site, topic, &[(0, now(), filler_key, None)])?;
-        let printed = site.run(&format!("consume {topic} --output json"))?;
-        let records: Vec<Value> =
-            printed.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
-        Ok(records.iter().all(|of| of["timestamp"].as_i64().is_some_and(|own| own != timestamp)))
+        Ok(!has_record(site, topic, timestamp)?)
     })
+}
+
+fn has_record(site: &Site, topic: &str, timestamp: i64) -> Result<bool> {
+    let printed = site.run(&format!("consume {topic} --output json"))?;
+    let records: Vec<Value> =
+        printed.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
+    Ok(records.iter().any(|record| record["timestamp"] == timestamp))
 }
 
 fn refuses_drop(site: &Site, topic: &str) -> Result<()> {
@@ -73,6 +80,8 @@ pub(super) fn timestamps(setting: Setting<'_>) -> Result<()> {
 
     write(&site, "state", &[(0, 40, "k", Some("in order"))])?;
     ensure!(site.table("state")?["notes"] == json!([]), "the key is still at risk");
+    site.run("table drop state --yes")?;
+    site.has_values("state", &["in order"])?;
     // Neither the table nor the topic has the row of that time.
     let site = go_back(setting, &mut broker, at_risk)?;
     site.wait_until_blocked("state", LOSSY)?;
@@ -80,6 +89,29 @@ pub(super) fn timestamps(setting: Setting<'_>) -> Result<()> {
     site.set("state", LOSSY)?;
     site.has_values("state", &[])?;
     go_back(setting, &mut broker, at_risk)?.wait_until_blocked("state", LOSSY)?;
+    broker.stop()
+}
+
+/// Also, compaction waits only for the table with `exact`.
+pub(super) fn forward(setting: Setting<'_>) -> Result<()> {
+    let mut broker = start(setting)?;
+    let site = Site::of(&broker);
+    let configs = format!("{COMPACTED} delete.retention.ms=1 table.mode=raw table.upsert=true");
+    site.create("state", 1, &configs)?;
+    site.create("off", 1, &format!("{configs} table.upsert.rebuild=exact"))?;
+    write(&site, "off", &[(0, 1, "k", Some("read"))])?;
+    site.set("off", "table.mode=none")?;
+    write(&site, "off", &[(0, 2, "k", Some("unread"))])?;
+    write(&site, "state", &[(0, 1, "a", Some("deleted")), (0, 2, "b", Some("kept"))])?;
+    let early = snapshot(&site)?;
+    write(&site, "state", &[(0, 3, "a", None)])?;
+    compact(&site, "state", "filler", 3)?;
+    ensure!(has_record(&site, "off", 1)?, "compaction has not waited for the table");
+    site.set("off", LOSSY)?;
+    compact(&site, "off", "filler", 1)?;
+    let late = snapshot(&site)?;
+    go_back(setting, &mut broker, early)?.has_values("state", &["deleted", "kept"])?;
+    go_back(setting, &mut broker, late)?.has_values("state", &["kept"])?;
     broker.stop()
 }
 

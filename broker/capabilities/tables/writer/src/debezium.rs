@@ -39,10 +39,7 @@ impl Events {
     }
 
     /// The new row, which is null after a deletion, and the place of the event in the log.
-    pub(crate) fn unwrap<'a>(
-        &self,
-        event: Datum<'a>,
-    ) -> Result<(Datum<'a>, (Kind, LogPoint)), String> {
+    pub(crate) fn unwrap<'a>(&self, event: Datum<'a>) -> Result<(Datum<'a>, LogPoint), String> {
         let Datum::Struct(mut members) = event else { return Ok(Default::default()) };
         let part = |at: usize| match &members[self.source?] {
             Datum::Struct(source) => number(&source[at]),
@@ -53,23 +50,24 @@ impl Events {
             .iter()
             .try_fold(0_u128, |high, at| high.checked_mul(1 << 48)?.checked_add(part(*at)?));
         let time_ms = self.time.and_then(|at| part(at)?.try_into().ok());
-        let point = LogPoint { position: position.unwrap_or(0), time_ms: time_ms.unwrap_or(0) };
+        let (position, time_ms) = (position.unwrap_or(0), time_ms.unwrap_or(0));
         let row = std::mem::take(&mut members[self.after]);
         let op = if let Datum::Text(op) = &members[self.op] { &**op } else { "" };
         let kind = match op {
-            _ if point == LogPoint::default() => Kind::Record,
+            _ if (position, time_ms) == (0, 0) => Kind::Unknown,
             "r" => Kind::Snapshot,
             "d" => Kind::Deletion,
             _ => Kind::Write,
         };
+        let point = LogPoint { position, time_ms, kind };
         match (op, &row) {
-            ("d", _) => Ok((Datum::Null, (kind, point))),
+            ("d", _) => Ok((Datum::Null, point)),
             ("c" | "r" | "u", row) if is_unavailable(row) => {
                 Err("the event lacks a large value that \
                 has not changed; set REPLICA IDENTITY FULL on the database's table"
                     .to_owned())
             }
-            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, (kind, point))),
+            ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, point)),
             _ => Err(format!("an event with op={op:.10} and without a row cannot be applied")),
         }
     }
@@ -120,7 +118,7 @@ mod tests {
         let source = Datum::Struct(vec![Datum::Long(pos), Datum::Text(file.into()), Datum::Int(0)]);
         let after = Datum::Struct(vec![Datum::Text(value.into())]);
         let event = Datum::Struct(vec![after, Datum::Text(op.into()), source]);
-        Events::of(&shape)?.0.unwrap(event).map(|(row, (_, at))| (row != Datum::Null, at.position))
+        Events::of(&shape)?.0.unwrap(event).map(|(row, at)| (row != Datum::Null, at.position))
     }
 
     #[test]

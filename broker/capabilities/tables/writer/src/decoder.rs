@@ -16,7 +16,7 @@ use crate::debezium::Events;
 use crate::key_form::{KeyForm, KeyRules};
 use crate::session::Session;
 use crate::task::Blocked;
-use crate::version::{Kind, LogPoint};
+use crate::version::LogPoint;
 
 /// The estimated memory of the schemas and plans that a round keeps.
 const CACHE_BYTES_MAX: usize = 32 << 20;
@@ -58,7 +58,7 @@ pub(crate) struct Decoded<'a> {
     /// The struct that the plan's binding is for. It is null in the event of a deletion.
     pub(crate) members: Datum<'a>,
     /// Unknown except for a change event.
-    pub(crate) source: (Kind, LogPoint),
+    pub(crate) source: LogPoint,
     payload: &'a [u8],
 }
 

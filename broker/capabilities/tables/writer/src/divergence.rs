@@ -18,21 +18,21 @@ struct Log<'a> {
     partition: i32,
 }
 
-/// From the log start to the offset up to which the table's rows of a partition are right. That is
-/// `position.end` if all are. `known` is the latest commit that the metadata has.
-pub(crate) async fn common_offsets(
+/// The offset up to which the table's rows of a partition are right, which is `position.end` if all
+/// are, and the offsets of the log. `known` is the latest commit that the metadata has.
+pub(crate) async fn common_end(
     (client, limits): (&Client, &Limits),
     topic: &str,
     partition: i32,
     position: &Position,
     known: i64,
-) -> Result<Range<i64>> {
+) -> Result<(i64, Range<i64>)> {
     let log = Log { client, topic, partition };
     let (log_start, log_end) = (log.offset(EARLIEST).await?, log.offset(LATEST).await?);
     // Offsets below the log start cannot be compared any more. They were deleted before the restore
     // point, so a branch that the table has met there afterwards belongs to another history.
     if let Some(branch) = position.branched_after(known).filter(|branch| *branch < log_start) {
-        return Ok(log_start..branch);
+        return Ok((branch, log_start..log_end));
     }
     // The table has the offsets below `low`, and none from `high` on.
     let mut high = position.end.min(log_end);
@@ -51,7 +51,7 @@ pub(crate) async fn common_offsets(
         probe = low + (high - low) / 2;
     }
     if high <= log_start {
-        return Ok(log_start..high);
+        return Ok((high, log_start..log_end));
     }
     // A transaction whose marker was lost may be decided the other way.
     let start = position.marks.search_start(high).max(log_start);
@@ -61,7 +61,7 @@ pub(crate) async fn common_offsets(
         let after = client.fetch_committed(topic, partition, high, 1).await?;
         end = after.aborted.iter().map(|(_, first_offset)| *first_offset).fold(end, i64::min);
     }
-    Ok(log_start..end.max(log_start))
+    Ok((end.max(log_start), log_start..log_end))
 }
 
 impl Log<'_> {

@@ -60,7 +60,7 @@ impl KeyHistory {
         Ok(match (next, state) {
             (Some(version), _) => Some(KeyState { version, ..record }),
             // A tombstone is later than each event that it deletes, whichever was read first.
-            (None, Some(KeyState { version: own, has_row: false })) if own.kind == Kind::Record => {
+            (None, Some(KeyState { version: own, has_row: false })) if !own.is_event => {
                 let version = Version { source: own.max(version, by_time).source, ..own };
                 (version != own).then_some(KeyState { version, has_row: false })
             }
@@ -70,15 +70,20 @@ impl KeyHistory {
 
     /// Debezium follows a deletion with a tombstone, which has no position of its own.
     fn version_of(&mut self, key: RowKey, KeyState { version, has_row }: KeyState) -> Version {
-        if version.kind == Kind::Deletion {
+        if version.source.kind == Kind::Deletion {
             self.deletions.insert(version.partition, (key, version));
         } else if let Some((deleted, event)) = self.deletions.remove(&version.partition)
             && (deleted, has_row) == (key, false)
             && version.offset - event.offset <= TOMBSTONE_DISTANCE_MAX
         {
-            return Version { kind: event.kind, source: event.source, ..version };
+            return Version { is_event: true, source: event.source, ..version };
         }
         version
+    }
+
+    /// For a table that replaces this one, and is built from nothing.
+    pub(crate) fn for_rebuild(self) -> Self {
+        Self { risks: self.risks.for_rebuild(), ..Self::default() }
     }
 
     /// The topic has lost the records from `ends` on, and is about to be read again.

@@ -54,19 +54,25 @@ fn written(rng: &mut SmallRng, faults: f64) -> Vec<Record> {
         let (partition, has_row) = (rng.random_range(0..PARTITIONS), rng.random_bool(0.6));
         let [timestamp_ms, time_ms] =
             [(); 2].map(|()| if rng.random_bool(faults) { rng.random_range(1..9) } else { now });
-        let mut write = |kind, source, is_valid| {
+        let mut write = |source: LogPoint, is_valid| {
             let (offset, partition) = (ends(&records)[partition], partition as i32);
-            let version =
-                Version { partition, offset, kind, source, timestamp_ms, has_inherited: false };
+            let version = Version {
+                partition,
+                offset,
+                is_event: source.is_known(),
+                source,
+                timestamp_ms,
+                has_inherited: false,
+            };
             records.push((KeyState { version, has_row }, is_valid));
         };
         let is_valid = !has_row || !rng.random_bool(faults);
         if is_mirror && (has_row || rng.random_bool(0.7)) {
             let kind = if has_row { Kind::Write } else { Kind::Deletion };
-            write(kind, LogPoint { position: time_ms as u128, time_ms }, is_valid);
+            write(LogPoint { position: time_ms as u128, time_ms, kind }, is_valid);
         }
         if !is_mirror || !has_row {
-            write(Kind::Record, LogPoint::default(), is_valid);
+            write(LogPoint::default(), is_valid);
         }
     }
     records

@@ -19,15 +19,15 @@ use crate::rewrite::read_file;
 use crate::row_key::RowKey;
 use crate::table::Table;
 use crate::task::{Blocked, Shared};
-use crate::version::{Kind, LogPoint, Version};
+use crate::version::{VERSION_BYTES, Version};
 
 const CACHE_BYTES: usize = 16 << 20;
 
 /// The entries that are sorted and written together.
 const CHUNK_ENTRIES: usize = 250_000;
 
-/// The number of a file, the row in it, and the parts of a version.
-type Entry = (u32, u32, i32, u8, u128, i64, i64, i64, bool);
+/// The number of a file, the row in it, and a version.
+type Entry = (u32, u32, [u8; VERSION_BYTES]);
 
 const KEYS: TableDefinition<'_, u128, Entry> = TableDefinition::new("keys");
 
@@ -130,7 +130,8 @@ impl KeyIndex {
         for file in checkpoint.deleted_keys.iter().filter(|file| missing.contains(&*file.name)) {
             let (keys, number) = (file.read(shared, &table.directory).await?, self.new_number());
             for keys in keys.chunks(CHUNK_ENTRIES) {
-                let entries = keys.iter().map(|(key, version)| (*key, entry(number, 0, *version)));
+                let entries =
+                    keys.iter().map(|(key, version)| (*key, (number, 0, version.to_bytes())));
                 self.insert(&mut entries.collect(), true)?;
             }
             self.files.insert(number, IndexedFile { name: file.name.clone(), has_rows: false });
@@ -155,7 +156,7 @@ impl KeyIndex {
                     let altered =
                         || Blocked::until_dropped(format_args!("a row of {} has no key", file.url));
                     let (key, version) = key_of(&batch, at).ok_or_else(altered)?;
-                    entries.push((key, entry(number, row, version)));
+                    entries.push((key, (number, row, version.to_bytes())));
                 }
             }
             if entries.len() >= CHUNK_ENTRIES {
@@ -191,19 +192,9 @@ impl KeyIndex {
         write().context(FAILED)
     }
 
-    fn resolve(
-        &self,
-        (file, row, partition, kind, position, time_ms, timestamp_ms, offset, has_inherited): Entry,
-    ) -> Option<Found<'_>> {
+    fn resolve(&self, (file, row, version): Entry) -> Option<Found<'_>> {
         let IndexedFile { name, has_rows } = self.files.get(&file)?;
-        let version = Version {
-            partition,
-            kind: Kind::of_number(kind)?,
-            source: LogPoint { position, time_ms },
-            timestamp_ms,
-            offset,
-            has_inherited,
-        };
+        let version = Version::of_bytes(&version)?;
         (!self.dead.contains(name, row))
             .then_some(Found { version, row: has_rows.then_some((name, row)) })
     }
@@ -215,12 +206,6 @@ impl<'a> Lookup<'a> {
     pub(crate) fn find(&self, key: RowKey) -> Result<Option<Found<'a>>> {
         Ok(self.keys.get(key.0)?.and_then(|entry| self.index.resolve(entry.value())))
     }
-}
-
-fn entry(file: u32, row: u32, version: Version) -> Entry {
-    let Version { partition, offset, kind, source, timestamp_ms, has_inherited } = version;
-    let LogPoint { position, time_ms } = source;
-    (file, row, partition, kind as u8, position, time_ms, timestamp_ms, offset, has_inherited)
 }
 
 /// From a batch with the state of rows, or with their partitions, offsets and keys.

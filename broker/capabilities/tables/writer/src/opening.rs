@@ -93,18 +93,7 @@ pub(crate) async fn open(
         }
         (Some(opened), _) => opened,
         (None, Some(definition)) if !matches!(stored.start, Start::At(_)) => {
-            if stored.rebuild_may_differ && assignment.rebuilds_exactly && definition.is_upsert {
-                bail!(Blocked(format!(
-                    "the topic was cloned or restored without its table, and may lack records that \
-                     the rows of that table depend on. {LOSSY_REMEDY}"
-                )));
-            }
-            if let Some((commit, url)) =
-                files.iter().rfind(|(_, url)| url.ends_with(METADATA_SUFFIX))
-            {
-                opening.keep_replaced(url, *commit).await?;
-            }
-            opening.create(definition, has_existed).await?
+            opening.replace(definition, &files, has_existed).await?
         }
         (None, _) => {
             return Err(Blocked::until_dropped(
@@ -158,6 +147,33 @@ impl Opening<'_> {
             || (!self.may_be_copy() && is_below(metadata.location(), &self.stored.location))
     }
 
+    /// Creates tables in place of those that have left `files`, if any.
+    async fn replace(
+        &self,
+        definition: &Definition,
+        files: &[(i64, String)],
+        has_existed: bool,
+    ) -> Result<Opened> {
+        if self.stored.rebuild_may_differ
+            && self.assignment.rebuilds_exactly
+            && definition.is_upsert
+        {
+            bail!(Blocked(format!(
+                "the topic was cloned or restored without its table, and may lack records that \
+                     the rows of that table depend on. {LOSSY_REMEDY}"
+            )));
+        }
+        let former = files.iter().rfind(|(_, url)| url.ends_with(METADATA_SUFFIX));
+        if let Some((commit, url)) = former {
+            self.keep_replaced(url, *commit).await?;
+        }
+        let former = self.former_checkpoint(former.map(|(_, url)| &**url)).await?;
+        let mut opened = self.create(definition, has_existed).await?;
+        opened.checkpoint.key_history =
+            former.map(|of| of.key_history.for_rebuild()).unwrap_or_default();
+        Ok(opened)
+    }
+
     /// Keeps the tables of the built-in catalog that new ones replace. `url` is a metadata file of
     /// their rows.
     async fn keep_replaced(&self, url: &str, commit: i64) -> Result<()> {
@@ -175,6 +191,21 @@ impl Opening<'_> {
             trash::keep(&table.directory, &table.metadata, commit, self.now_ms).await?;
         }
         Ok(())
+    }
+
+    /// That of the table which a new one replaces, unless it is damaged. `url` is its metadata file
+    /// in the built-in catalog.
+    async fn former_checkpoint(&self, url: Option<&str>) -> Result<Option<Checkpoint>> {
+        let Assignment { namespace, name, topic_id, .. } = self.assignment;
+        let metadata = match (self.catalog.external, url) {
+            (Some(external), _) => external.load(namespace, name).await?.map(|(_, of)| of),
+            (None, Some(url)) => {
+                serde_json::from_slice(&self.rows.find(url).await?.unwrap_or_default()).ok()
+            }
+            (None, None) => None,
+        };
+        let own = metadata.filter(|of| of.properties().get(TOPIC) == Some(topic_id));
+        Ok(own.and_then(|of| property(&of, CHECKPOINT).ok()?))
     }
 
     /// The commit numbers and URLs of the files in the folder `metadata`, oldest first.

@@ -1,11 +1,13 @@
 //! Removes the rows of records that the topic has lost in a restore or an unclean election.
 
+use std::ops::Range;
+
 use anyhow::{Result, ensure};
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
-use strandline_table_protocol::LOSSY_REMEDY;
+use strandline_table_protocol::{LOSSY_REMEDY, Stored};
 
 use crate::deleted_keys::DeletedKeysFile;
-use crate::divergence::common_offsets;
+use crate::divergence::common_end;
 use crate::position::Position;
 use crate::rewrite::without_offsets;
 use crate::risks::is_below;
@@ -18,8 +20,8 @@ const CONCURRENT_COMPARISONS: usize = 8;
 const CAUSE: &str = "the topic was restored or had an unclean election";
 
 impl Session<'_> {
-    /// `needed_ends` are those of the table that the metadata knows, if the topic may not give its rows.
-    pub(crate) async fn rewind(&mut self, needed_ends: &[i64]) -> Result<()> {
+    /// `stored` is what the metadata says about the table, if the session has just loaded that.
+    pub(crate) async fn rewind(&mut self, stored: Option<&Stored>) -> Result<()> {
         let kept = std::mem::take(&mut self.checkpoint.kept_positions);
         let was_rereading = !kept.is_empty();
         for (position, kept) in self.checkpoint.positions.iter_mut().zip(kept) {
@@ -30,14 +32,25 @@ impl Session<'_> {
         // Within one life no branch is abandoned, even if an undelete has lost count of the commits.
         let is_restored = !life(&self.checkpoint.history).eq(life(&self.assignment.history));
         let known = if is_restored { self.base } else { self.rows.commit };
-        let (lost, has_deleted) = self.rewind_positions(known).await?;
+        let (lost, logs) = self.rewind_positions(known).await?;
         let (shared, commit, mut rows) = (self.shared, self.next_commit, Change::default());
         let _turn = shared.limits.turn().await;
+        let restored = stored.filter(|_| is_restored);
         // An earlier restore has taken the table back further than this one takes the topic.
-        let lacks_rows = is_restored
-            && needed_ends.iter().zip(self.checkpoint.ends()).any(|(needed, end)| *needed > end);
-        if self.checkpoint.is_upsert && (lost > 0 || was_rereading || lacks_rows) {
-            rows = self.rewind_keys(has_deleted || lacks_rows).boxed().await?;
+        let is_behind = restored.is_some_and(|stored| {
+            let former = stored.ends.iter().zip(&logs).map(|(end, log)| log.end.min(*end));
+            former.zip(self.checkpoint.ends()).any(|(former, own)| former > own)
+        });
+        if self.checkpoint.is_upsert && (lost > 0 || was_rereading || is_behind) {
+            if is_behind && !self.checkpoint.has_topic_keys {
+                // Compaction may have removed tombstones that the table has not read.
+                let positions = self.checkpoint.positions.iter_mut().zip(&logs);
+                positions.for_each(|(position, log)| position.rewind(log.start));
+            }
+            let has_forgotten_risks = restored.is_some_and(|stored| stored.rebuild_may_differ)
+                && (is_behind || self.checkpoint.key_history.risks.is_empty());
+            let has_deleted = logs.iter().any(|log| log.start > 0);
+            rows = self.rewind_keys(has_deleted || has_forgotten_risks).boxed().await?;
         } else if lost > 0 {
             rows = without_offsets(shared, &self.rows, &self.checkpoint.ends(), commit).await?;
             self.checkpoint.note(format!("{CAUSE}, so the table went back by {lost} offsets"));
@@ -54,23 +67,23 @@ impl Session<'_> {
         if self.is_stale { Ok(()) } else { self.commit(rows, Some(rejected), None).await }
     }
 
-    /// Returns the number of lost offsets, and whether the topic has deleted its oldest records.
-    async fn rewind_positions(&mut self, known: i64) -> Result<(i64, bool)> {
+    /// Returns the number of lost offsets, and the offsets that each partition has.
+    async fn rewind_positions(&mut self, known: i64) -> Result<(i64, Vec<Range<i64>>)> {
         let (source, topic) = ((&*self.client, &self.shared.limits), &*self.assignment.topic);
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
             .zip(positions)
-            .map(|(at, position)| common_offsets(source, topic, at, position, known).boxed())
+            .map(|(at, position)| common_end(source, topic, at, position, known).boxed())
             .collect();
         let common: Vec<_> =
             futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;
         let mut lost = 0;
         for (at, position) in self.checkpoint.positions.iter_mut().enumerate() {
             let before = position.end;
-            position.rewind(common.get(at).map_or(0, |offsets| offsets.end));
+            position.rewind(common.get(at).map_or(0, |(end, _)| *end));
             lost += before - position.end;
         }
-        Ok((lost, common.iter().any(|offsets| offsets.start > 0)))
+        Ok((lost, common.into_iter().map(|(_, log)| log).collect()))
     }
 
     /// The rows that the lost records have replaced are only in the topic, so it is read again.
@@ -82,21 +95,22 @@ impl Session<'_> {
                 "{CAUSE}, and may lack the records that give the former rows of the keys that had \
                  changed since"
             );
-            let refusal = format!("{doubt}. All other rows stay. {LOSSY_REMEDY}");
+            let refusal = format!("{doubt}. {LOSSY_REMEDY}");
             ensure!(!self.assignment.rebuilds_exactly, Blocked(refusal));
             checkpoint.note(doubt);
         }
         checkpoint.note(format!("{CAUSE}, so the table was built again"));
         let positions = checkpoint.positions.iter_mut().map(std::mem::take::<Position>).collect();
         let deleted_keys = std::mem::take(&mut checkpoint.deleted_keys);
+        checkpoint.key_history.rewind(&ends);
         if is_exact && checkpoint.key_history.risks.is_empty() {
             // The topic gives every row, so one commit can replace them all.
-            (checkpoint.seen_keys, checkpoint.key_history) = Default::default();
+            checkpoint.seen_keys = Default::default();
+            checkpoint.key_history = std::mem::take(&mut checkpoint.key_history).for_rebuild();
             self.is_stale = true;
             return Ok(Change { removed: urls(&self.rows), ..Change::default() });
         }
         checkpoint.kept_positions = positions;
-        checkpoint.key_history.rewind(&ends);
         let (directory, commit) = (&self.rows.directory, self.next_commit);
         for file in deleted_keys {
             let mut keys = file.read(self.shared, directory).await?;

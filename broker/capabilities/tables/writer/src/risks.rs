@@ -102,6 +102,11 @@ impl Risks {
         self.kept_ends = ends.to_vec();
     }
 
+    /// What a table that is built from nothing must know, because a restore can go back further.
+    pub(crate) fn for_rebuild(self) -> Self {
+        Self { changed: self.changed, ..Self::default() }
+    }
+
     /// Whether the table has decided about this record before, when the topic may have had more.
     pub(crate) fn is_decided(&self, key: RowKey, record: Version) -> bool {
         is_below(record.place(), &self.kept_ends)

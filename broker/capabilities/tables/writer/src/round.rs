@@ -124,7 +124,7 @@ impl<'a> Session<'a> {
                     self.checkpoint.history.push_str("/diverged");
                     self.commit(Change::default(), None, None).await?;
                 }
-                self.rewind(&[]).await?;
+                self.rewind(None).await?;
                 return Ok(self.is_stale);
             }
             Some(Stop::Failed(error)) => return Err(error),
@@ -302,12 +302,18 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
         let mut state = None;
         if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
             let Envelope { partition, offset, timestamp_ms, .. } = envelope;
-            let (kind, source) = value.as_ref().map(|value| value.source).unwrap_or_default();
+            let source = value.as_ref().map(|value| value.source).unwrap_or_default();
             let is_deletion = record.value.is_none()
                 || (self.definition.is_debezium
                     && value.as_ref().is_some_and(|of| of.members == Datum::Null));
-            let version =
-                Version { partition, offset, kind, source, timestamp_ms, has_inherited: false };
+            let version = Version {
+                partition,
+                offset,
+                is_event: source.is_known(),
+                source,
+                timestamp_ms,
+                has_inherited: false,
+            };
             let row = self.rows.len();
             match upserts.set((bytes, key.as_ref()), version, (!is_deletion).then_some(row))? {
                 Outcome::Row(own) => state = own,

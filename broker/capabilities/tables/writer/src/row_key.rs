@@ -9,10 +9,10 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use strandline_schema::decimal::Number;
 use strandline_schema::rows::{Datum, Member, Shape};
 
-use crate::version::{Kind, LogPoint, Version};
+use crate::version::{VERSION_BYTES, Version};
 
 /// The size of a key with its version.
-pub(crate) const STATE_BYTES: usize = 62;
+pub(crate) const STATE_BYTES: usize = 16 + VERSION_BYTES;
 
 /// JSON that is nested more deeply counts as text.
 const JSON_DEPTH_MAX: usize = 16;
@@ -43,34 +43,13 @@ impl RowKey {
     pub(crate) fn state(self, version: Version) -> [u8; STATE_BYTES] {
         let mut state = [0; STATE_BYTES];
         state[..16].copy_from_slice(&self.0.to_be_bytes());
-        state[16..20].copy_from_slice(&version.partition.to_be_bytes());
-        state[20..36].copy_from_slice(&version.source.position.to_be_bytes());
-        state[36..44].copy_from_slice(&version.source.time_ms.to_be_bytes());
-        state[44..52].copy_from_slice(&version.timestamp_ms.to_be_bytes());
-        state[52..60].copy_from_slice(&version.offset.to_be_bytes());
-        state[60..].copy_from_slice(&[version.kind as u8, version.has_inherited.into()]);
+        state[16..].copy_from_slice(&version.to_bytes());
         state
     }
 
     pub(crate) fn of_state(state: &[u8]) -> Option<(Self, Version)> {
         let (key, rest) = state.split_first_chunk()?;
-        let (partition, rest) = rest.split_first_chunk()?;
-        let (position, rest) = rest.split_first_chunk()?;
-        let (time_ms, rest) = rest.split_first_chunk()?;
-        let (timestamp_ms, rest) = rest.split_first_chunk()?;
-        let (offset, [kind, has_inherited]) = rest.split_first_chunk()? else { return None };
-        let version = Version {
-            partition: i32::from_be_bytes(*partition),
-            kind: Kind::of_number(*kind)?,
-            source: LogPoint {
-                position: u128::from_be_bytes(*position),
-                time_ms: i64::from_be_bytes(*time_ms),
-            },
-            timestamp_ms: i64::from_be_bytes(*timestamp_ms),
-            offset: i64::from_be_bytes(*offset),
-            has_inherited: *has_inherited != 0,
-        };
-        Some((Self(u128::from_be_bytes(*key)), version))
+        Some((Self(u128::from_be_bytes(*key)), Version::of_bytes(rest)?))
     }
 }
 

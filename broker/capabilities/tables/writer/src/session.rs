@@ -94,7 +94,7 @@ impl<'a> Session<'a> {
             own.iter().zip(ends.iter().chain(std::iter::repeat(&0))).any(|(own, end)| own > end)
         });
         if session.checkpoint.history != assignment.history {
-            session.rewind(if stored.rebuild_may_differ { &stored.ends } else { &[] }).await?;
+            session.rewind(Some(&stored)).await?;
         } else if is_ahead {
             let rejected = without_offsets(shared, &session.rejected, &ends, next_commit).await?;
             session.commit(Change::default(), Some(rejected), None).await?;

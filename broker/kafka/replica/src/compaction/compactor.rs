@@ -175,7 +175,12 @@ impl Compactor {
         let uploads = config.tiered && !config.tier_copy_disabled;
         let tiered_end = || self.metadata.tables().partition_state(&tp).tiered_end_offset;
         let end = if uploads { tiered_end() } else { i64::MAX };
-        let end = partition.high_watermark().min(end);
+        let mut end = partition.high_watermark().min(end);
+        if let Some(limit) = crate::table_hold::compaction_limit(&self.metadata, partition) {
+            // A table can stop within a batch, and a pass cannot.
+            let starts = partition.log().segments().into_iter().map(|segment| segment.base_offset);
+            end = end.min(starts.filter(|start| *start <= limit).max().unwrap_or(0));
+        }
         partition.log().dirtiness(end, ms(config.compaction_lag_min))
     }
 

@@ -70,6 +70,7 @@ impl Compactor {
         let clean_end =
             clean_end.min(crate::table_hold::tombstone_limit(&self.metadata, partition));
         let options = TierCompactionOptions {
+            end_offset: crate::table_hold::compaction_limit(&self.metadata, partition),
             now_ms: self.clock.unix_millis(),
             delete_retention_ms: ms(config.delete_retention),
             lag_ms: ms(config.compaction_lag_min),
