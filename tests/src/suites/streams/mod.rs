@@ -83,9 +83,7 @@ fn show(
     drop(reader);
     // The other instance may have done all the work before this one can handle a signal.
     dies.wait_running()?;
-    if protocol == "classic" {
-        run.check("state was restored", ensure_restored(&[&stays, &dies]));
-    } else {
+    if protocol != "classic" {
         run.check(
             "another topology is refused, as by Kafka",
             protocol::change_topology(&bootstrap, dir),
@@ -94,14 +92,19 @@ fn show(
     for mut instance in [stays, dies] {
         instance.stop()?;
     }
+    if protocol == "classic" {
+        run.check("state was restored", ensure_restored(start("empty")?));
+    }
     expected.compare(&Results::from_lines(lines::read(&bootstrap, &RESULTS)?))
 }
 
-fn ensure_restored(instances: &[&Instance]) -> Result<()> {
-    let lines = instances.iter().flat_map(|instance| instance.process.lines());
-    let restored = lines.filter(|line| line.starts_with("restored ")).count();
-    ensure!(restored > 0, "no store was restored from its changelog");
-    Ok(())
+/// The killed instance may have committed nothing, so only one that starts alone and without state is
+/// certain to restore a store.
+fn ensure_restored(mut instance: Instance) -> Result<()> {
+    let is_restored = |line: &str| line.starts_with("restored ").then_some(());
+    instance.process.wait_for("a store was restored from its changelog", TIMEOUT, is_restored)?;
+    instance.wait_running()?;
+    instance.stop()
 }
 
 /// An instance of the application.
