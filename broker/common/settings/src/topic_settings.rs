@@ -513,6 +513,7 @@ settings! {
          waits for the table. If not set, it is `exact` with table.upsert.scope=topic, and otherwise \
          `lossy`." {
             validator: Validator::OneOf(&["exact", "lossy"]),
+            stored_data: "no row changes, unless `lossy` lets a blocked rebuild continue.",
         };
     TABLE_ENVELOPE: String = Topic "table.envelope",
         "With `debezium`, the table mirrors the database table whose change events the topic has. \
