@@ -57,6 +57,8 @@ impl History {
         }
         let common: Vec<_> = with_role(Role::Common).collect();
         let mut middle = chosen.clone();
+        let turns = common.iter().zip(seed % ROUND..).filter(|(_, turn)| turn % ROUND == 0);
+        middle.extend(turns.map(|(operation, _)| *operation));
         while middle.len() < STEPS {
             let from = if random.random_bool(0.6) { &common } else { &chosen };
             middle.extend(from.choose(&mut random));
