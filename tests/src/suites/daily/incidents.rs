@@ -28,7 +28,11 @@ const INCIDENTS: [(&str, &str, Option<&str>); 5] = [
 ];
 
 pub(super) fn run(dir: &Path) -> Result<()> {
-    let mut cluster = Cluster::start(&dir.join("cluster"), &[])?;
+    // With the default timeouts, a busy machine can let a coordinator's lease expire, and librdkafka
+    // prints the retry that follows.
+    let timeouts =
+        [("broker.heartbeat.interval.ms", "2000"), ("broker.session.timeout.ms", "30000")];
+    let mut cluster = Cluster::start(&dir.join("cluster"), &timeouts)?;
     let shell = Shell::new(dir, cluster.bootstrap(), cluster.admin_address(1)?)?;
     shell.run("topic create healthy stuck transaction slow flapping quota --partitions 2")?;
     shell.run("quota set --client-id limited consumer_byte_rate=2KB")?;
