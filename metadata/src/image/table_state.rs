@@ -30,11 +30,12 @@ impl Topic {
         usize::try_from(partition).ok().and_then(|at| ends.get(at)).copied().unwrap_or(0)
     }
 
-    /// Whether its upsert table depends on records that are deleted, or that compaction can remove.
-    pub fn table_rebuild_may_differ(&self, tables: &Tables) -> bool {
+    /// Whether its upsert table depends on records that compaction can remove or, with
+    /// `counts_deleted`, on records below the start of the log.
+    pub fn table_rebuild_may_differ(&self, tables: &Tables, counts_deleted: bool) -> bool {
         let has_deleted = |partition| {
             let key = TopicPartition { topic_id: self.id, partition };
-            tables.partition_state(&key).log_start_offset > 0
+            counts_deleted && tables.partition_state(&key).log_start_offset > 0
         };
         self.table.as_ref().is_some_and(|table| {
             table.progress.rebuild_may_differ

@@ -25,8 +25,8 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
-use strandline_settings::SchemaValidation;
 use strandline_settings::topic_settings::LINK_NAME;
+use strandline_settings::{SchemaValidation, Settings, TableRebuild};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
@@ -137,7 +137,8 @@ pub(crate) struct Target {
 
 impl Target {
     /// A clone of a topic of `point`.
-    pub(crate) fn of_clone(point: &Point, topic: &Topic, name: &str) -> Self {
+    pub(crate) fn of_clone(point: &Point, topic: &Topic, name: &str, settings: &Settings) -> Self {
+        let counts_deleted = settings.topic(&topic.configs).table.rebuild != TableRebuild::Retained;
         Self {
             tenant: topic.tenant.to_string(),
             name: name.to_owned(),
@@ -145,7 +146,8 @@ impl Target {
             configs: clone_configs(&topic.configs),
             replication_factor: point.metadata.topology().wanted_replication_factor(topic),
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
-            table_may_differ: topic.table_rebuild_may_differ(point.metadata.tables()),
+            table_may_differ: topic
+                .table_rebuild_may_differ(point.metadata.tables(), counts_deleted),
         }
     }
 
@@ -266,7 +268,7 @@ impl StoredTopics {
                 let time = point_date(point.object.created_ms);
                 StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
             })?;
-        let target = Target::of_clone(&point, topic, name);
+        let target = Target::of_clone(&point, topic, name, &self.points.settings);
         let target = target.admitted(topic.partitions.len(), admission)?;
         let (dir, index) = (&self.options.dir, point.metadata.index());
         let (scratch, mut logs) =

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 use strandline_checksum::crc32c;
-use strandline_metadata::{EPOCHS_PER_LIFE, REJECTED_SUFFIX, Topic, Topology};
+use strandline_metadata::{EPOCHS_PER_LIFE, REJECTED_SUFFIX, Topic, Topology, level};
 use strandline_protocol::Uuid;
-use strandline_settings::{TableConfig, TableMode};
+use strandline_settings::{TableConfig, TableMode, TableRebuild};
 use strandline_table_protocol::{Assignment, Definition, Mode};
 
 use crate::Tables;
@@ -22,7 +22,12 @@ impl Tables {
     }
 
     pub(crate) fn config(&self, topic: &Topic) -> TableConfig {
-        self.parts.settings.topic(&topic.configs).table
+        let mut config = self.parts.settings.topic(&topic.configs).table;
+        // An earlier level cannot store the config that overrides a refusal.
+        if !level::allows(self.parts.metadata.topology().level, level::FIFTH) {
+            config.rebuild = TableRebuild::Lossy;
+        }
+        config
     }
 
     /// `None` if there is nothing to do for the topic, or it cannot be done now.
@@ -34,7 +39,7 @@ impl Tables {
     ) -> Option<Assignment> {
         let (table, config) = (topic.table.as_ref()?, self.config(topic));
         let name = config.name_for(&topic.name);
-        let TableConfig { retention, snapshot_retention, rebuilds_exactly, .. } = config;
+        let TableConfig { retention, snapshot_retention, rebuild, .. } = config;
         let definition = definition(config).filter(|_| table.following_since_ms > 0);
         let is_renamed =
             !table.progress.catalog.is_empty() && *table.progress.catalog_name != *name;
@@ -63,7 +68,7 @@ impl Tables {
             location: location.url(topic),
             retention,
             snapshot_retention,
-            rebuilds_exactly,
+            rebuilds_exactly: rebuild != TableRebuild::Lossy,
             definition,
         })
     }

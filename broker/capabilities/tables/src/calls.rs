@@ -115,7 +115,7 @@ impl Tables {
         self.confirm().await?;
         let topology = self.parts.metadata.topology();
         let topic = self.assigned(&topology, assignment)?;
-        let rebuild_may_differ = topic.table_rebuild_may_differ(self.parts.metadata.tables());
+        let rebuild_may_differ = topic.table_rebuild_may_differ(self.parts.metadata.tables(), true);
         let table = topic.table.clone().unwrap_or_default();
         let progress = &table.progress;
         let start = match (progress.store_id == topology.tier_store_id, table.exists()) {

@@ -7,6 +7,7 @@ use strandline_admin_api::{Code, Result};
 use strandline_metadata::records::{SetTableState, TableContents, TableProgress, TableStateRecord};
 use strandline_metadata::{ProposeError, Refusal, Topic, Topology, level};
 use strandline_protocol::Uuid;
+use strandline_settings::TableRebuild;
 use strandline_table_protocol::{Assignment, Commit, Contents, LOSSY_REMEDY, Report};
 
 use crate::Tables;
@@ -67,8 +68,9 @@ impl Tables {
     pub async fn drop_table(&self, topic_id: Uuid) -> Result<()> {
         let now_ms = self.parts.metadata.cluster_now_ms();
         self.change_state(topic_id, |topology, topic, state| {
-            if self.config(topic).rebuilds_exactly
-                && topic.table_rebuild_may_differ(self.parts.metadata.tables())
+            let (rebuild, tables) = (self.config(topic).rebuild, self.parts.metadata.tables());
+            if rebuild != TableRebuild::Lossy
+                && topic.table_rebuild_may_differ(tables, rebuild == TableRebuild::Exact)
             {
                 let cause = match state.progress.rebuild_may_differ {
                     true => "the table has keys at risk (see `strandline table describe`)",

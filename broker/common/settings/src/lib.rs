@@ -70,7 +70,7 @@ pub use name_pattern::NamePattern;
 pub use schema_validation::{NameStrategy, PartValidation, SchemaValidation, ValidationDepth};
 pub use setting::{Acting, InvalidValue, Key, Kind, Scope, Setting, Unit};
 pub use settings::{ConfigSource, ListenerSettings, Profile, Settings};
-pub use table_config::{PartitionField, TableConfig, TableMode};
+pub use table_config::{PartitionField, TableConfig, TableMode, TableRebuild};
 pub use throttled_replicas::ThrottledReplicas;
 pub use topic_config::{CompressionType, TimestampType, TopicConfig};
 pub use validator::Validator;

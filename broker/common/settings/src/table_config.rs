@@ -79,8 +79,8 @@ pub struct TableConfig {
     pub has_mixed_keys: bool,
     /// Whether the time of change events decides when their positions disagree; `None` blocks.
     pub orders_by_time: Option<bool>,
-    /// Whether a rebuild that may change the rows is refused.
-    pub rebuilds_exactly: bool,
+    /// Which rebuilds of an upsert table are refused.
+    pub rebuild: TableRebuild,
     /// Whether the values are Debezium's change events.
     pub is_debezium: bool,
     /// Whether times of day are text; `None` leaves that to the table.
@@ -99,6 +99,17 @@ pub struct TableConfig {
     pub retention_wait: Duration,
 }
 
+/// `table.upsert.rebuild`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TableRebuild {
+    /// A rebuild that may change the rows is refused.
+    Exact,
+    /// The same, but a drop or a clone may leave out the rows of deleted records.
+    Retained,
+    /// Nothing is refused.
+    Lossy,
+}
+
 /// One item of `table.partition.by`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionField {
@@ -109,6 +120,18 @@ pub struct PartitionField {
 }
 
 impl TableConfig {
+    /// Whether compaction waits for an upsert table, which has to see each record that it removes.
+    pub fn delays_compaction(&self) -> bool {
+        match self.rebuild {
+            TableRebuild::Exact => true,
+            // Within a partition only a rejected record is a risk, and only decoding rejects one.
+            TableRebuild::Retained => {
+                self.mode.is_some_and(|mode| self.has_topic_keys || mode != TableMode::Raw)
+            }
+            TableRebuild::Lossy => false,
+        }
+    }
+
     pub(super) fn new(settings: &Settings, values: &Values<'_>) -> Self {
         let is_debezium = values.get::<String>(&topic::TABLE_ENVELOPE) == "debezium";
         let is_upsert = is_debezium || values.get(&topic::TABLE_UPSERT);
@@ -135,9 +158,11 @@ impl TableConfig {
             renamed_fields: renamed.iter().map(|field| names_of(field)).collect(),
             has_mixed_keys: values.get(&topic::TABLE_UPSERT_MIXED_KEYS),
             orders_by_time: values.get(&topic::TABLE_UPSERT_ORDER).map(|name| name == "time"),
-            rebuilds_exactly: values
-                .get(&topic::TABLE_UPSERT_REBUILD)
-                .map_or(has_topic_keys, |name| name == "exact"),
+            rebuild: match (values.get(&topic::TABLE_UPSERT_REBUILD).as_deref(), has_topic_keys) {
+                (Some("lossy"), _) => TableRebuild::Lossy,
+                (Some("exact"), _) | (None, true) => TableRebuild::Exact,
+                _ => TableRebuild::Retained,
+            },
             is_debezium,
             times_as_text: values.get(&topic::TABLE_TIME_TYPE).map(|name| name == "string"),
             decodes_keys: is_debezium || values.get(&topic::TABLE_KEY_DECODE),

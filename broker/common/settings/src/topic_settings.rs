@@ -510,9 +510,10 @@ settings! {
     TABLE_UPSERT_REBUILD: Option<String> = Topic "table.upsert.rebuild",
         "With `exact`, an upsert table is not built again by a drop, a clone or a restore if that may \
          change its rows, because the topic lacks records that they depend on, and compaction \
-         waits for the table. If not set, it is `exact` with table.upsert.scope=topic, and otherwise \
-         `lossy`." {
-            validator: Validator::OneOf(&["exact", "lossy"]),
+         waits for the table. `retained` lets a drop or a clone leave out the rows of records that \
+         retention or DeleteRecords has deleted, and `lossy` accepts any change. If not set, it is \
+         `exact` with table.upsert.scope=topic, and otherwise `retained`." {
+            validator: Validator::OneOf(&["exact", "retained", "lossy"]),
             stored_data: "no row changes, unless `lossy` lets a blocked rebuild continue.",
         };
     TABLE_ENVELOPE: String = Topic "table.envelope",

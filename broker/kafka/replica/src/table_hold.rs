@@ -1,6 +1,6 @@
 //! What retention and compaction keep because a topic's Iceberg table has not read it.
 
-use strandline_metadata::Metadata;
+use strandline_metadata::{Metadata, level};
 
 use crate::Partition;
 
@@ -29,10 +29,12 @@ pub(crate) fn tombstone_limit(metadata: &Metadata, partition: &Partition) -> i64
     upsert_end(metadata, partition).map_or(i64::MAX, |end| if keeps_all { 0 } else { end })
 }
 
-/// With `table.upsert.rebuild=exact`, compaction ends at this offset. Only the table can tell whether
-/// a record removes one that a rebuild needs.
+/// Compaction ends at this offset, if `table.upsert.rebuild` makes it wait. Only the table can tell
+/// whether a record removes one that a rebuild needs.
 pub(crate) fn compaction_limit(metadata: &Metadata, partition: &Partition) -> Option<i64> {
-    partition.topic().config().table.rebuilds_exactly.then(|| upsert_end(metadata, partition))?
+    let waits = partition.topic().config().table.delays_compaction()
+        && level::allows(metadata.topology().level, level::FIFTH);
+    waits.then(|| upsert_end(metadata, partition))?
 }
 
 /// The first offset that the topic's upsert table has not read, if it has one.

@@ -122,6 +122,45 @@ fn framed(id: i64, numbers: &[u8], text: &str) -> Result<String> {
     Ok(String::from_utf8(bytes)? + text)
 }
 
+/// With the default scope, both with and without an index.
+pub(super) fn rejected(setting: Setting<'_>) -> Result<()> {
+    let mut broker = start(setting)?;
+    let site = Site::of(&broker);
+    let id = site.register("rows", "AVRO", &longs("Row", &["n"]).to_string())?;
+    let set = |site: &Site, topic, key, n: u8| {
+        write(site, topic, &[(0, n.into(), key, Some(&framed(id, &[n], "")?))])
+    };
+    let topics = ["buckets", "deletes"];
+    for (topic, config) in topics.into_iter().zip(["", "table.upsert.deletes=true"]) {
+        site.create(
+            topic,
+            1,
+            &format!("{COMPACTED} table.mode=schema table.upsert=true {config}"),
+        )?;
+        set(&site, topic, "k", 1)?;
+        // A key without a row has nothing to lose.
+        write(&site, topic, &[(0, 10, "other", Some("rejected"))])?;
+        site.run(&format!("table drop {topic} --yes"))?;
+        site.caught_up(topic)?;
+        write(&site, topic, &[(0, 11, "k", Some("rejected"))])?;
+        compact(&site, topic, "filler", 1)?;
+        refuses_drop(&site, topic)?;
+        site.run(&format!("topic clone {topic} {topic}_copy"))?;
+        site.wait_until_blocked(&format!("{topic}_copy"), LOSSY)?;
+    }
+    let point = snapshot(&site)?;
+    topics.iter().try_for_each(|topic| set(&site, topic, "other", 2))?;
+    let site = go_back(setting, &mut broker, point)?;
+    topics.iter().try_for_each(|topic| has_rows(&site, topic, &[1]))?;
+    let point = snapshot(&site)?;
+    topics.iter().try_for_each(|topic| set(&site, topic, "k", 3))?;
+    let site = go_back(setting, &mut broker, point)?;
+    for topic in topics {
+        site.wait_until_blocked(topic, LOSSY)?;
+    }
+    broker.stop()
+}
+
 pub(super) fn mirror(setting: Setting<'_>) -> Result<()> {
     let mut broker = start(setting)?;
     let site = Site::of(&broker);
@@ -182,14 +221,17 @@ pub(super) fn deleted_records(setting: Setting<'_>) -> Result<()> {
         write(&site, topic, &[(0, now(), "d", Some("kept"))])?;
     }
     refuses_drop(&site, "wide")?;
+    site.run("topic clone buckets copy")?;
+    site.has_values("copy", &["kept"])?;
+    site.run("table drop copy --yes")?;
     let point = snapshot(&site)?;
     for (topic, _) in topics {
         write(&site, topic, &[(0, now(), "d", None), (0, now(), "e", Some("lost"))])?;
     }
     let site = go_back(setting, &mut broker, point)?;
-    site.wait_until_blocked("wide", LOSSY)?;
-    site.set("wide", LOSSY)?;
     for (topic, _) in topics {
+        site.wait_until_blocked(topic, LOSSY)?;
+        site.set(topic, LOSSY)?;
         site.produce(topic, "a:new")?;
         site.has_values(topic, &["new", "old", "old", "kept"])?;
     }

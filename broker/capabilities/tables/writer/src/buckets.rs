@@ -4,7 +4,7 @@
 //! first bits of their hashes, and the name of a file has those of its bucket. A commit rewrites the
 //! buckets whose keys have changed, and splits those that have grown too large.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::hash::Hasher as _;
 
 use anyhow::Result;
@@ -37,9 +37,14 @@ const DEPTH_MAX: u32 = 32;
 /// A record's partition and key.
 type Key = (i32, Box<[u8]>);
 
-/// The changes of one round: by partition and key, the row that it has now, if any.
+/// The changes of one round.
 #[derive(Debug, Default)]
-pub(crate) struct BucketChanges(HashMap<Key, Option<Place>>);
+pub(crate) struct BucketChanges {
+    /// The row that each key has now, if any.
+    latest: HashMap<Key, Option<Place>>,
+    /// The offset of the first rejected record of each key that has no change.
+    rejected: HashMap<Key, i64>,
+}
 
 /// The changes with their rows.
 struct Rewrite<'a> {
@@ -53,7 +58,47 @@ type Changed = (u64, Option<Place>);
 impl BucketChanges {
     /// Returns whether the key is new in this round.
     pub(crate) fn set(&mut self, partition: i32, key: &[u8], place: Option<Place>) -> bool {
-        self.0.insert((partition, key.into()), place).is_none()
+        self.latest.insert((partition, key.into()), place).is_none()
+    }
+
+    /// Returns whether this round has given the key a row. If only the files can tell that it has
+    /// one, the record is kept for [`Self::rejected_with_rows`].
+    pub(crate) fn reject(&mut self, partition: i32, key: &[u8], offset: i64) -> bool {
+        let key = (partition, key.into());
+        let latest = self.latest.get(&key);
+        if latest.is_none() {
+            self.rejected.entry(key).or_insert(offset);
+        }
+        latest.is_some_and(Option::is_some)
+    }
+
+    /// Forgets the key's rejected record, and returns whether it had one.
+    pub(crate) fn take_rejected(&mut self, partition: i32, key: &[u8]) -> bool {
+        !self.rejected.is_empty() && self.rejected.remove(&(partition, key.into())).is_some()
+    }
+
+    /// The keys and offsets of the rejected records whose keys have a committed row.
+    pub(crate) async fn rejected_with_rows(
+        &self,
+        session: &Session<'_>,
+    ) -> Result<Vec<(&Key, &i64)>> {
+        let hashes: BTreeSet<_> =
+            self.rejected.keys().map(|(at, key)| format!("{:064b}", hash(*at, key))).collect();
+        let has_key = |bits: &str| {
+            hashes.range(bits.to_owned()..).next().is_some_and(|hash| hash.starts_with(bits))
+        };
+        let (table, mut found) = (&session.rows, Vec::new());
+        for file in table.files() {
+            if session.is_stale || !bits_of(&file.url).is_some_and(has_key) {
+                continue;
+            }
+            for batch in read_file(session.shared, table, file).await?.batches()? {
+                found.extend(keys(&batch?).filter_map(|(partition, key)| {
+                    self.rejected.get_key_value(&(partition, key.into()))
+                }));
+            }
+        }
+        Ok(found)
     }
 
     /// Writes the buckets that change to `sink`, and returns the files that they replace.
@@ -64,15 +109,18 @@ impl BucketChanges {
         sink: &mut Sink,
     ) -> Result<HashSet<String>> {
         let (shared, table) = (&**session.shared, &session.rows);
-        let rewrite = Rewrite { latest: &self.0, batches };
+        let rewrite = Rewrite { latest: &self.latest, batches };
         let mut buckets = BTreeMap::<&str, Vec<&LiveFile>>::new();
         for file in table.files().filter(|_| !session.is_stale) {
             let foreign =
                 || Blocked::until_dropped("somebody has rewritten the files of the upsert table");
             buckets.entry(bits_of(&file.url).ok_or_else(foreign)?).or_default().push(file);
         }
-        let mut changes: Vec<Changed> =
-            self.0.iter().map(|((partition, key), row)| (hash(*partition, key), *row)).collect();
+        let mut changes: Vec<Changed> = self
+            .latest
+            .iter()
+            .map(|((partition, key), row)| (hash(*partition, key), *row))
+            .collect();
         changes.sort_unstable();
         let (mut pending, mut removed) = (vec![(String::new(), &changes[..])], HashSet::new());
         while let Some((bits, changes)) = pending.pop() {
@@ -147,11 +195,8 @@ async fn distribute(
     sink: &mut Sink,
     is_outdated: impl Fn(u64, i32, &[u8]) -> bool,
 ) -> Result<()> {
-    let (partitions, keys) =
-        (batch.column(PARTITION).as_primitive::<Int32Type>(), batch.column(KEY).as_binary::<i64>());
     let mut buckets = BTreeMap::<u64, Vec<u32>>::new();
-    for row in 0..batch.num_rows() {
-        let (partition, key) = (partitions.value(row), keys.value(row));
+    for (row, (partition, key)) in keys(batch).enumerate() {
         let hash = hash(partition, key);
         if !is_outdated(hash, partition, key) {
             buckets.entry(hash.checked_shr(64 - depth).unwrap_or(0)).or_default().push(row as u32);
@@ -164,6 +209,13 @@ async fn distribute(
         sink.write_to(group, select(batch, rows)?).await?;
     }
     Ok(())
+}
+
+/// The partition and key of each row.
+fn keys(batch: &RecordBatch) -> impl Iterator<Item = (i32, &[u8])> {
+    let (partitions, keys) =
+        (batch.column(PARTITION).as_primitive::<Int32Type>(), batch.column(KEY).as_binary::<i64>());
+    (0..batch.num_rows()).map(|row| (partitions.value(row), keys.value(row)))
 }
 
 /// It is part of the stored format.

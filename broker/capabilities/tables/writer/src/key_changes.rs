@@ -37,10 +37,17 @@ impl<'a> KeyChanges<'a> {
         self.latest.len()
     }
 
-    pub(crate) fn version(&self, key: RowKey) -> Result<Option<Version>> {
+    /// A key's state, and its entry in the index unless this round has changed it.
+    pub(crate) fn find(&self, key: RowKey) -> Result<(Option<KeyState>, Option<Found<'a>>)> {
         Ok(match (self.latest.get(&key), &self.index) {
-            (None, Some((_, lookup))) => lookup.find(key)?.map(|found| found.version),
-            (latest, _) => latest.map(|(version, _)| *version),
+            (Some(&(version, place)), _) => {
+                (Some(KeyState { version, has_row: place.is_some() }), None)
+            }
+            (None, Some((_, lookup))) if let Some(found) = lookup.find(key)? => (
+                Some(KeyState { version: found.version, has_row: found.row.is_some() }),
+                Some(found),
+            ),
+            (None, _) => (None, None),
         })
     }
 
@@ -50,17 +57,9 @@ impl<'a> KeyChanges<'a> {
         (key, place): (RowKey, Option<Place>),
         decide: impl FnOnce(Option<KeyState>) -> Result<Option<KeyState>>,
     ) -> Result<Option<KeyState>> {
-        let (current, row) = match (self.latest.get(&key), &self.index) {
-            (Some(&(version, place)), _) => {
-                (Some(KeyState { version, has_row: place.is_some() }), None)
-            }
-            (None, Some((_, lookup))) if let Some(Found { version, row }) = lookup.find(key)? => {
-                (Some(KeyState { version, has_row: row.is_some() }), row)
-            }
-            (None, _) => (None, None),
-        };
+        let (current, found) = self.find(key)?;
         let Some(next) = decide(current)? else { return Ok(None) };
-        if let Some((file, row)) = row {
+        if let Some((file, row)) = found.and_then(|found| found.row) {
             self.replaced.add(file, row);
         }
         self.latest.insert(key, (next.version, place.filter(|_| next.has_row)));

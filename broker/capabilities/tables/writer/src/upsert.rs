@@ -101,6 +101,12 @@ impl<'a> Upserts<'a> {
         let key = key.unwrap_or_else(|| self.key_of_bytes(partition, bytes));
         let (record, order) =
             (KeyState { version, has_row: row.is_some() }, self.definition.orders_by_time);
+        if let Method::Buckets(changes) = &mut self.method
+            && changes.take_rejected(partition, bytes)
+        {
+            // This record ends the risk, but a rewind can lose it.
+            self.history.risks.reject(key, version);
+        }
         let mut decide = |state| self.history.apply((key, record), state, order);
         let next = match &mut self.method {
             Method::Buckets(changes) => {
@@ -135,10 +141,15 @@ impl<'a> Upserts<'a> {
         };
         let risks = &mut self.history.risks;
         match &mut self.method {
-            // Without an index, any key may have a row.
-            Method::Buckets(_) => risks.reject(key, version),
+            Method::Buckets(changes) => {
+                self.bytes += KEY_BYTES + bytes.len();
+                if changes.reject(version.partition, bytes, version.offset) {
+                    risks.reject(key, version);
+                }
+            }
             Method::Index(changes) => {
-                if let Some(current) = changes.version(key)?
+                if let (Some(KeyState { version: current, has_row }), _) = changes.find(key)?
+                    && (has_row || self.definition.has_topic_keys)
                     && current.partition == version.partition
                     && current.offset < version.offset
                 {
@@ -203,6 +214,13 @@ impl<'a> Upserts<'a> {
         }
         match self.method {
             Method::Buckets(changes) => {
+                for (&(partition, ref key), &offset) in changes.rejected_with_rows(session).await? {
+                    let (key, version) = (
+                        RowKey::of_bytes(Some(partition), key),
+                        Version { partition, offset, ..Version::default() },
+                    );
+                    session.checkpoint.key_history.risks.reject(key, version);
+                }
                 let removed = changes.apply(&self.batches, session, sink).await?;
                 Ok(Change { removed, ..Change::default() })
             }
