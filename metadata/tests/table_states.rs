@@ -42,3 +42,26 @@ async fn states_change_in_order_and_keep_their_names() {
     assert!(is_accepted(&metadata, 11, state(1, "sales")).await);
     metadata.shutdown().await;
 }
+
+#[tokio::test]
+async fn a_rebuild_is_at_risk_after_an_unchecked_election_and_without_a_schema() {
+    let dir = tempfile::tempdir().unwrap();
+    let metadata = start(dir.path(), 1).await;
+    metadata.propose(create_topic("a", 10, 1)).await.unwrap();
+    let mut topic = (**metadata.topology().topic(&uuid(10)).unwrap()).clone();
+    topic.partitions[0].unclean_epoch = 3;
+    let (current, mut table) = (topic.unclean_epochs(), state(1, "a"));
+    let mut is_at_risk = |table: &TableStateRecord| {
+        topic.table = Some(table.clone().into());
+        topic.table_rebuild_risk(metadata.tables(), true).is_some()
+    };
+    for (is_upsert, checked, expected) in
+        [(false, 0, false), (true, 0, true), (true, -1, false), (true, current, false)]
+    {
+        (table.progress.is_upsert, table.progress.unclean_epochs) = (is_upsert, checked);
+        assert_eq!(is_at_risk(&table), expected, "{table:?}");
+    }
+    table.add_schema(".", 1);
+    assert!(is_at_risk(&table));
+    metadata.shutdown().await;
+}

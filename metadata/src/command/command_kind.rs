@@ -12,6 +12,7 @@ macro_rules! commands {
         /// A change of the metadata. The records are described in `docs/formats/metadata.md`;
         /// which checks each passes in `apply` is told in [`crate::apply`].
         #[derive(Debug, Clone, PartialEq)]
+        #[allow(clippy::large_enum_variant, reason = "only commands in flight are decoded")]
         pub enum Command {
             $($(#[$doc])* $record($record),)*
         }

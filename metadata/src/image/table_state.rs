@@ -5,7 +5,10 @@ use strandline_protocol::TopicPartition;
 
 use super::tables::Tables;
 use super::topology::{Topic, Topology};
-use crate::records::TableStateRecord;
+use crate::records::{TableSchema, TableStateRecord};
+
+/// Every commit stores the schemas of an upsert table. Beyond this number, one counts as deleted.
+const TABLE_SCHEMAS_MAX: usize = 1_000;
 
 /// The topic config that turns the table on.
 pub(crate) const TABLE_MODE: &str = "table.mode";
@@ -30,23 +33,62 @@ impl Topic {
         usize::try_from(partition).ok().and_then(|at| ends.get(at)).copied().unwrap_or(0)
     }
 
-    /// Whether its upsert table depends on records that compaction can remove or, with
-    /// `counts_deleted`, on records below the start of the log.
-    pub fn table_rebuild_may_differ(&self, tables: &Tables, counts_deleted: bool) -> bool {
+    /// Grows with every unclean election.
+    pub fn unclean_epochs(&self) -> i64 {
+        self.partitions.iter().map(|of| i64::from(of.unclean_epoch) + 1).sum()
+    }
+
+    /// Whether it has an upsert table that has decoded records, and so can reject one.
+    pub fn table_has_decoded(&self) -> bool {
+        self.table.as_ref().is_some_and(|table| !table.schemas.is_empty())
+    }
+
+    /// Whether the registry may have lost a schema that its upsert table has used.
+    pub fn table_lacks_schemas(&self, tables: &Tables) -> bool {
+        let used = self.table.as_ref().map_or(&[][..], |table| &table.schemas);
+        let registry = tables.registries().of(&self.tenant).clone();
+        used.len() > TABLE_SCHEMAS_MAX
+            || used.iter().any(|of| registry.schema(&of.context, of.id).is_none())
+    }
+
+    /// Why a new upsert table may have other rows than the current one, if it may. Records below
+    /// the start of the log count only with `counts_deleted`.
+    pub fn table_rebuild_risk(
+        &self,
+        tables: &Tables,
+        counts_deleted: bool,
+    ) -> Option<&'static str> {
+        let progress = &self.table.as_ref()?.progress;
         let has_deleted = |partition| {
             let key = TopicPartition { topic_id: self.id, partition };
-            counts_deleted && tables.partition_state(&key).log_start_offset > 0
+            tables.partition_state(&key).log_start_offset > 0
         };
-        self.table.as_ref().is_some_and(|table| {
-            table.progress.rebuild_may_differ
-                || (table.progress.is_upsert && (0..).take(self.partitions.len()).any(has_deleted))
-        })
+        if progress.rebuild_may_differ {
+            Some("the table has keys at risk (see `strandline table describe`)")
+        } else if !progress.is_upsert {
+            None
+        } else if (0..self.unclean_epochs()).contains(&progress.unclean_epochs) {
+            Some("the table has not passed its check after an unclean election or an undelete")
+        } else if self.table_lacks_schemas(tables) {
+            Some("a schema of its records may have been deleted permanently")
+        } else {
+            (counts_deleted && (0..).take(self.partitions.len()).any(has_deleted))
+                .then_some("retention or DeleteRecords has deleted records of the topic")
+        }
     }
 }
 
 impl Eq for TableStateRecord {}
 
 impl TableStateRecord {
+    /// Remembers that a rebuild needs a schema.
+    pub fn add_schema(&mut self, context: &str, id: i32) {
+        let schema = TableSchema { context: context.into(), id };
+        if self.schemas.len() <= TABLE_SCHEMAS_MAX && !self.schemas.contains(&schema) {
+            self.schemas.push(schema);
+        }
+    }
+
     /// Whether the table was created and not dropped since.
     pub fn exists(&self) -> bool {
         !self.progress.rows.metadata.is_empty()

@@ -4075,6 +4075,7 @@ pub struct TableStateRecord {
     pub problem: StrBytes,
     pub is_blocked: bool,
     pub progress: TableProgress,
+    pub schemas: Vec<TableSchema>,
 }
 
 impl TableStateRecord {
@@ -4089,7 +4090,15 @@ impl TableStateRecord {
         s.problem = r.string(f, "problem")?;
         s.is_blocked = r.bool()?;
         s.progress = TableProgress::read(r, v)?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.schemas = r.array(f, "schemas", |r| Ok(TableSchema::read(r, v)?))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -4104,7 +4113,10 @@ impl TableStateRecord {
         w.string(f, &s.problem)?;
         w.bool(s.is_blocked);
         s.progress.write(w, v)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(!s.schemas.is_empty()));
+            if !s.schemas.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.schemas, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -4121,12 +4133,13 @@ impl TableStateRecord {
         s.problem = g.string();
         s.is_blocked = g.bool();
         s.progress = TableProgress::sample(g, v);
+        s.schemas = (0..g.count()).map(|_| TableSchema::sample(g, v)).collect();
         let _ = (g, v);
         s
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct TableProgress {
     pub commit: i64,
     pub committed_ms: i64,
@@ -4142,6 +4155,29 @@ pub struct TableProgress {
     pub rejected: TableContents,
     pub rebuild_may_differ: bool,
     pub accepted_configs: i32,
+    pub unclean_epochs: i64,
+}
+
+impl Default for TableProgress {
+    fn default() -> Self {
+        Self {
+            commit: Default::default(),
+            committed_ms: Default::default(),
+            store_id: Default::default(),
+            location: Default::default(),
+            catalog: Default::default(),
+            catalog_name: Default::default(),
+            is_upsert: Default::default(),
+            ends: Default::default(),
+            skipped: Default::default(),
+            notes: Default::default(),
+            rows: Default::default(),
+            rejected: Default::default(),
+            rebuild_may_differ: Default::default(),
+            accepted_configs: Default::default(),
+            unclean_epochs: -1,
+        }
+    }
 }
 
 impl TableProgress {
@@ -4165,6 +4201,7 @@ impl TableProgress {
                 match tag {
                     0 => s.rebuild_may_differ = r.bool()?,
                     1 => s.accepted_configs = r.i32()?,
+                    2 => s.unclean_epochs = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -4189,9 +4226,10 @@ impl TableProgress {
         s.rows.write(w, v)?;
         s.rejected.write(w, v)?;
         if f {
-            w.unsigned_varint(u32::from(s.rebuild_may_differ) + u32::from(s.accepted_configs != 0));
+            w.unsigned_varint(u32::from(s.rebuild_may_differ) + u32::from(s.accepted_configs != 0) + u32::from(s.unclean_epochs != -1));
             if s.rebuild_may_differ { w.tagged_field(0, |w| { w.bool(s.rebuild_may_differ); Ok(()) })?; }
             if s.accepted_configs != 0 { w.tagged_field(1, |w| { w.i32(s.accepted_configs); Ok(()) })?; }
+            if s.unclean_epochs != -1 { w.tagged_field(2, |w| { w.i64(s.unclean_epochs); Ok(()) })?; }
         }
         Ok(())
     }
@@ -4215,6 +4253,7 @@ impl TableProgress {
         s.rejected = TableContents::sample(g, v);
         s.rebuild_may_differ = g.bool();
         s.accepted_configs = g.i32();
+        s.unclean_epochs = g.i64();
         let _ = (g, v);
         s
     }
@@ -4260,6 +4299,43 @@ impl TableContents {
         s.rows = g.i64();
         s.bytes = g.i64();
         s.files = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TableSchema {
+    pub context: StrBytes,
+    pub id: i32,
+}
+
+impl TableSchema {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.context = r.string(f, "context")?;
+        s.id = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.context)?;
+        w.i32(s.id);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl TableSchema {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.context = g.string();
+        s.id = g.i32();
         let _ = (g, v);
         s
     }

@@ -26,7 +26,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
 use strandline_settings::topic_settings::LINK_NAME;
-use strandline_settings::{SchemaValidation, Settings, TableRebuild};
+use strandline_settings::{SchemaValidation, TableRebuild};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
@@ -136,9 +136,13 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// A clone of a topic of `point`.
-    pub(crate) fn of_clone(point: &Point, topic: &Topic, name: &str, settings: &Settings) -> Self {
-        let counts_deleted = settings.topic(&topic.configs).table.rebuild != TableRebuild::Retained;
+    /// A clone of a topic of `point`. With `counts_deleted`, its upsert table must also have the rows
+    /// of records that the topic has deleted.
+    pub(crate) fn of_clone(point: &Point, topic: &Topic, name: &str, counts_deleted: bool) -> Self {
+        let risk = topic.table_rebuild_risk(point.metadata.tables(), counts_deleted);
+        // The clone of a table that is off has no table for its compaction to wait for.
+        let table_may_differ =
+            risk.is_some() || (topic.table_has_decoded() && !topic.wants_table());
         Self {
             tenant: topic.tenant.to_string(),
             name: name.to_owned(),
@@ -146,8 +150,7 @@ impl Target {
             configs: clone_configs(&topic.configs),
             replication_factor: point.metadata.topology().wanted_replication_factor(topic),
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
-            table_may_differ: topic
-                .table_rebuild_may_differ(point.metadata.tables(), counts_deleted),
+            table_may_differ,
         }
     }
 
@@ -268,7 +271,8 @@ impl StoredTopics {
                 let time = point_date(point.object.created_ms);
                 StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
             })?;
-        let target = Target::of_clone(&point, topic, name, &self.points.settings);
+        let rebuild = self.points.settings.topic(&topic.configs).table.rebuild;
+        let target = Target::of_clone(&point, topic, name, rebuild != TableRebuild::Retained);
         let target = target.admitted(topic.partitions.len(), admission)?;
         let (dir, index) = (&self.options.dir, point.metadata.index());
         let (scratch, mut logs) =

@@ -24,6 +24,7 @@ pub enum Wanted<'a> {
 /// A schema with all that it references.
 #[derive(Debug)]
 pub struct Sources {
+    pub context: String,
     pub id: i32,
     pub format: Format,
     pub text: String,
@@ -59,6 +60,7 @@ impl Registry {
         };
         let needed = catalog.needed(&record.context, &references_of(record))?;
         Ok(Sources {
+            context: record.context.to_string(),
             id: record.id,
             format: Format::from_name(&record.format).unwrap_or_default(),
             text: record.text(),

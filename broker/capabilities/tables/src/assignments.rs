@@ -77,7 +77,7 @@ impl Tables {
 /// Changes with every restore, undelete and unclean election.
 fn history(topology: &Topology, topic: &Topic) -> String {
     let life = topic.partitions.iter().map(|of| of.leader_epoch / EPOCHS_PER_LIFE).max();
-    let unclean: i64 = topic.partitions.iter().map(|of| i64::from(of.unclean_epoch) + 1).sum();
+    let unclean = topic.unclean_epochs();
     format!("{}/{}/{}/{unclean}", topology.tier_store_id, life.unwrap_or(0), topic.created_index)
 }
 

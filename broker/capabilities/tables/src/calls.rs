@@ -115,7 +115,7 @@ impl Tables {
         self.confirm().await?;
         let topology = self.parts.metadata.topology();
         let topic = self.assigned(&topology, assignment)?;
-        let rebuild_may_differ = topic.table_rebuild_may_differ(self.parts.metadata.tables(), true);
+        let tables = self.parts.metadata.tables();
         let table = topic.table.clone().unwrap_or_default();
         let progress = &table.progress;
         let start = match (progress.store_id == topology.tier_store_id, table.exists()) {
@@ -133,7 +133,9 @@ impl Tables {
             location,
             catalog,
             catalog_name,
-            rebuild_may_differ,
+            rebuild_may_differ: topic.table_rebuild_risk(tables, true).is_some(),
+            has_keys_at_risk: progress.rebuild_may_differ,
+            lacks_schemas: topic.table_lacks_schemas(tables),
         })
     }
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use strandline_admin_api::{Code, Result};
-use strandline_metadata::{Topic, topic_of_subject};
+use strandline_metadata::{Topic, level, topic_of_subject};
 use strandline_registry::{Caller, Wanted};
 use strandline_schema::{Part, SchemaId};
 use strandline_security::{Authorizer, Operation, Principal, Resource, Tenant};
@@ -52,12 +52,21 @@ impl Tables {
         let is_forbidden =
             |error: &strandline_registry::Error| error.is(strandline_registry::Code::Forbidden);
         Ok(match find(|rules, table, operation, subject| rules.check(table, operation, subject)) {
-            Ok(found) => FoundSchema::Found {
-                id: found.id,
-                format: found.format.name().to_owned(),
-                text: found.text,
-                references: found.references.into_iter().map(|of| (of.name, of.text)).collect(),
-            },
+            Ok(found) => {
+                if self.config(topic).is_upsert && level::allows(topology.level, level::FIFTH) {
+                    self.change_state(topic.id, |_, _, state| {
+                        state.add_schema(&found.context, found.id);
+                        Ok(())
+                    })
+                    .await?;
+                }
+                FoundSchema::Found {
+                    id: found.id,
+                    format: found.format.name().to_owned(),
+                    text: found.text,
+                    references: found.references.into_iter().map(|of| (of.name, of.text)).collect(),
+                }
+            }
             // Only a rule that denies makes the table reject records: a missing one may be a mistake.
             Err(error) if is_forbidden(&error) => {
                 match find(|rules, table, operation, subject| {

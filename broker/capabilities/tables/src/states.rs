@@ -70,12 +70,9 @@ impl Tables {
         self.change_state(topic_id, |topology, topic, state| {
             let (rebuild, tables) = (self.config(topic).rebuild, self.parts.metadata.tables());
             if rebuild != TableRebuild::Lossy
-                && topic.table_rebuild_may_differ(tables, rebuild == TableRebuild::Exact)
+                && let Some(cause) =
+                    topic.table_rebuild_risk(tables, rebuild == TableRebuild::Exact)
             {
-                let cause = match state.progress.rebuild_may_differ {
-                    true => "the table has keys at risk (see `strandline table describe`)",
-                    false => "retention or DeleteRecords has deleted records of the topic",
-                };
                 return Err(Code::Conflict.because(format!(
                     "a new table may have other rows, because {cause}. {LOSSY_REMEDY}"
                 )));
@@ -153,10 +150,12 @@ impl Tables {
                 state.progress = self.progress(topology, assignment, commit, state.progress.accepted_configs);
             }
             if (report.commit.is_some() || report.complete_ms.is_some())
-                && assignment.definition.is_some()
                 && level::allows(topology.level, level::FIFTH)
             {
-                state.progress.accepted_configs = configs_checksum(&self.config(topic));
+                state.progress.unclean_epochs = topic.unclean_epochs();
+                if assignment.definition.is_some() {
+                    state.progress.accepted_configs = configs_checksum(&self.config(topic));
+                }
             }
             let is_blocked = report.problem.as_ref().is_some_and(|problem| problem.is_blocked);
             let is_news = report.commit.is_some() || state.problem.is_empty() != problem.is_empty();
@@ -210,11 +209,12 @@ impl Tables {
             notes: commit.notes.iter().map(|note| note.as_str().into()).collect(),
             rows: contents(&commit.rows),
             rejected: contents(&commit.rejected),
+            ..Default::default()
         }
     }
 
     /// Proposes what `change` makes of the current state, and starts again after a concurrent change.
-    async fn change_state(
+    pub(crate) async fn change_state(
         &self,
         topic_id: Uuid,
         change: impl Fn(&Topology, &Topic, &mut TableStateRecord) -> Result<()>,

@@ -45,7 +45,7 @@ impl Tables {
             None => TableState::Following,
         };
         let mut notes: Vec<_> = progress.notes.iter().map(ToString::to_string).collect();
-        if config.delays_compaction()
+        if config.delays_compaction(topic.table_has_decoded())
             && (progress.is_upsert || config.is_upsert)
             && matches!(state, TableState::Off | TableState::Blocked)
         {

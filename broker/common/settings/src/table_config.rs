@@ -121,12 +121,15 @@ pub struct PartitionField {
 
 impl TableConfig {
     /// Whether compaction waits for an upsert table, which has to see each record that it removes.
-    pub fn delays_compaction(&self) -> bool {
+    /// `has_decoded` stands in for the mode of a table that is off.
+    pub fn delays_compaction(&self, has_decoded: bool) -> bool {
         match self.rebuild {
             TableRebuild::Exact => true,
             // Within a partition only a rejected record is a risk, and only decoding rejects one.
             TableRebuild::Retained => {
-                self.mode.is_some_and(|mode| self.has_topic_keys || mode != TableMode::Raw)
+                self.has_topic_keys
+                    || has_decoded
+                    || self.mode.is_some_and(|of| of != TableMode::Raw)
             }
             TableRebuild::Lossy => false,
         }

@@ -32,8 +32,10 @@ pub(crate) fn tombstone_limit(metadata: &Metadata, partition: &Partition) -> i64
 /// Compaction ends at this offset, if `table.upsert.rebuild` makes it wait. Only the table can tell
 /// whether a record removes one that a rebuild needs.
 pub(crate) fn compaction_limit(metadata: &Metadata, partition: &Partition) -> Option<i64> {
-    let waits = partition.topic().config().table.delays_compaction()
-        && level::allows(metadata.topology().level, level::FIFTH);
+    let topology = metadata.topology();
+    let has_decoded = topology.topic(&partition.topic_partition().topic_id)?.table_has_decoded();
+    let waits = partition.topic().config().table.delays_compaction(has_decoded)
+        && level::allows(topology.level, level::FIFTH);
     waits.then(|| upsert_end(metadata, partition))?
 }
 

@@ -54,7 +54,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 35] = [
+const CHECKS: [(&str, Check); 36] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -64,6 +64,7 @@ const CHECKS: [(&str, Check); 35] = [
     ("a rebuild after compaction does not revive a key", keys::rebuild),
     ("a rebuild with timestamps out of order is refused", rebuilds::timestamps),
     ("a rebuild does not lose the row before a rejected record", rebuilds::rejected),
+    ("a rebuild needs its schemas, and the records of a table that is off", rebuilds::schemas),
     ("a rebuild of a mirror keeps the keys at risk", rebuilds::mirror),
     ("a rebuild after a restore keeps the rows of deleted records", rebuilds::deleted_records),
     ("a rebuild follows a restore that goes forward", rebuilds::forward),

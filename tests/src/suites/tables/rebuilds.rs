@@ -161,6 +161,37 @@ pub(super) fn rejected(setting: Setting<'_>) -> Result<()> {
     broker.stop()
 }
 
+/// Also, a restore to a time before all risks is not refused.
+pub(super) fn schemas(setting: Setting<'_>) -> Result<()> {
+    let mut broker = start(setting)?;
+    let site = Site::of(&broker);
+    let create = |topic| {
+        site.create(topic, 1, &format!("{COMPACTED} table.mode=schema table.upsert=true"))?;
+        let value =
+            framed(site.register(topic, "AVRO", &longs(topic, &["n"]).to_string())?, &[1], "")?;
+        write(&site, topic, &[(0, 1, "k", Some(&value))]).map(|()| value)
+    };
+    let [value, ..] = [create("healed")?, create("off")?, create("deleted")?];
+    site.set("off", "table.mode=none")?;
+    write(&site, "off", &[(0, 2, "k", None), (0, 3, "k", Some("rejected"))])?;
+    site.run("schema delete deleted")?;
+    site.run("schema delete deleted --permanent")?;
+    refuses_drop(&site, "deleted")?;
+    let point = snapshot(&site)?;
+    write(&site, "deleted", &[(0, 2, "other", None)])?;
+    write(&site, "healed", &[(0, 2, "k", Some("rejected")), (0, 3, "k", Some(&value))])?;
+    compact(&site, "healed", "filler", 2)?;
+    site.set("off", "table.mode=schema")?;
+    has_rows(&site, "off", &[])?;
+
+    let site = go_back(setting, &mut broker, point)?;
+    has_rows(&site, "healed", &[1])?;
+    site.wait_until_blocked("deleted", LOSSY)?;
+    site.set("deleted", LOSSY)?;
+    has_rows(&site, "deleted", &[1])?;
+    broker.stop()
+}
+
 pub(super) fn mirror(setting: Setting<'_>) -> Result<()> {
     let mut broker = start(setting)?;
     let site = Site::of(&broker);

@@ -54,7 +54,7 @@ impl Site {
         let command = Broker::command_line()?
             .args(words.split(' '))
             .env("BOOTSTRAP_SERVERS", &self.bootstrap);
-        let needs_admin = ["link", "table", "tier", "topic clone", "topic undelete"]
+        let needs_admin = ["link", "schema", "table", "tier", "topic clone", "topic undelete"]
             .iter()
             .any(|first| words.starts_with(first))
             || words.contains("--erase");

@@ -307,8 +307,7 @@ impl TenantRestoration<'_> {
                     return Err(cancelled());
                 }
                 self.progress(done, plan);
-                let target =
-                    Target::of_clone(point, topic, &topic.name, &self.topics.points.settings);
+                let target = Target::of_clone(point, topic, &topic.name, true);
                 let new = self.topics.write_clone(point, &logs, topic, target, true).await?;
                 if let missing @ 1.. = new.missing() {
                     let reason = format!("has {missing} offsets that are not in the object store");

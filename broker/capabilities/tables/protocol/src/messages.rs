@@ -166,6 +166,9 @@ pub struct Stored {
     pub catalog_name: String,
     /// Whether a new table may have other rows than the former one, or that of a clone's source.
     pub rebuild_may_differ: bool,
+    /// Two of the causes of that.
+    pub has_keys_at_risk: bool,
+    pub lacks_schemas: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

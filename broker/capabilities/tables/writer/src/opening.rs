@@ -154,20 +154,24 @@ impl Opening<'_> {
         files: &[(i64, String)],
         has_existed: bool,
     ) -> Result<Opened> {
-        if self.stored.rebuild_may_differ
+        let file = files.iter().rfind(|(_, url)| url.ends_with(METADATA_SUFFIX));
+        let former = self.former_checkpoint(file.map(|(_, url)| &**url)).await?;
+        // A drop does not replace the check after a restore.
+        let is_unchecked = former.as_ref().is_some_and(|of| {
+            of.history != self.assignment.history && !of.key_history.risks.can_rewind(&[])
+        });
+        if (self.stored.rebuild_may_differ || is_unchecked)
             && self.assignment.rebuilds_exactly
             && definition.is_upsert
         {
             bail!(Blocked(format!(
-                "the topic was cloned or restored without its table, and may lack records that \
-                     the rows of that table depend on. {LOSSY_REMEDY}"
+                "the topic was cloned or restored without its table, and may lack records or \
+                 schemas that the rows of that table depend on. {LOSSY_REMEDY}"
             )));
         }
-        let former = files.iter().rfind(|(_, url)| url.ends_with(METADATA_SUFFIX));
-        if let Some((commit, url)) = former {
+        if let Some((commit, url)) = file {
             self.keep_replaced(url, *commit).await?;
         }
-        let former = self.former_checkpoint(former.map(|(_, url)| &**url)).await?;
         let mut opened = self.create(definition, has_existed).await?;
         opened.checkpoint.key_history =
             former.map(|of| of.key_history.for_rebuild()).unwrap_or_default();

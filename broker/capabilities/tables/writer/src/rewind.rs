@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use anyhow::{Result, ensure};
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
-use strandline_table_protocol::{LOSSY_REMEDY, Stored};
+use strandline_table_protocol::{LOSSY_REMEDY, Start, Stored};
 
 use crate::deleted_keys::DeletedKeysFile;
 use crate::divergence::common_end;
@@ -19,9 +19,17 @@ const CONCURRENT_COMPARISONS: usize = 8;
 
 const CAUSE: &str = "the topic was restored or had an unclean election";
 
+/// The keys whose former rows the topic is certain to give.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Coverage {
+    AllKeys,
+    /// Those that have lost a record.
+    ChangedKeys,
+    Unknown,
+}
+
 impl Session<'_> {
-    /// `stored` is what the metadata says about the table, if the session has just loaded that.
-    pub(crate) async fn rewind(&mut self, stored: Option<&Stored>) -> Result<()> {
+    pub(crate) async fn rewind(&mut self, stored: &Stored) -> Result<()> {
         let kept = std::mem::take(&mut self.checkpoint.kept_positions);
         let was_rereading = !kept.is_empty();
         for (position, kept) in self.checkpoint.positions.iter_mut().zip(kept) {
@@ -35,22 +43,33 @@ impl Session<'_> {
         let (lost, logs) = self.rewind_positions(known).await?;
         let (shared, commit, mut rows) = (self.shared, self.next_commit, Change::default());
         let _turn = shared.limits.turn().await;
-        let restored = stored.filter(|_| is_restored);
+        let former = stored.ends.iter().zip(&logs).map(|(end, log)| log.end.min(*end));
+        let has_former = former.clone().eq(stored.ends.iter().copied());
         // An earlier restore has taken the table back further than this one takes the topic.
-        let is_behind = restored.is_some_and(|stored| {
-            let former = stored.ends.iter().zip(&logs).map(|(end, log)| log.end.min(*end));
-            former.zip(self.checkpoint.ends()).any(|(former, own)| former > own)
-        });
+        let is_behind =
+            is_restored && former.zip(self.checkpoint.ends()).any(|(former, own)| former > own);
         if self.checkpoint.is_upsert && (lost > 0 || was_rereading || is_behind) {
             if is_behind && !self.checkpoint.has_topic_keys {
                 // Compaction may have removed tombstones that the table has not read.
                 let positions = self.checkpoint.positions.iter_mut().zip(&logs);
                 positions.for_each(|(position, log)| position.rewind(log.start));
             }
-            let has_forgotten_risks = restored.is_some_and(|stored| stored.rebuild_may_differ)
-                && (is_behind || self.checkpoint.key_history.risks.is_empty());
-            let has_deleted = logs.iter().any(|log| log.start > 0);
-            rows = self.rewind_keys(has_deleted || has_forgotten_risks).boxed().await?;
+            let (ends, risks) = (self.checkpoint.ends(), &self.checkpoint.key_history.risks);
+            let was_safe = has_former
+                && matches!(stored.start, Start::Search { .. })
+                && self.assignment.rebuilds_exactly;
+            let coverage = match (is_restored, stored.rebuild_may_differ) {
+                _ if stored.lacks_schemas || logs.iter().any(|log| log.start > 0) => {
+                    Coverage::Unknown
+                }
+                // Nothing was at risk at the restore point, and later risks went with their records.
+                (true, false) if was_safe => Coverage::AllKeys,
+                // The table does not know the risks of the restore point.
+                (true, true) if is_behind || risks.is_empty() => Coverage::Unknown,
+                _ if !risks.can_rewind(&ends) => Coverage::Unknown,
+                _ => Coverage::ChangedKeys,
+            };
+            rows = self.rewind_keys(coverage).boxed().await?;
         } else if lost > 0 {
             rows = without_offsets(shared, &self.rows, &self.checkpoint.ends(), commit).await?;
             self.checkpoint.note(format!("{CAUSE}, so the table went back by {lost} offsets"));
@@ -87,13 +106,12 @@ impl Session<'_> {
     }
 
     /// The rows that the lost records have replaced are only in the topic, so it is read again.
-    async fn rewind_keys(&mut self, may_lack_records: bool) -> Result<Change> {
+    async fn rewind_keys(&mut self, coverage: Coverage) -> Result<Change> {
         let (ends, checkpoint) = (self.checkpoint.ends(), &mut self.checkpoint);
-        let is_exact = !may_lack_records && checkpoint.key_history.risks.can_rewind(&ends);
-        if !is_exact {
+        if coverage == Coverage::Unknown {
             let doubt = format!(
-                "{CAUSE}, and may lack the records that give the former rows of the keys that had \
-                 changed since"
+                "{CAUSE}, and may lack the records or schemas that give the former rows of the keys \
+                 that had changed since"
             );
             let refusal = format!("{doubt}. {LOSSY_REMEDY}");
             ensure!(!self.assignment.rebuilds_exactly, Blocked(refusal));
@@ -103,7 +121,9 @@ impl Session<'_> {
         let positions = checkpoint.positions.iter_mut().map(std::mem::take::<Position>).collect();
         let deleted_keys = std::mem::take(&mut checkpoint.deleted_keys);
         checkpoint.key_history.rewind(&ends);
-        if is_exact && checkpoint.key_history.risks.is_empty() {
+        if coverage == Coverage::AllKeys
+            || (coverage == Coverage::ChangedKeys && checkpoint.key_history.risks.is_empty())
+        {
             // The topic gives every row, so one commit can replace them all.
             checkpoint.seen_keys = Default::default();
             checkpoint.key_history = std::mem::take(&mut checkpoint.key_history).for_rebuild();

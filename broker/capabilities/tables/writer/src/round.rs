@@ -10,7 +10,7 @@ use futures::FutureExt as _;
 use strandline_protocol::record_batch::{DecodedRecords, RecordBatch, RecordView};
 use strandline_schema::Part;
 use strandline_schema::rows::Datum;
-use strandline_table_protocol::{Definition, Mode, Report};
+use strandline_table_protocol::{Call, Definition, Mode, Report};
 use tokio::time::Instant;
 
 use crate::arrays::{self, Envelope, Rows};
@@ -119,12 +119,13 @@ impl<'a> Session<'a> {
             Some(Stop::Full) => {}
             Some(Stop::Evolved(columns)) => self.evolve(*columns).await?,
             Some(Stop::Diverged) => {
-                if self.assignment.rebuilds_exactly {
+                if self.assignment.rebuilds_exactly && definition.is_upsert {
                     // If the rewind is refused, the topic can grow again before the next attempt.
                     self.checkpoint.history.push_str("/diverged");
                     self.commit(Change::default(), None, None).await?;
                 }
-                self.rewind(None).await?;
+                let load = Call::Load(Box::new(self.assignment.clone()));
+                self.rewind(&self.shared.broker.call(load).await?).await?;
                 return Ok(self.is_stale);
             }
             Some(Stop::Failed(error)) => return Err(error),

@@ -83,7 +83,7 @@ impl<'a> Session<'a> {
             && session.rows.commit == base
             && shared.catalog.as_ref().is_none_or(|of| of.options.url == stored.catalog)
             && !has_grown
-            && (stored.rebuild_may_differ || session.checkpoint.key_history.risks.is_empty())
+            && (stored.has_keys_at_risk || session.checkpoint.key_history.risks.is_empty())
             && !session.rows.has_moved();
         // In an external catalog, the rejected records of a round are committed before its rows.
         let (ends, rejected_ends) = (
@@ -94,7 +94,7 @@ impl<'a> Session<'a> {
             own.iter().zip(ends.iter().chain(std::iter::repeat(&0))).any(|(own, end)| own > end)
         });
         if session.checkpoint.history != assignment.history {
-            session.rewind(Some(&stored)).await?;
+            session.rewind(&stored).await?;
         } else if is_ahead {
             let rejected = without_offsets(shared, &session.rejected, &ends, next_commit).await?;
             session.commit(Change::default(), Some(rejected), None).await?;
@@ -217,7 +217,9 @@ impl<'a> Session<'a> {
             base: self.base,
             number: self.next_commit,
             is_upsert: self.checkpoint.is_upsert,
-            has_keys_at_risk: !self.checkpoint.key_history.risks.is_empty(),
+            // Any key can be at risk while a rewind is due.
+            has_keys_at_risk: !self.checkpoint.key_history.risks.is_empty()
+                || self.checkpoint.history != self.assignment.history,
             ends,
             skipped: self.checkpoint.skipped,
             notes,
