@@ -54,7 +54,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 36] = [
+const CHECKS: [(&str, Check); 37] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -66,6 +66,7 @@ const CHECKS: [(&str, Check); 36] = [
     ("a rebuild does not lose the row before a rejected record", rebuilds::rejected),
     ("a rebuild needs its schemas, and the records of a table that is off", rebuilds::schemas),
     ("a rebuild of a mirror keeps the keys at risk", rebuilds::mirror),
+    ("a failback that would lose rows is refused", rebuilds::failback),
     ("a rebuild after a restore keeps the rows of deleted records", rebuilds::deleted_records),
     ("a rebuild follows a restore that goes forward", rebuilds::forward),
     ("keys keep their nanoseconds, and the numbers of enums", ambiguity::exact_keys),

@@ -268,3 +268,28 @@ pub(super) fn deleted_records(setting: Setting<'_>) -> Result<()> {
     }
     broker.stop()
 }
+
+pub(super) fn failback(setting: Setting<'_>) -> Result<()> {
+    let start = |name| options(&setting.dir.join(name)).allow_warnings().start();
+    let mut brokers = [start("primary")?, start("standby")?];
+    let [primary, standby] = brokers.each_ref().map(Site::of);
+    primary.create("state", 1, "cleanup.policy=compact,delete table.mode=raw table.upsert=true")?;
+    write(&primary, "state", &[(0, now(), "a", Some("only in the table"))])?;
+    primary.run("topic empty state")?;
+    primary.produce("state", "b:common")?;
+    standby.run(&format!("link create out --from {} --topics state", primary.bootstrap))?;
+    wait_until("the standby's table has the record", TIMEOUT, || {
+        Ok(standby.table("state").is_ok_and(|table| table["rows"] == 1))
+    })?;
+    standby.run("link promote state")?;
+    primary.produce("state", "c:never copied")?;
+    let words = format!("link failback back --from {} --topics state --execute", standby.bootstrap);
+    let run = |dir| primary.command(&words)?.arg("--save").arg(setting.dir.join(dir)).output();
+    let refused = run("refused").map_err(|error| format!("{error:#}"));
+    ensure!(refused.as_ref().is_err_and(|error| error.contains(LOSSY)), "{refused:?}");
+    primary.has_values("state", &["only in the table", "common", "never copied"])?;
+    primary.set("state", LOSSY)?;
+    run("accepted")?;
+    primary.wait_for("state", |table| table["rows"] == 1)?;
+    brokers.iter_mut().try_for_each(Broker::stop)
+}

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde::Deserialize;
 use strandline_admin_api::types::FailBack;
-use strandline_metadata::Topic;
 use strandline_metadata::records::DeleteTopic;
+use strandline_metadata::{Topic, level};
 use strandline_protocol::Uuid;
+use strandline_settings::TableRebuild;
 use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
 
 use super::CLOSED_SUFFIX;
@@ -100,6 +101,16 @@ async fn recreate(inner: &Arc<Inner>, definition: &Definition, topic: &Topic) ->
         may_delete,
         "{name} must be deleted and copied again, but delete.topic.enable is false"
     );
+    let rebuild = inner.options.settings.topic(&topic.configs).table.rebuild;
+    if rebuild != TableRebuild::Lossy
+        && level::allows(metadata.topology().level, level::FIFTH)
+        && let Some(cause) = topic.table_rebuild_risk(metadata.tables(), true)
+    {
+        bail!(
+            "{name} must be deleted and copied again, which may change the rows of its table, \
+             because {cause}. To accept that, set table.upsert.rebuild=lossy on the topic"
+        );
+    }
     // Everything that needs the source happens before the deletion.
     let session = Session::open(inner, definition).await?;
     let catalog = session.catalog(|local| local == name).await?;
