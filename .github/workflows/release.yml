@@ -5,6 +5,8 @@ name: release
 on:
   push:
     tags: ["v*"]
+  # A rehearsal, which publishes nothing.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -13,35 +15,54 @@ env:
   IMAGE: ghcr.io/${{ github.repository }}
 
 jobs:
+  advisories:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          command: check advisories sources
+
   build:
+    needs: advisories
     strategy:
       matrix:
-        # The oldest glibc, so that the programs also run on Debian 12.
-        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15, macos-15-intel]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
     runs-on: ${{ matrix.runner }}
     permissions:
       contents: read
       packages: write
     steps:
       - uses: actions/checkout@v4
+      - name: Build on Debian 12, whose glibc is the oldest that the programs support
+        if: runner.os == 'Linux'
+        run: |
+          docker run --rm --volume "$PWD:/source" --workdir /source rust:1.95-bookworm \
+            cargo build --locked --profile dist -p strandline -p strandline-table-writer
       - name: Build
+        if: runner.os == 'macOS'
         run: cargo build --locked --profile dist -p strandline -p strandline-table-writer
-      - name: Check the version, and write and read a record
+      - name: Check the version
+        if: github.event_name == 'push'
+        run: test "v$(target/dist/strandline --version | cut -d' ' -f2)" = "$GITHUB_REF_NAME"
+      - name: Write and read a record
         run: |
           export PATH="$PWD/target/dist:$PATH"
-          test "v$(strandline --version | cut -d' ' -f2)" = "$GITHUB_REF_NAME"
           strandline dev --ephemeral --free-ports --exec sh -ec \
             'strandline topic create t; echo hello | strandline produce t; strandline tier offload t; strandline consume t | grep hello'
       - name: Make the archive
         run: packaging/archive target/dist files
-      - name: Make the Debian package, and push the images of this architecture
+      - name: Make the Debian package and the images
         if: runner.os == 'Linux'
-        env:
-          TOKEN: ${{ github.token }}
         run: |
           sudo apt-get update && sudo apt-get install -y umoci skopeo
           sudo packaging/build --program target/dist/strandline packages
           cp packages/*.deb files
+      - name: Push the images of this architecture
+        if: runner.os == 'Linux' && github.event_name == 'push'
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
           echo "$TOKEN" | skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           version=${GITHUB_REF_NAME#v} architecture=$(dpkg --print-architecture)
           for variant in "" -testcontainers; do
@@ -54,6 +75,7 @@ jobs:
           path: files
 
   publish:
+    if: github.event_name == 'push'
     needs: build
     runs-on: ubuntu-24.04
     permissions:

@@ -10,6 +10,7 @@
 //! | module | what |
 //! |---|---|
 //! | `runner` | the command line, and the steps of a run |
+//! | `gate` | the suites and seeds of CI |
 //! | `plan` | which suites run or are skipped, and what is installed for them |
 //! | `schedule` | which suites may run side by side |
 //! | `execute` | the processes of the suites, and progress |
@@ -20,6 +21,7 @@
 //! | `tidy` | rules about the tree itself |
 
 mod execute;
+mod gate;
 mod plan;
 mod records;
 mod report;

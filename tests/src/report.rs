@@ -6,15 +6,13 @@ use strandline_harness::say;
 
 use crate::suite::{Amount, Outcome, Suite};
 
-/// Minutes that plain `tests/run` may take on two cores when the cache is warm.
-const BUDGET_MINUTES: u64 = 35;
-
 /// The outcomes of a run.
 #[derive(Debug)]
 pub(crate) struct Report {
     /// In CI everything must run, so whatever is skipped counts as failed.
     skips_fail: bool,
-    rows: Vec<(&'static Suite, Outcome)>,
+    /// Each suite that ran, with its seed.
+    rows: Vec<(&'static Suite, u64, Outcome)>,
     /// Suites that did not run, each with the seed of its earlier result.
     reused: Vec<(&'static Suite, u64)>,
 }
@@ -24,12 +22,12 @@ impl Report {
         Self { skips_fail, rows: Vec::new(), reused: Vec::new() }
     }
 
-    pub(crate) fn add(&mut self, suite: &'static Suite, mut outcome: Outcome) {
+    pub(crate) fn add(&mut self, suite: &'static Suite, seed: u64, mut outcome: Outcome) {
         if self.skips_fail {
             let skipped = outcome.skipped.drain(..);
             outcome.failures.extend(skipped.map(|skip| format!("skipped with CI=true: {skip}")));
         }
-        self.rows.push((suite, outcome));
+        self.rows.push((suite, seed, outcome));
     }
 
     pub(crate) fn add_reused(&mut self, suite: &'static Suite, seed: u64) {
@@ -37,14 +35,14 @@ impl Report {
     }
 
     pub(crate) fn is_success(&self) -> bool {
-        self.rows.iter().all(|(_, outcome)| outcome.failures.is_empty())
+        self.rows.iter().all(|(.., outcome)| outcome.failures.is_empty())
     }
 
     /// `build` is the part of `total` before the first suite.
-    pub(crate) fn print(&mut self, amount: Amount, seed: u64, build: Duration, total: Duration) {
-        self.rows.sort_by_key(|(suite, _)| suite.name);
+    pub(crate) fn print(&mut self, amount: Amount, build: Duration, total: Duration) {
+        self.rows.sort_by_key(|(suite, ..)| suite.name);
         say("\nsuite         class      passed  failed  skipped  seconds  budget  CPU seconds");
-        for (suite, outcome) in &self.rows {
+        for (suite, _, outcome) in &self.rows {
             let Outcome { passed, failures, skipped, elapsed, cpu } = outcome;
             let (failed, skipped, seconds) = (failures.len(), skipped.len(), elapsed.as_secs());
             let has_budget = amount == Amount::Ci;
@@ -63,11 +61,8 @@ impl Report {
         }
         let [build, total] = [build, total].map(|time| time.as_secs_f64() / 60.0);
         say(format_args!("{total:.1} min in all, {build:.1} of them to build and install."));
-        if amount == Amount::Ci {
-            say(format_args!("The budget with a warm cache is {BUDGET_MINUTES} min."));
-        }
         let full = if amount == Amount::Full { "full " } else { "" };
-        for (suite, outcome) in &self.rows {
+        for (suite, seed, outcome) in &self.rows {
             for skip in &outcome.skipped {
                 say(format_args!("SKIPPED {}: {skip}", suite.name));
             }
@@ -83,7 +78,7 @@ impl Report {
     }
 
     fn closing_line(&self) -> String {
-        let outcomes = || self.rows.iter().map(|(_, outcome)| outcome);
+        let outcomes = || self.rows.iter().map(|(.., outcome)| outcome);
         let passed: u64 = outcomes().map(|outcome| outcome.passed).sum();
         let failed: usize = outcomes().map(|outcome| outcome.failures.len()).sum();
         let skipped: usize = outcomes().map(|outcome| outcome.skipped.len()).sum();
@@ -116,7 +111,7 @@ mod tests {
         {
             let mut report = Report::new(is_ci);
             let skipped = vec!["needs root".to_owned()];
-            report.add(&SUITES[0], Outcome { passed: 2, skipped, ..Outcome::default() });
+            report.add(&SUITES[0], 7, Outcome { passed: 2, skipped, ..Outcome::default() });
             assert_eq!((report.is_success(), &*report.closing_line()), (!is_ci, line));
         }
     }

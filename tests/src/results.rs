@@ -84,8 +84,7 @@ impl Results {
 }
 
 fn path() -> PathBuf {
-    let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
-    target.unwrap_or_else(|| workspace::root().join("target")).join("test-results.jsonl")
+    workspace::build_root().join("target/test-results.jsonl")
 }
 
 #[cfg(test)]

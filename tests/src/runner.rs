@@ -6,26 +6,27 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 use clap::Parser;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use strandline_harness::{say, workspace};
 
 use crate::execute::Executor;
+use crate::gate::{self, Rounds};
 use crate::plan::Plan;
 use crate::report::Report;
 use crate::results::Results;
 use crate::schedule::Schedule;
 use crate::suite::{Amount, Outcome, Suite, When};
-use crate::suites::{SUITES, is_against_kafka};
+use crate::suites::{SUITES, find, is_against_kafka};
 
 /// Runs the tests of Strandline. CONTRIBUTING.md explains them.
 #[derive(Debug, Parser)]
 #[command(name = "tests/run", bin_name = "tests/run")]
 struct Options {
-    /// Suites to run; by default those that CI runs. The word `full` selects their long forms, and
-    /// by itself all suites.
+    /// Suites to run; by default the short forms of nearly all. The word `full` selects their long
+    /// forms, and by itself all suites. The word `gate` selects the suites and seeds of CI.
     suites: Vec<String>,
     /// Leave out this suite; may be repeated.
     #[arg(long, value_name = "SUITE", value_parser = find)]
@@ -84,22 +85,24 @@ pub fn main() -> ExitCode {
 fn run(options: &Options) -> Result<bool> {
     let started = Instant::now();
     let elapsed = || Duration::from_secs(options.built_in) + started.elapsed();
-    let (mut suites, amount) = chosen(&options.suites)?;
-    suites.retain(|suite| options.without.iter().all(|other| other.name != suite.name));
-    let seed = options.seed.unwrap_or_else(|| SmallRng::from_os_rng().random());
-    if let Some(dir) = &options.child {
-        return Executor { dir, amount, seed }.run_here(suites[0]).map(|()| true);
-    }
-    let commit = workspace::commit().ok();
-    match &commit {
-        Some((commit, true)) => say(format_args!("commit {commit} with changes, seed {seed}")),
-        Some((commit, false)) => say(format_args!("commit {commit}, seed {seed}")),
-        None => say(format_args!("seed {seed}")),
-    }
+    let (mut rounds, amount) = if options.suites == ["gate"] {
+        ensure!(options.seed.is_none(), "the seeds of the gate are in tests/gate");
+        (gate::rounds()?, Amount::Ci)
+    } else {
+        let (suites, amount) = chosen(&options.suites)?;
+        let seed = options.seed.unwrap_or_else(|| SmallRng::from_os_rng().random());
+        if let Some(dir) = &options.child {
+            return Executor { dir, amount, seed }.run_here(suites[0]).map(|()| true);
+        }
+        (Rounds::from([(seed, suites)]), amount)
+    };
+    let is_clone = announce(&rounds);
+    let mut suites: Vec<&'static Suite> = SUITES.iter().collect();
+    suites.retain(|suite| is_among(suite, rounds.values().flatten()));
+    suites.retain(|suite| !is_among(suite, &options.without));
     // What Apache Kafka or another build passes says nothing about these files.
     let is_foreign = is_against_kafka() || std::env::var_os("STRANDLINE_BROKER").is_some();
-    let is_recorded = commit.is_some() && !is_foreign;
-    let results = is_recorded.then(|| Results::open(&suites, amount)).transpose()?;
+    let results = (is_clone && !is_foreign).then(|| Results::open(&suites, amount)).transpose()?;
     let mut report = Report::new(std::env::var_os("CI").is_some_and(|value| value == "true"));
     let is_named = amount == Amount::Ci && !options.suites.is_empty();
     if let Some(results) = results.as_ref().filter(|_| !options.again && !is_named) {
@@ -114,26 +117,43 @@ fn run(options: &Options) -> Result<bool> {
     let cores = options.cores.or_else(|| std::thread::available_parallelism().ok());
     let cores = cores.map_or(1, NonZero::get);
     let plan = Plan::new(suites);
-    plan.announce(Schedule::new(plan.suites.clone(), cores).estimate_seconds());
+    rounds.values_mut().for_each(|suites| suites.retain(|suite| is_among(suite, &plan.suites)));
+    let schedules = rounds.values().map(|suites| Schedule::new(suites.clone(), cores));
+    plan.announce(schedules.map(Schedule::estimate_seconds).sum());
     let dir = tempfile::Builder::new().prefix("strandline-tests-").tempdir()?;
     prepare(&plan, dir.path())?;
     let build = elapsed();
+    let first_seed = rounds.keys().next().copied().unwrap_or_default();
     for (suite, reason) in plan.skipped {
-        report.add(suite, Outcome { skipped: vec![reason], ..Outcome::default() });
+        report.add(suite, first_seed, Outcome { skipped: vec![reason], ..Outcome::default() });
     }
-    Executor { dir: dir.path(), amount, seed }.run_all(
-        &plan.suites,
-        cores,
-        |suite, mut outcome| {
+    for (seed, suites) in rounds {
+        Executor { dir: dir.path(), amount, seed }.run_all(&suites, cores, |suite, mut outcome| {
             if let Some(Err(error)) = results.as_ref().map(|kept| kept.keep(suite, seed, &outcome))
             {
                 outcome.failures.push(format!("{error:#}"));
             }
-            report.add(suite, outcome);
-        },
-    );
-    report.print(amount, seed, build, elapsed());
+            report.add(suite, seed, outcome);
+        });
+    }
+    report.print(amount, build, elapsed());
     Ok(report.is_success())
+}
+
+/// Prints the commit and the seeds, and returns whether the checkout has a commit.
+fn announce(rounds: &Rounds) -> bool {
+    let seeds: Vec<String> = rounds.keys().map(u64::to_string).collect();
+    let (commit, seeds) = (workspace::commit().ok(), seeds.join(", "));
+    match &commit {
+        Some((commit, true)) => say(format_args!("commit {commit} with changes, seed {seeds}")),
+        Some((commit, false)) => say(format_args!("commit {commit}, seed {seeds}")),
+        None => say(format_args!("seed {seeds}")),
+    }
+    commit.is_some()
+}
+
+fn is_among<'a>(suite: &Suite, others: impl IntoIterator<Item = &'a &'static Suite>) -> bool {
+    others.into_iter().any(|other| other.name == suite.name)
 }
 
 /// Builds the programs into `dir`, and installs the tools meanwhile.
@@ -157,12 +177,6 @@ fn chosen(names: &[String]) -> Result<(Vec<&'static Suite>, Amount)> {
         return Ok((SUITES.iter().collect(), amount));
     }
     Ok((named.iter().map(|name| find(name)).collect::<Result<_>>()?, amount))
-}
-
-fn find(name: &str) -> Result<&'static Suite> {
-    let known = || SUITES.iter().map(|suite| suite.name).collect::<Vec<_>>().join(", ");
-    let found = SUITES.iter().find(|suite| suite.name == name);
-    found.ok_or_else(|| anyhow!("no suite `{name}`; there are {}, and full", known()))
 }
 
 #[cfg(test)]

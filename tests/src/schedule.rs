@@ -64,7 +64,7 @@ impl<'a> Schedule<'a> {
         match class {
             Class::Cpu => SLOTS_PER_CORE,
             Class::Waiting => 1,
-            Class::Exclusive => self.slots,
+            Class::Exclusive | Class::Timed => self.slots,
         }
     }
 }
@@ -90,7 +90,8 @@ mod tests {
                     break;
                 }
                 let count = |class| running.iter().filter(|suite| suite.class == class).count();
-                assert!(count(Class::Exclusive) == 0 || running.len() == 1, "seed {seed}");
+                let alone = count(Class::Exclusive) + count(Class::Timed);
+                assert!(alone == 0 || running.len() == 1, "seed {seed}");
                 assert!(count(Class::Cpu) <= cores.div_ceil(2), "seed {seed}");
                 assert!(count(Class::Cpu) * 2 + count(Class::Waiting) <= cores * 2, "seed {seed}");
                 schedule.finish(running.swap_remove(random.random_range(0..running.len())).name);

@@ -53,8 +53,10 @@ pub enum Class {
     Cpu,
     /// It mostly waits for timers and other processes.
     Waiting,
-    /// It runs alone, because its checks depend on timing or it uses the default ports.
+    /// It runs alone, because it uses the default ports or all of the machine.
     Exclusive,
+    /// It runs alone and never in the gate, because its checks depend on the machine's speed.
+    Timed,
 }
 
 /// What a suite has found.
@@ -95,6 +97,7 @@ impl Class {
             Self::Cpu => "cpu",
             Self::Waiting => "waiting",
             Self::Exclusive => "exclusive",
+            Self::Timed => "timed",
         }
     }
 }

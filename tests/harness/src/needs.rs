@@ -25,6 +25,8 @@ pub enum Need {
     Java,
     /// ruff, shellcheck, eslint and tsc. It is never unavailable: only their own checks are skipped.
     Linters,
+    /// A Rust compiler with the standard library for macOS.
+    MacosCompiler,
     /// The Python clients.
     Python,
     /// The Node client.
@@ -91,12 +93,12 @@ impl Need {
                     tools::python().map(drop),
                     tools::shellcheck().map(drop),
                     tools::actionlint().map(drop),
-                    tools::check_for_macos().map(drop),
                     tools::javascript_checker("tsc").map(drop),
                 ];
                 let is_fatal = |error: &anyhow::Error| Unavailable::reason(error).is_none();
                 linters.into_iter().filter_map(Result::err).find(is_fatal).map_or(Ok(()), Err)
             }
+            Self::MacosCompiler => tools::check_for_macos().map(drop),
             Self::Python => tools::python().map(drop),
             Self::Node => tools::node_client().map(drop),
             Self::Go => tools::go_client("franz-go").map(drop),

@@ -17,18 +17,27 @@ const BUILT: [&str; 3] = ["strandline", "strandline-table-writer", "strandline-t
 /// The directory with the programs under test.
 static PROGRAMS: OnceLock<PathBuf> = OnceLock::new();
 
-/// The root of the workspace this runner was built from.
+/// The root of the checkout under test.
 #[must_use]
 pub fn root() -> &'static Path {
+    static CHECKOUT: OnceLock<Option<PathBuf>> = OnceLock::new();
+    let checkout = CHECKOUT.get_or_init(|| std::env::var_os("STRANDLINE_CHECKOUT").map(Into::into));
+    checkout.as_deref().unwrap_or_else(build_root)
+}
+
+/// The root of the workspace that this runner was built from. For `tests/run`, that is a copy of
+/// the checkout: see `tests/environment`.
+#[must_use]
+pub fn build_root() -> &'static Path {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
     root.expect("tests/harness lies in the workspace")
 }
 
-/// `cargo`, run in the root.
+/// `cargo`, run in the [`build_root`].
 #[must_use]
 pub fn cargo() -> Cmd {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    Cmd::new(cargo).dir(root()).timeout(Duration::from_secs(45 * 60))
+    Cmd::new(cargo).dir(build_root()).timeout(Duration::from_secs(45 * 60))
 }
 
 /// The commit at HEAD, and whether tracked files differ from it.
@@ -88,7 +97,7 @@ pub fn code() -> Result<BTreeSet<String>> {
     while let Some(name) = waiting.pop() {
         let package = packages.iter().find(|package| package.name == name);
         let package = package.with_context(|| format!("the workspace has no package `{name}`"))?;
-        let folder = package.manifest_path.strip_prefix(root())?.components().next();
+        let folder = package.manifest_path.strip_prefix(build_root())?.components().next();
         let folder = folder.context("a package in the root")?.as_os_str();
         code.insert(folder.to_string_lossy().into_owned());
         if seen.insert(name) {

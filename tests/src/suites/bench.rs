@@ -10,9 +10,9 @@ use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "bench",
-    about: "produce, consume, start, idle, recovery and 10,000 partitions beside Apache Kafka",
+    about: "produce, consume, start, idle, recovery and 10,000 partitions beside Apache Kafka; latency beside attacks",
     when: When::Full,
-    class: Class::Exclusive,
+    class: Class::Timed,
     budget_seconds: 3600,
     needs: &[Need::Kafka],
     inputs: &["bench"],
@@ -20,6 +20,7 @@ pub(crate) const SUITE: Suite = Suite {
 };
 
 fn run(run: &mut Run) -> Result<()> {
+    super::hostile::compare_latencies(run)?;
     let json = run.dir().join("bench.json");
     let mut compare = cargo()
         .args(["run", "--quiet", "--profile", "dist", "-p", "strandline-bench", "--", "compare"])

@@ -5,13 +5,13 @@ use std::time::Duration;
 use anyhow::Result;
 use strandline_harness::command::Cmd;
 use strandline_harness::tools::{self, javascript_checker};
-use strandline_harness::workspace::{cargo, program, root};
+use strandline_harness::workspace::{build_root, cargo, program, root};
 
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "lint",
-    about: "cargo fmt --check, clippy -D warnings, a check for macOS, codegen --check, other linters",
+    about: "cargo fmt --check, clippy -D warnings, codegen --check, other linters",
     when: When::Always,
     class: Class::Cpu,
     budget_seconds: 300,
@@ -30,14 +30,29 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
+pub(crate) const MACOS_SUITE: Suite = Suite {
+    name: "macos",
+    about: "cargo check for macOS: the broker, the table writer, their tests and their examples",
+    when: When::Changed,
+    class: Class::Cpu,
+    budget_seconds: 200,
+    needs: &[Need::MacosCompiler],
+    inputs: &[],
+    run: check_for_macos,
+};
+
+/// The benchmarks and this runner read `/proc` and use namespaces.
+const ONLY_FOR_LINUX: [&str; 3] = ["strandline-bench", "strandline-harness", "strandline-tests"];
+
 /// The first check compiles all dependencies.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// The one script of the product.
 const SCRIPT: &str = "broker/capabilities/console/assets/console.js";
 
-const SHELL_SCRIPTS: [&str; 7] = [
+const SHELL_SCRIPTS: [&str; 8] = [
     ".ci/run",
+    "tests/cargo",
     "tests/environment",
     "tests/run",
     "packaging/archive",
@@ -53,17 +68,13 @@ fn run(run: &mut Run) -> Result<()> {
         .args(["--", "-D", "warnings"])
         .output();
     run.check("cargo clippy", clippy.map(drop));
-    let for_macos = tools::check_for_macos().and_then(|check| {
-        check.args(["-p", "strandline"]).dir(root()).timeout(CHECK_TIMEOUT).output()
-    });
-    run.check("cargo check for macOS", for_macos.map(drop));
     let workflows = tools::actionlint().and_then(|actionlint| {
         Cmd::new(actionlint).arg("-shellcheck").arg(tools::shellcheck()?).dir(root()).output()
     });
     run.check("actionlint", workflows.map(drop));
     let codegen = program("strandline-codegen").and_then(|codegen| {
         let check = Cmd::new(codegen).args(["generate", "--check"]);
-        check.dir(root()).output()
+        check.dir(build_root()).output()
     });
     run.check("codegen generate --check", codegen.map(drop));
     let ruff = tools::python().and_then(|python| {
@@ -94,5 +105,12 @@ fn run(run: &mut Run) -> Result<()> {
         tsc.args(["--moduleDetection", "force", SCRIPT]).output()
     });
     run.check("tsc", tsc.map(drop));
+    Ok(())
+}
+
+fn check_for_macos(run: &mut Run) -> Result<()> {
+    let check = tools::check_for_macos()?.args(["--workspace", "--all-targets"]);
+    let check = check.args(ONLY_FOR_LINUX.into_iter().flat_map(|package| ["--exclude", package]));
+    run.check("cargo check", check.dir(build_root()).timeout(CHECK_TIMEOUT).output().map(drop));
     Ok(())
 }

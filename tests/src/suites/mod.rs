@@ -59,6 +59,8 @@ mod unit;
 mod upgrade;
 mod witnesses;
 
+use anyhow::{Result, anyhow};
+
 pub(crate) use self::server::is_against_kafka;
 use crate::suite::Suite;
 
@@ -66,6 +68,7 @@ use crate::suite::Suite;
 pub(crate) const SUITES: &[Suite] = &[
     tidy::SUITE,
     lint::SUITE,
+    lint::MACOS_SUITE,
     unit::SUITE,
     unit::OTHER,
     oracle::SUITE,
@@ -73,6 +76,8 @@ pub(crate) const SUITES: &[Suite] = &[
     kafka_tools::SUITE,
     clients::SUITE,
     security::SUITE,
+    security::RIGHTS_SUITE,
+    security::QUOTAS_SUITE,
     logins::SUITE,
     console::SUITE,
     daily::SUITE,
@@ -97,6 +102,7 @@ pub(crate) const SUITES: &[Suite] = &[
     compaction::SUITE,
     large_batches::SUITE,
     chaos::SUITE,
+    chaos::PAUSES_SUITE,
     stall::SUITE,
     panics::SUITE,
     operations::SUITE,
@@ -123,3 +129,10 @@ pub(crate) const SUITES: &[Suite] = &[
     fuzz::SUITE,
     bench::SUITE,
 ];
+
+/// The suite with this name.
+pub(crate) fn find(name: &str) -> Result<&'static Suite> {
+    let known = || SUITES.iter().map(|suite| suite.name).collect::<Vec<_>>().join(", ");
+    let found = SUITES.iter().find(|suite| suite.name == name);
+    found.ok_or_else(|| anyhow!("no suite `{name}`; there are {}, full, and gate alone", known()))
+}

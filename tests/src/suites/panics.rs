@@ -15,7 +15,7 @@ pub(crate) const SUITE: Suite = Suite {
     name: "panics",
     about: "a panic in each of twelve tasks ends the broker, and others take over",
     when: When::Always,
-    class: Class::Waiting,
+    class: Class::Timed,
     budget_seconds: 60,
     needs: &[],
     inputs: &[],

@@ -1,4 +1,5 @@
-//! `quickstart`: README.md's first command, and the suggestions that it prints.
+//! `quickstart`: README.md's first command, the suggestions that it prints, and then the tutorial's
+//! commands on the same broker.
 //!
 //! In full it runs as it stands in a clone of HEAD, in a target directory of its own, as for a newcomer; its minutes and
 //! the size of the program are printed. In CI the program that the other suites test is started the same way.
@@ -9,25 +10,30 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use strandline_harness::command::Cmd;
+use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::process::Process;
 use strandline_harness::workspace;
 
+use super::tutorial;
 use crate::suite::{Class, Run, Suite, When};
 use crate::tidy::fenced_lines;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "quickstart",
-    about: "README.md's first command and its suggestions",
+    about: "README.md's first command, its suggestions, and the tutorial's commands",
     when: When::Always,
     class: Class::Exclusive,
-    budget_seconds: 10,
+    budget_seconds: 20,
     needs: &[],
-    inputs: &["README.md"],
+    inputs: &["README.md", tutorial::PAGE],
     run,
 };
 
 /// Where the first command puts the program.
 const PROGRAM: &str = "target/debug/strandline";
+
+/// The default address of the admin port.
+const ADMIN: &str = "127.0.0.1:9644";
 
 fn run(run: &mut Run) -> Result<()> {
     let readme = std::fs::read_to_string(workspace::root().join("README.md"))?;
@@ -60,8 +66,8 @@ fn run(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
-/// Runs the first command until it is ready, then the README's examples and its own suggestions.
-/// Returns the number of suggestions.
+/// Runs the first command until it is ready, then the README's examples, its own suggestions and
+/// the tutorial. Returns the number of suggestions.
 fn dev(dir: &Path, command: Cmd, readme: &[String]) -> Result<usize> {
     let mut process = Process::start("the first command", command)?;
     let built = Duration::from_secs(30 * 60);
@@ -73,6 +79,9 @@ fn dev(dir: &Path, command: Cmd, readme: &[String]) -> Result<usize> {
     for suggestion in readme.iter().filter(|line| line.contains(PROGRAM)).chain(&suggestions) {
         try_out(dir, suggestion).with_context(|| format!("suggestion `{suggestion}`"))?;
     }
+    tutorial::follow_commands(dir.join("tutorial")).context(tutorial::PAGE)?;
+    let misses = metric_sum(&get_ok(ADMIN, "/metrics")?, "strandline_cache_misses_total", &[]);
+    ensure!(misses > 0.0, "the tutorial's file was not read from the object store");
     process.signal(rustix::process::Signal::INT)?;
     process.wait_end(Duration::from_secs(30))?;
     Ok(suggestions.len())

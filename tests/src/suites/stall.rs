@@ -18,7 +18,7 @@ pub(crate) const SUITE: Suite = Suite {
     name: "stall",
     about: "the disk of a leader, a follower and the metadata's leader hangs: others take over",
     when: When::Always,
-    class: Class::Exclusive,
+    class: Class::Timed,
     budget_seconds: 70,
     needs: &[Need::Root, Need::Ext4, Need::Java, Need::Python],
     inputs: &[],

@@ -1,6 +1,6 @@
 //! `tutorial`: follows docs/tutorial.md from top to bottom against a development broker.
 //!
-//! The `sh` blocks run as written. Each program is saved under the name in its first line and run
+//! The `sh` blocks run as written, the last one in `quickstart`. Each program is saved under the name in its first line and run
 //! with the pinned client libraries. The `console` blocks, which install those libraries and start
 //! the programs, do not run; the suite only checks that they name the pinned versions.
 
@@ -15,7 +15,7 @@ use strandline_harness::{tools, workspace};
 
 use crate::suite::{Class, Need, Run, Suite, When};
 
-const PAGE: &str = "docs/tutorial.md";
+pub(super) const PAGE: &str = "docs/tutorial.md";
 
 pub(crate) const SUITE: Suite = Suite {
     name: "tutorial",
@@ -52,8 +52,8 @@ const LIBRARIES: [(&str, &str, &str); 4] = [
 fn run(run: &mut Run) -> Result<()> {
     let page = std::fs::read_to_string(workspace::root().join(PAGE))?;
     run.check("library versions", check_versions(&page));
-    let [first, last] = blocks(&page, "sh")[..] else {
-        bail!("{PAGE} must have two `sh` blocks");
+    let [first, last, _store] = blocks(&page, "sh")[..] else {
+        bail!("{PAGE} must have three `sh` blocks");
     };
     let mut broker = BrokerOptions::new(run.dir().join("broker")).start()?;
     let terminal = Terminal::open(run.dir().join("tutorial"), broker.bootstrap())?;
@@ -86,6 +86,13 @@ fn check_versions(page: &str) -> Result<()> {
         ensure!(page.contains(&pinned), "{PAGE} does not install `{pinned}`");
     }
     Ok(())
+}
+
+/// Runs all `sh` blocks in `dir`, against a broker on the default ports.
+pub(super) fn follow_commands(dir: PathBuf) -> Result<()> {
+    let page = std::fs::read_to_string(workspace::root().join(PAGE))?;
+    let terminal = Terminal::open(dir, "127.0.0.1:9092")?;
+    terminal.run_commands(&blocks(&page, "sh").concat(), &[SHELL_GREETING, "cmp: The same lines"])
 }
 
 /// The reader's second terminal: a working directory and the address of the broker.

@@ -64,7 +64,9 @@ impl Witnesses {
         for producer in &producers {
             producer.wait_for(producer.count() + PROGRESS, START_TIMEOUT)?;
         }
-        let recovery_timeout = started.elapsed() * SLOWDOWN_MAX;
+        // Acknowledgements arrive in bursts, so one sample can be far shorter than the rate allows.
+        let nominal = Duration::from_secs(u64::try_from(PROGRESS * producers.len())?) / rate;
+        let recovery_timeout = started.elapsed().max(nominal) * SLOWDOWN_MAX;
         Ok(Self { topic, producers, consumer, recovery_timeout })
     }
 

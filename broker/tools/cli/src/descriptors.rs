@@ -31,7 +31,7 @@ pub(super) fn make_room() {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
 

@@ -29,6 +29,15 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
+pub(crate) const PAUSES_SUITE: Suite = Suite {
+    name: "pauses",
+    about: "producers pause only briefly when a leader's disk is full or it is cut off",
+    class: Class::Timed,
+    budget_seconds: 60,
+    run: pauses::run,
+    ..SUITE
+};
+
 /// Milliseconds without a fault, so that clients are served in between.
 const CALM: std::ops::Range<u64> = 200..4_000;
 
@@ -41,10 +50,6 @@ fn run(run: &mut Run) -> Result<()> {
     }
     let mut stage = Stage::start(run.dir())?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
-    let full = pauses::full_leader(run, &stage, &witnesses);
-    run.check("producers continue when a leader's disk is full", full);
-    let isolated = pauses::isolated_leader(run, &stage, &witnesses);
-    run.check("producers continue when a leader is cut off from its peers", isolated);
     let mut random = run.rng(1);
     let episodes = run.amount(20, 60);
     let faults = (0..episodes).try_for_each(|number| {

@@ -11,12 +11,25 @@ use strandline_harness::network::Lanes;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
+use super::CONFIGS;
 use super::stage::Stage;
 use crate::suite::Run;
 use crate::suites::witnesses::Witnesses;
 
 /// Allows for the broker's checks and the clients' retries on a busy machine.
 const PAUSE_MAX: Duration = Duration::from_secs(20);
+
+pub(super) fn run(run: &mut Run) -> Result<()> {
+    let mut stage = Stage::start(run.dir())?;
+    let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
+    let full = full_leader(run, &stage, &witnesses);
+    run.check("producers continue when a leader's disk is full", full);
+    let isolated = isolated_leader(run, &stage, &witnesses);
+    run.check("producers continue when a leader is cut off from its peers", isolated);
+    witnesses.judge(run)?;
+    run.check("clean stop", stage.cluster.stop());
+    Ok(())
+}
 
 fn leaders(stage: &Stage) -> Result<Vec<i32>> {
     let placements = Wire::connect(stage.cluster.bootstrap())?.placements("chaos")?;
@@ -25,7 +38,7 @@ fn leaders(stage: &Stage) -> Result<Vec<i32>> {
 
 /// A broker with a full disk transfers its leaderships, and the status names the partition that it
 /// cannot transfer.
-pub(super) fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
+fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
     let broker = leaders(stage)?[0];
     stage.fill(broker)?;
     let began = Instant::now();
@@ -51,7 +64,7 @@ pub(super) fn full_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Re
 }
 
 /// A broker that reaches its clients but not its peers sends the clients away.
-pub(super) fn isolated_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
+fn isolated_leader(run: &Run, stage: &Stage, witnesses: &Witnesses) -> Result<()> {
     let broker = leaders(stage)?[0];
     let serves = || Wire::connect(&stage.cluster.address(broker)?)?.placements("chaos");
     for peer in NODES.into_iter().filter(|peer| *peer != broker) {

@@ -62,7 +62,7 @@ pub(crate) const SUITE: Suite = Suite {
     name: "differential",
     about: "the same requests to Apache Kafka and the broker, all answers compared",
     when: When::Always,
-    class: Class::Exclusive,
+    class: Class::Timed,
     budget_seconds: 120,
     needs: &[Need::Kafka],
     inputs: &[],

@@ -26,6 +26,15 @@ const STAYING: usize = 3;
 /// Latencies below these (CI, full) are the disk's and not compared.
 const FLOORS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(1)];
 
+/// How often an attack is measured.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rounds {
+    /// Only the longest request is checked.
+    Once,
+    /// Often enough to compare percentiles.
+    Compared,
+}
+
 /// Latencies of the other client: medians of its 99th percentiles, and the longest request of all.
 pub(super) struct Latencies {
     alone: Duration,
@@ -36,11 +45,11 @@ pub(super) struct Latencies {
 }
 
 impl Latencies {
-    /// Whether they are at most doubled.
-    pub(super) fn check(&self) -> Result<()> {
+    /// Whether no request took long and, if they are compared, they are at most doubled.
+    pub(super) fn check(&self, rounds: Rounds) -> Result<()> {
         let most = (self.alone * 2).max(self.floor);
         ensure!(
-            self.beside <= most,
+            rounds == Rounds::Once || self.beside <= most,
             "p99 {:.2} ms, {:.2} at most",
             millis(self.beside),
             millis(most)
@@ -60,7 +69,11 @@ impl Latencies {
     ) -> Result<Self> {
         let (mut alone, mut beside) = (Vec::new(), Vec::new());
         let mut longest = Duration::ZERO;
-        for _ in 0..run.amount(PAIRS[0], PAIRS[1]) {
+        let pairs = match target.rounds {
+            Rounds::Once => 1,
+            Rounds::Compared => run.amount(PAIRS[0], PAIRS[1]),
+        };
+        for _ in 0..pairs {
             // What an attack left behind is not to slow the client that is alone.
             settle()?;
             let requests = run.amount(REQUESTS[0], REQUESTS[1]);

@@ -23,7 +23,7 @@ use strandline_harness::wire::Wire;
 
 use crate::suite::{Class, Run, Suite, When};
 use bystander::Bystander;
-use latency::Latencies;
+use latency::{Latencies, Rounds};
 use resources::Resources;
 use secured::Secured;
 
@@ -31,11 +31,11 @@ pub(crate) const SUITE: Suite = Suite {
     name: "hostile",
     about: "random bytes, bombs, idle crowds and slow readers against 256 MiB of memory",
     when: When::Changed,
-    class: Class::Exclusive,
+    class: Class::Timed,
     budget_seconds: 90,
     needs: &[],
     inputs: &[],
-    run,
+    run: |run| attack(run, Rounds::Once),
 };
 
 /// The setting `memory` of the broker.
@@ -58,6 +58,7 @@ struct Target {
     /// The listener that serves everybody.
     bootstrap: String,
     full: bool,
+    rounds: Rounds,
     rng: SmallRng,
     /// Connections that stay as they are when the attack has ended.
     held: Vec<Wire>,
@@ -121,7 +122,12 @@ const WITHOUT_LOGIN: [(&str, Attack); 9] = [
     ("connections that never log in", crowds::strangers),
 ];
 
-fn run(run: &mut Run) -> Result<()> {
+/// For the suite `bench`: the same attacks, which may at most double another client's latency.
+pub(super) fn compare_latencies(run: &mut Run) -> Result<()> {
+    attack(run, Rounds::Compared)
+}
+
+fn attack(run: &mut Run, rounds: Rounds) -> Result<()> {
     raise_open_files()?;
     bombs::prepare();
     let secured = Secured::new(&run.dir().join("certificates"))?;
@@ -146,6 +152,7 @@ fn run(run: &mut Run) -> Result<()> {
         tls: tls.cloned(),
         bootstrap: bootstrap.clone(),
         full: run.is_full(),
+        rounds,
         rng: run.rng(at as u64),
         held: Vec::new(),
     };
@@ -183,7 +190,7 @@ fn withstands(
     let (check, mib) = (resources::check_peak(peak), peak >> 20);
     run.check(format_args!("{name}: memory"), check);
     run.note(format_args!("{name:<44} peak {mib:>4} MiB, {latencies}"));
-    run.check(format_args!("{name}: latency"), latencies.check());
+    run.check(format_args!("{name}: latency"), latencies.check(target.rounds));
     run.check(
         format_args!("{name}: files, threads and tasks are given back"),
         before.wait_until_back(broker),

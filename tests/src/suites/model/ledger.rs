@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
-use std::path::PathBuf;
 
 use anyhow::Result;
 use strandline_harness::workspace;
@@ -24,8 +23,7 @@ impl Ledger {
         for program in [workspace::broker_program()?, std::env::current_exe()?] {
             name += &format!("{:08x}", strandline_checksum::crc32c(&std::fs::read(program)?));
         }
-        let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
-        let dir = target.unwrap_or_else(|| workspace::root().join("target")).join("model-seeds");
+        let dir = workspace::build_root().join("target/model-seeds");
         std::fs::create_dir_all(&dir)?;
         let file = File::options().read(true).append(true).create(true).open(dir.join(name))?;
         let text = std::io::read_to_string(&file)?;

@@ -70,6 +70,15 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
+/// A session lasts one second, so this needs a machine that is not busy.
+pub(super) fn short_sessions(run: &mut Run) -> Result<()> {
+    let mut site = Site::start(run)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    run.check("a session ends and is renewed", runtime.block_on(exchanges::sessions(&site)));
+    run.check("diagnostics", site.broker.check_diagnostics());
+    site.broker.stop()
+}
+
 impl Site {
     fn start(run: &Run) -> Result<Self> {
         let dir = run.dir().join("authentication");

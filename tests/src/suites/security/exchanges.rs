@@ -28,7 +28,6 @@ pub(super) fn run(run: &mut Run, site: &Site) -> Result<()> {
     run.check("a recorded login is worth nothing", runtime.block_on(replay(site)));
     run.check("nobody acts as another user", runtime.block_on(impersonate(site)));
     run.check("unknown users look like known ones", runtime.block_on(unknown_users(site)));
-    run.check("a session ends and is renewed", runtime.block_on(sessions(site)));
     run.check("only three APIs before a login", runtime.block_on(before_login(site)));
     run.check("tokens without requests", bare_tokens(site));
     Ok(())
@@ -127,7 +126,7 @@ async fn unknown_users(site: &Site) -> Result<()> {
     is_failure(&answer)
 }
 
-async fn sessions(site: &Site) -> Result<()> {
+pub(super) async fn sessions(site: &Site) -> Result<()> {
     let connection = connect(&site.short, "SCRAM-SHA-256").await?;
     let (_, _, answer) = log_in(&connection, USER, PASSWORD).await?;
     ensure!(answer.session_lifetime_ms == 1000, "a session of {} ms", answer.session_lifetime_ms);

@@ -194,6 +194,8 @@ const _: () = assert!(BLOCK == 4096);
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
+    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+
     use super::*;
 
     /// `f_type` of ext4.
@@ -204,9 +206,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let _lock = OsDisk.lock(dir.path()).unwrap();
         let kind = rustix::fs::statfs(dir.path()).unwrap().f_type;
+        let file = dir.path().join(LOCK_FILE);
+        // Linux reports the alignment since 6.1, and a sandbox may refuse the call.
+        let is_reported = statx(CWD, &file, AtFlags::empty(), StatxFlags::DIOALIGN)
+            .is_ok_and(|answer| answer.stx_mask & StatxFlags::DIOALIGN.bits() != 0);
         // Other file systems may have no direct I/O.
-        if u64::try_from(kind) == Ok(EXT4) {
-            assert!(platform::direct_block(&dir.path().join(LOCK_FILE)).is_some());
+        if is_reported && u64::try_from(kind) == Ok(EXT4) {
+            assert!(platform::direct_block(&file).is_some());
         }
     }
 }

@@ -443,6 +443,7 @@ mod tests {
 
     use super::*;
 
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn the_kernel_buffers_little_for_a_peer_that_does_not_read() {
         let settings = Settings::defaults(Profile::Server);
