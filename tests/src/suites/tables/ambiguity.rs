@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Setting;
 use super::site::{Site, options};
 
-pub(super) fn longs(name: &str, fields: &[&str]) -> Value {
+pub(crate) fn longs(name: &str, fields: &[&str]) -> Value {
     let fields: Vec<_> = fields.iter().map(|name| json!({"name": name, "type": "long"})).collect();
     json!({"type": "record", "name": name, "fields": fields})
 }

@@ -22,6 +22,7 @@ use std::path::Path;
 use anyhow::Result;
 use strandline_harness::parallel;
 
+pub(super) use self::ambiguity::longs;
 pub(super) use self::site::{files, rows_of};
 use crate::suite::{Class, Need, Run, Suite, When};
 
