@@ -43,6 +43,10 @@ impl Page {
         };
         let stored = format::encode_page(&page)?;
         let totals = self.totals();
+        // Readers would refuse it, and with it the partition's whole history.
+        if !self.is_contiguous(totals.start_offset, totals.end_offset) {
+            return Err(TierError::Invalid("a page of the manifest would have a gap".into()));
+        }
         let reference = PageRef {
             page_id: identity.id,
             leader_epoch: identity.leader_epoch,

@@ -8,7 +8,7 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 
-use super::Outcome;
+use super::MergeOutcome;
 use super::plan::{DAY_MS, Limits, SOURCES_MAX, SOURCES_MIN, size};
 use crate::driver::TierHost;
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
@@ -177,7 +177,9 @@ impl Merger {
             visit.seen = is_trimmed.then_some((manifest.log_start_offset, bytes, objects));
             return Ok(None);
         }
-        if let Outcome::Unfit(id) = self.tier.merge(tp, partition.leader_epoch, &sources).await? {
+        if let MergeOutcome::Unfit(id) =
+            self.tier.merge(tp, partition.leader_epoch, &sources).await?
+        {
             tracing::debug!(%tp, %id, "an object cannot be merged");
             visit.unfit.insert(id);
         }

@@ -13,4 +13,5 @@ mod plan;
 mod rewrite;
 
 pub use merger::{MergeOptions, Merger};
-pub(crate) use rewrite::{Outcome, rewrite};
+pub use rewrite::MergeOutcome;
+pub(crate) use rewrite::rewrite;

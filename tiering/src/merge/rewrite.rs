@@ -20,7 +20,8 @@ const CONCURRENT_READS: usize = 16;
 
 /// The result of a merge.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub enum MergeOutcome {
+    /// One object has replaced the sources.
     Merged,
     /// Nothing has changed, because this source has to stay as it is.
     Unfit(Uuid),
@@ -30,7 +31,7 @@ pub(crate) enum Outcome {
 pub(crate) async fn rewrite(
     swapper: &Swapper<'_>,
     entries: &[SegmentEntry],
-) -> Result<Outcome, TierError> {
+) -> Result<MergeOutcome, TierError> {
     let Swapper { reader, uploader, tp, leader_epoch } = *swapper;
     let bytes = usize::try_from(2 * entries.iter().map(size).sum::<i64>()).unwrap_or(usize::MAX);
     let _memory = uploader.compaction_budget.reserve(bytes).await;
@@ -42,28 +43,33 @@ pub(crate) async fn rewrite(
     let mut objects: Vec<(ObjectHandle, Bytes)> = Vec::new();
     while let Some((id, loaded)) = loads.next().await {
         let (object, stored) = match loaded {
-            Err(error) if error.is_unreadable() => return Ok(Outcome::Unfit(id)),
+            Err(error) if error.is_unreadable() => return Ok(MergeOutcome::Unfit(id)),
             loaded => loaded?,
         };
         if !is_fit(&object, entries.len()) {
-            return Ok(Outcome::Unfit(id));
+            return Ok(MergeOutcome::Unfit(id));
         }
         objects.push((object, stored));
     }
     let Some((last, _)) = objects.last() else {
-        return Ok(Outcome::Merged);
+        return Ok(MergeOutcome::Merged);
     };
     let producers = match last.read_producers(store).await {
-        Err(error) if error.is_unreadable() => return Ok(Outcome::Unfit(last.entry.object_id)),
+        Err(error) if error.is_unreadable() => {
+            return Ok(MergeOutcome::Unfit(last.entry.object_id));
+        }
         producers => producers?,
     };
     let created_at_ms = last.entry.created_at_ms;
-    let log_start = reader.manifests().manifest(tp)?.log_start_offset;
+    let manifest = reader.manifests().manifest(tp)?;
+    // Until retention has trimmed the objects before these, dropping parts would leave a gap.
+    let is_first = manifest.start_offset().is_none_or(|start| start >= entries[0].base_offset);
+    let log_start = if is_first { manifest.log_start_offset } else { 0 };
     let (base_offset, merged) = parts_from(&objects, log_start);
     let join = move || Joined::new(objects, producers);
     let joined = match tokio::task::spawn_blocking(join).await.map_err(|_| TierError::Closed)? {
         Ok(joined) => Arc::new(joined),
-        Err(damaged) => return Ok(Outcome::Unfit(damaged)),
+        Err(damaged) => return Ok(MergeOutcome::Unfit(damaged)),
     };
     if merged.parts.is_empty() {
         // Retention removes them.
@@ -73,7 +79,7 @@ pub(crate) async fn rewrite(
     let entry = uploader.put_reserved(tp, leader_epoch, joined, base_offset, Some(rewrite)).await?;
     let sources = entries.iter().map(|entry| entry.object_id).collect();
     swapper.swap(&Swap { entry, sources, clean_end_offset: None }).await?;
-    Ok(Outcome::Merged)
+    Ok(MergeOutcome::Merged)
 }
 
 /// A merged object is known to have all its records, which a compacted or repaired one has not. And

@@ -16,7 +16,7 @@ use crate::compaction::Swapper;
 use crate::compaction::{CompactionHost, Pass, TierCompactionOptions, Unreadable};
 use crate::error::{ErrorKind, TierError};
 use crate::format::SegmentEntry;
-use crate::merge::{Outcome, rewrite};
+use crate::merge::{MergeOutcome, rewrite};
 use crate::read::ManifestReader;
 use crate::repair::Repair;
 use crate::segment_source::SegmentSource;
@@ -61,12 +61,12 @@ impl Tier {
     ///
     /// # Errors
     /// As [`Self::upload`]; `Conflict` also during a compaction.
-    pub(crate) async fn merge(
+    pub async fn merge(
         &self,
         tp: TopicPartition,
         leader_epoch: i32,
         sources: &[SegmentEntry],
-    ) -> Result<Outcome, TierError> {
+    ) -> Result<MergeOutcome, TierError> {
         let _writing = self.writes.begin(tp.topic_id);
         self.claim().await?;
         let Some(_rewriting) = self.rewriting.try_begin(tp) else {
