@@ -41,7 +41,9 @@ impl Report {
     /// `build` is the part of `total` before the first suite.
     pub(crate) fn print(&mut self, amount: Amount, build: Duration, total: Duration) {
         self.rows.sort_by_key(|(suite, ..)| suite.name);
-        say("\nsuite         class      passed  failed  skipped  seconds  budget  CPU seconds");
+        say(
+            "\nsuite                   class      passed  failed  skipped  seconds  budget  CPU seconds",
+        );
         for (suite, _, outcome) in &self.rows {
             let Outcome { passed, failures, skipped, elapsed, cpu } = outcome;
             let (failed, skipped, seconds) = (failures.len(), skipped.len(), elapsed.as_secs());
@@ -49,7 +51,7 @@ impl Report {
             let budget = if has_budget { suite.budget_seconds.to_string() } else { "-".into() };
             let is_over = has_budget && seconds > suite.budget_seconds;
             say(format_args!(
-                "{:<14}{:<10}{passed:>7}{failed:>8}{skipped:>9}{seconds:>9}{budget:>8}{:>13}{}",
+                "{:<24}{:<10}{passed:>7}{failed:>8}{skipped:>9}{seconds:>9}{budget:>8}{:>13}{}",
                 suite.name,
                 suite.class.name(),
                 cpu.as_secs(),
@@ -57,7 +59,7 @@ impl Report {
             ));
         }
         for (suite, seed) in &self.reused {
-            say(format_args!("{:<14}reused from a run on the same files, seed {seed}", suite.name));
+            say(format_args!("{:<24}reused from a run on the same files, seed {seed}", suite.name));
         }
         let [build, total] = [build, total].map(|time| time.as_secs_f64() / 60.0);
         say(format_args!("{total:.1} min in all, {build:.1} of them to build and install."));

@@ -63,7 +63,7 @@ pub fn main() -> ExitCode {
                 When::Full => "full",
             };
             say(format_args!(
-                "{:<14}{mark:<9}{:<11}{}",
+                "{:<24}{mark:<9}{:<11}{}",
                 suite.name,
                 suite.class.name(),
                 suite.about

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use strandline_log::PartitionLog;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid, panics};
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
@@ -29,7 +30,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
-use crate::retention::{RetainedSegment, RetentionScan};
+use crate::retention::{RetentionScan, segments_to_expire};
 use crate::schedule::Schedule;
 use crate::store::StoreJob;
 use crate::sweep::Swept;
@@ -61,6 +62,11 @@ pub trait TierHost: Send + Sync {
     /// Time of the cluster in milliseconds; `None` if this broker's clock cannot be trusted to
     /// delete by time.
     fn cluster_time_ms(&self) -> Option<i64>;
+
+    /// The local log. Without it, retention trusts the timestamps of [`LedPartition`].
+    fn local_log(&self, _: TopicPartition) -> Option<Arc<PartitionLog>> {
+        None
+    }
 
     /// Retention deletes nothing at or above this offset.
     fn retention_limit(&self, _: TopicPartition) -> i64 {
@@ -688,10 +694,16 @@ impl TierDriver {
 
     /// Where the log starts after `retention.*`, `None` if everything stays.
     async fn expired(&self, partition: &LedPartition) -> Result<Option<i64>, TierError> {
-        let local: Vec<RetainedSegment> = partition.retained().collect();
         let tp = partition.tp;
         let limit = partition.last_stable_offset.min(self.host.retention_limit(tp));
         let now = self.host.cluster_time_ms();
+        let local = match self.host.local_log(tp) {
+            Some(log) => {
+                let start = self.tier.tiered_end_offset(tp).max(partition.log_start_offset);
+                segments_to_expire(&log, start, &partition.retention, now).await
+            }
+            None => partition.retained().collect(),
+        };
         self.tier.start_after_retention(tp, &partition.retention, now, limit, &local).await
     }
 }

@@ -84,15 +84,18 @@ pub use manifest_log::{
     CommitOutcome, ManifestChange, ManifestChangeKind, ManifestLog, ManifestState, Member,
     RootEntry, TailEntry,
 };
-pub use merge::{MergeOptions, Merger};
+pub use merge::{MergeOptions, MergeOutcome, Merger};
 pub use object::{EPOCHS_PER_LIFE, Keys, ParsedKey};
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;
 pub use options::{BLOCK_BYTES, CHUNK_BYTES, ChunkCacheOptions, TierOptions, Verify};
 pub use outage::Problem;
 pub use purge::{Purge, PurgeError};
+pub use read::Wanted;
 pub use recovery::{Recovery, RecoveryPlan};
-pub use retention::{RetainedSegment, RetentionScan, RetentionSettings, start_after_retention};
+pub use retention::{
+    RetainedSegment, RetentionScan, RetentionSettings, segments_to_expire, start_after_retention,
+};
 pub use scrub::{ScrubOptions, Scrubber};
 pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
 pub use stats::TierStats;

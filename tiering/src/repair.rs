@@ -209,7 +209,7 @@ impl Repair<'_> {
             entry.leader_epochs.iter().map(|e| (e.leader_epoch, e.start_offset)).collect();
         let mut has_lost = false;
         while next < entry.end_offset {
-            let wanted = Wanted { offset: next, max_bytes: COPY_BYTES, limit_offset: i64::MAX };
+            let wanted = Wanted::new(next, COPY_BYTES, i64::MAX);
             let read = match &object {
                 Some(_) => self.reader.read(self.tp, wanted).await,
                 None => Err(TierError::ObjectMissing { tp: self.tp, key: String::new() }),

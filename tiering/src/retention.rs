@@ -5,6 +5,10 @@
 //! size while the log without the segment is still at least as large as the limit. Nothing at or
 //! above `limit_offset` is deleted, and the first segment that is kept ends the search.
 
+use std::sync::Arc;
+
+use strandline_log::{PartitionLog, SegmentInfo};
+
 /// Limits; `None` is unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RetentionSettings {
@@ -29,6 +33,17 @@ pub struct RetainedSegment {
     pub size_bytes: u64,
     /// Newest record timestamp, or when it was made if records have none; milliseconds.
     pub max_timestamp: i64,
+}
+
+impl From<SegmentInfo> for RetainedSegment {
+    fn from(segment: SegmentInfo) -> Self {
+        Self {
+            base_offset: segment.base_offset,
+            end_offset: segment.end_offset,
+            size_bytes: segment.size_bytes,
+            max_timestamp: segment.retention_timestamp(),
+        }
+    }
 }
 
 impl RetainedSegment {
@@ -102,6 +117,13 @@ impl RetentionScan {
         !by_time && !by_size
     }
 
+    /// If the segment would expire only because of its age, the timestamp that would keep it.
+    pub(crate) fn expires_only_by_time(&self, segment: &RetainedSegment) -> Option<i64> {
+        let young = RetainedSegment { max_timestamp: i64::MAX, ..*segment };
+        let cutoff_ms = self.now_ms?.saturating_sub(self.retention_ms?);
+        (self.clone().expires(segment) && !self.clone().expires(&young)).then_some(cutoff_ms)
+    }
+
     /// True if the segment expires. Call it for each segment, oldest first, until it returns false.
     pub fn expires(&mut self, segment: &RetainedSegment) -> bool {
         if segment.end_offset > self.limit_offset {
@@ -121,6 +143,28 @@ impl RetentionScan {
         }
         expires
     }
+}
+
+/// The local segments that end above `offset`, with timestamps by which they may be deleted. It reads
+/// the log only if one of them looks expired.
+pub async fn segments_to_expire(
+    log: &Arc<PartitionLog>,
+    offset: i64,
+    settings: &RetentionSettings,
+    now_ms: Option<i64>,
+) -> Vec<RetainedSegment> {
+    let is_wanted = |segment: &SegmentInfo| segment.end_offset > offset.max(segment.base_offset);
+    let mut segments = log.segments();
+    if let Some(cutoff_ms) =
+        now_ms.zip(settings.retention_ms).map(|(now, ms)| now.saturating_sub(ms))
+        && segments.iter().any(|it| is_wanted(it) && it.retention_timestamp() < cutoff_ms)
+    {
+        let log = Arc::clone(log);
+        let checked =
+            tokio::task::spawn_blocking(move || log.segments_to_expire(offset, cutoff_ms));
+        segments = checked.await.unwrap_or_default();
+    }
+    segments.into_iter().filter(is_wanted).map(RetainedSegment::from).collect()
 }
 
 /// The offset where the rest begins, or `None` if everything stays.

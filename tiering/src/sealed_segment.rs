@@ -20,9 +20,7 @@ impl SegmentSource for SealedSegment {
     }
 
     fn max_timestamp(&self) -> i64 {
-        let info = self.info();
-        // Records without a timestamp age from when they were appended, as Kafka's files do.
-        if info.max_timestamp >= 0 { info.max_timestamp } else { info.created_ms }
+        self.info().retention_timestamp()
     }
 
     fn created_ms(&self) -> Option<i64> {

@@ -361,7 +361,7 @@ impl Sweeper {
                     continue;
                 }
                 if ours.is_empty() {
-                    let wanted = Wanted { offset, max_bytes: STEP_BYTES, limit_offset: i64::MAX };
+                    let wanted = Wanted::new(offset, STEP_BYTES, i64::MAX);
                     ours = self.reader.read(manifest.tp, wanted).await?.to_bytes();
                 }
                 if !ours.starts_with(batch.bytes()) {

@@ -2,6 +2,7 @@
 
 mod checkpoint;
 mod expiry;
+mod hidden_times;
 mod leaving;
 mod lineage;
 mod new_history;
@@ -83,6 +84,7 @@ pub struct Tier {
     /// Segments in the store that are newer than our metadata, by partition.
     unknown: Mutex<HashMap<TopicPartition, u64>>,
     oldest_parts: Mutex<HashMap<TopicPartition, expiry::OldestPart>>,
+    known_times: Mutex<HashMap<TopicPartition, hidden_times::KnownTimes>>,
     outage: Outage,
     failed_reads: FailedReads,
     /// Held while lost objects are uploaded again: until they are committed they look like orphans.
@@ -194,6 +196,7 @@ impl Tier {
             rewriting: replacing::Rewriting::default(),
             unknown: Mutex::default(),
             oldest_parts: Mutex::default(),
+            known_times: Mutex::default(),
             outage: Outage::default(),
             failed_reads: FailedReads::default(),
             restoring: tokio::sync::Mutex::default(),
@@ -351,6 +354,7 @@ impl Tier {
         .await;
         match &result {
             Ok(uploaded) => {
+                self.note_uploaded(tp, &uploaded.entry);
                 count(&self.counters.uploads, 1);
                 count(&self.counters.upload_bytes, uploaded.entry.object_bytes);
             }
@@ -378,7 +382,7 @@ impl Tier {
         max_bytes: usize,
         limit_offset: i64,
     ) -> Result<Records, TierError> {
-        self.read_within(None, tp, offset, max_bytes, limit_offset).await
+        self.read_within(None, tp, Wanted::new(offset, max_bytes, limit_offset)).await
     }
 
     /// A share of the memory for reading ahead, for [`Self::read_within`].
@@ -394,11 +398,8 @@ impl Tier {
         &self,
         share: Option<Budget>,
         tp: TopicPartition,
-        offset: i64,
-        max_bytes: usize,
-        limit_offset: i64,
+        wanted: Wanted,
     ) -> Result<Records, TierError> {
-        let wanted = Wanted { offset, max_bytes, limit_offset };
         let mut result = self.reader.within(share).read(tp, wanted).await;
         if let Err(TierError::Store(fault)) = &result
             && fault.class == StoreFaultClass::NotFound
@@ -552,7 +553,7 @@ impl Tier {
     }
 
     /// Aborted transactions that touch `[start, end)`, for read_committed fetches of it. Those with
-    /// Apache Kafka's markers are missing: see [`strandline_log::LinkedTransactions`].
+    /// Apache Kafka's markers are missing, and those from [`Self::unsettled_from`] on may be.
     ///
     /// # Errors
     /// As [`Self::read`].
@@ -563,6 +564,19 @@ impl Tier {
         end: i64,
     ) -> Result<Vec<AbortedTransaction>, TierError> {
         self.reader.aborted_transactions(tp, start, end).await
+    }
+
+    /// The first offset of a range whose transaction may end in another object; `i64::MAX` if there is
+    /// none. Footers of earlier versions may not lead to such a marker.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn unsettled_from(
+        &self,
+        tp: TopicPartition,
+        offsets: Range<i64>,
+    ) -> Result<i64, TierError> {
+        self.reader.unsettled_from(tp, offsets).await
     }
 
     /// Moves what lies below the log start from the manifest to the trash, by compare-and-set. Only
@@ -632,6 +646,7 @@ impl Tier {
     pub(crate) fn retain_partitions(&self, led: impl Fn(&TopicPartition) -> bool) {
         self.uploader.backlog.lock().retain(|tp, _| led(tp));
         self.oldest_parts.lock().retain(|tp, _| led(tp));
+        self.known_times.lock().retain(|tp, _| led(tp));
     }
 
     /// Counters and gauges now.

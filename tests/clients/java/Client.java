@@ -299,6 +299,7 @@ public final class Client {
         Properties properties = new Properties();
         properties.put("bootstrap.servers", options.get("bootstrap"));
         properties.put("client.id", "java");
+        properties.put("client.rack", "clients");
         secure(properties);
         return properties;
     }

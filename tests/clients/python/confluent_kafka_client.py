@@ -111,6 +111,7 @@ def consumer(opts, **more):
         {
             "bootstrap.servers": opts.bootstrap,
             "client.id": "confluent-kafka",
+            "client.rack": "clients",
             "auto.offset.reset": "earliest",
             "reconnect.backoff.ms": 20,
             "reconnect.backoff.max.ms": 200,

@@ -37,6 +37,7 @@ pub mod parallel;
 pub mod ports;
 pub mod postgres;
 pub mod process;
+pub mod reads;
 mod say;
 pub mod stream;
 pub mod tools;

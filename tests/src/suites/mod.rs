@@ -41,6 +41,7 @@ mod operations;
 mod oracle;
 mod panics;
 mod quickstart;
+mod reads;
 mod registry;
 mod restore;
 mod security;
@@ -73,8 +74,12 @@ pub(crate) const SUITES: &[Suite] = &[
     unit::OTHER,
     oracle::SUITE,
     differential::SUITE,
+    differential::BUCKET_SUITE,
+    differential::FOLLOWERS_SUITE,
     kafka_tools::SUITE,
     clients::SUITE,
+    clients::BUCKET_SUITE,
+    clients::FOLLOWERS_SUITE,
     security::SUITE,
     security::RIGHTS_SUITE,
     security::QUOTAS_SUITE,
@@ -100,6 +105,7 @@ pub(crate) const SUITES: &[Suite] = &[
     growth::SUITE,
     model::SUITE,
     compaction::SUITE,
+    reads::SUITE,
     large_batches::SUITE,
     chaos::SUITE,
     chaos::PAUSES_SUITE,
@@ -109,6 +115,8 @@ pub(crate) const SUITES: &[Suite] = &[
     operations::TOOLS_SUITE,
     upgrade::SUITE,
     streams::SUITE,
+    streams::BUCKET_SUITE,
+    streams::FOLLOWERS_SUITE,
     connect::SUITE,
     mirror::SUITE,
     link::SUITE,

@@ -5,6 +5,7 @@ use anyhow::Result;
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::reads::Reads;
 
 use crate::suite::Run;
 
@@ -41,9 +42,27 @@ impl Server {
         Ok(Self::Strandline(Box::new(broker)))
     }
 
-    /// Starts three brokers.
-    pub(crate) fn start_cluster(run: &Run, name: &str) -> Result<Self> {
-        Ok(Self::Cluster(Box::new(Cluster::start(&run.dir().join(name), &[])?)))
+    /// Runs `show` on three brokers, and checks that at least the share `least` of the consumers' bytes
+    /// came as `reads` says.
+    pub(crate) fn with_reads(
+        run: &mut Run,
+        name: &str,
+        settings: &[(&str, &str)],
+        (reads, least): (Reads, f64),
+        show: impl FnOnce(&mut Run, &mut Self) -> Result<()>,
+    ) -> Result<()> {
+        let mut server = Self::Cluster(Box::new(reads.start(&run.dir().join(name), settings)?));
+        show(run, &mut server)?;
+        if let Self::Cluster(cluster) = &server
+            && let Some(share) = run.attempt("the source of the reads", reads.share(cluster, least))
+        {
+            run.note(format_args!(
+                "{reads:?} supplied {:.0}% of the consumers' bytes",
+                share * 100.0
+            ));
+        }
+        server.finish(run);
+        Ok(())
     }
 
     /// Runs `show` on one broker and on three; in CI only on three, which have everything that one has.

@@ -26,19 +26,20 @@
 //! An unreadable object is left unchanged. The objects after it are still compacted, but keep their
 //! tombstones until `topic repair` has discarded it.
 //!
-//! A pass stops at the first object that holds a transaction whose marker has not been uploaded
-//! yet.
+//! A pass ends before a transaction whose marker has not been uploaded yet.
 
 mod compacted_segment;
 mod groups;
-mod linked;
+mod markers;
 mod object_batches;
 mod pass;
 mod swapper;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use async_trait::async_trait;
+use strandline_log::PartitionLog;
 
 pub(crate) use compacted_segment::{CompactedSegment, Piece, Sources};
 pub(crate) use pass::{Pass, Unreadable};
@@ -54,6 +55,9 @@ pub trait CompactionHost: Send + Sync {
     /// Reports that `bytes` were read or written, and waits as long as the throttle requires.
     /// Returns false if the pass must stop.
     async fn worked(&self, bytes: u64) -> bool;
+
+    /// The local log, which tells a marker that is not uploaded yet from one that is lost.
+    fn local_log(&self) -> Option<Arc<PartitionLog>>;
 }
 
 /// Options of a compaction pass.

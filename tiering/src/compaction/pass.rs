@@ -5,17 +5,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_log::LinkedTransactions;
-use strandline_log::compaction::{
-    Cleaner, CleanerOptions, Compacted, KeyMap, ProducerHistory, batch_from,
-};
+use strandline_log::compaction::{Cleaner, CleanerOptions, Compacted, KeyMap, batch_from};
+use strandline_log::{Outcome, TransactionOutcomes};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::{BatchError, RecordBatch};
 use tokio::sync::{mpsc, oneshot};
 
 use super::compacted_segment::{CompactedSegment, Piece, Sources};
 use super::groups::groups;
-use super::linked::read_to_markers;
 use super::object_batches::ObjectBatches;
 use super::swapper::Swapper;
 use super::{CompactionHost, TierCompactionOptions};
@@ -52,7 +49,7 @@ struct State {
     dirty_start: i64,
     /// One past the last offset that was rewritten.
     end_offset: i64,
-    linked: LinkedTransactions,
+    outcomes: TransactionOutcomes,
     done: Compacted,
 }
 
@@ -86,16 +83,14 @@ impl Pass<'_> {
     }
 
     async fn attempt(&self, dirty: Range<i64>) -> Result<Option<Compacted>, TierError> {
-        let Some((cleaner, dirty)) = self.cleaner(dirty).await? else {
-            return Ok(None);
-        };
-        let (cleaner, dirty_start) = (Arc::new(Mutex::new(cleaner)), dirty.start);
-        let Some(known_end) = self.learn(&cleaner, dirty).await? else {
+        let (cleaner, dirty_start) = (Arc::new(Mutex::new(self.cleaner(&dirty))), dirty.start);
+        let Some(known_end) = self.learn(&cleaner, dirty).await?.filter(|end| *end > dirty_start)
+        else {
             return Ok(None);
         };
         let done = Compacted { end_offset: known_end, ..Compacted::default() };
-        let linked = LinkedTransactions::default();
-        let mut state = State { cleaner, dirty_start, end_offset: -1, linked, done };
+        let outcomes = TransactionOutcomes::default();
+        let mut state = State { cleaner, dirty_start, end_offset: -1, outcomes, done };
         let Some(groups) = self.plan(&state, known_end).await? else {
             return Ok(None);
         };
@@ -104,15 +99,18 @@ impl Pass<'_> {
                 return Ok(None);
             }
         }
-        state.done.keys = state.cleaner.lock().keys();
-        Ok(Some(state.done))
+        let log_start = self.reader.manifests().manifest(self.tp)?.log_start_offset;
+        let cleaner = state.cleaner.lock();
+        let lost_offset = cleaner.lost_offset().filter(|offset| *offset >= log_start);
+        Ok(Some(Compacted { keys: cleaner.keys(), lost_offset, ..state.done }))
     }
 
     /// The end of the last object that may be compacted.
     async fn end(&self, manifest: &Manifest, clean_end: i64, limit: i64) -> Result<i64, TierError> {
         let manifests = self.reader.manifests();
         let (mut limit, mut last) = (limit, manifest.tiered_end_offset);
-        // Stop before the transactions that are open at the end of the last readable object.
+        // Stop before the transactions that the last readable object knows to be open. That saves a
+        // search for their markers.
         loop {
             let Some(entry) = manifests.entry_at(manifest, last - 1).await? else {
                 return Ok(clean_end);
@@ -159,44 +157,7 @@ impl Pass<'_> {
         self.unreadable.lock().contains_key(&entry.base_offset)
     }
 
-    /// The parts of a range between objects that cannot be read.
-    async fn readable(&self, range: Range<i64>) -> Result<Vec<Range<i64>>, TierError> {
-        let manifest = self.reader.manifests().manifest(self.tp)?;
-        let (mut parts, mut next): (Vec<Range<i64>>, i64) = (Vec::new(), range.start);
-        while next < range.end {
-            let entry = self.reader.manifests().entry_at(&manifest, next).await?;
-            let entry = entry.ok_or(TierError::Hole { tp: self.tp, offset: next })?;
-            match self.open(&entry).await {
-                Err(error) if error.kind() == ErrorKind::Corrupt => {}
-                object => drop(object?),
-            }
-            let end = entry.end_offset.min(range.end);
-            match parts.last_mut() {
-                _ if self.is_unreadable(&entry) => {}
-                Some(last) if last.end == next => last.end = end,
-                _ => parts.push(next..end),
-            }
-            next = entry.end_offset;
-        }
-        Ok(parts)
-    }
-
-    /// Returns a cleaner and the part of the range that it can compact; `None` if that is empty.
-    async fn cleaner(&self, dirty: Range<i64>) -> Result<Option<(Cleaner, Range<i64>)>, TierError> {
-        let mut aborted = Vec::new();
-        let mut end = dirty.start;
-        for part in self.readable(dirty.clone()).await? {
-            match self.reader.aborted_transactions(self.tp, part.start, part.end).await {
-                // A transaction extends into an unreadable object, so its outcome is unknown.
-                Err(error) if error.kind() == ErrorKind::Corrupt => break,
-                found => aborted.extend(found?),
-            }
-            end = part.end;
-        }
-        if end <= dirty.start {
-            return Ok(None);
-        }
-        let dirty = dirty.start..end;
+    fn cleaner(&self, dirty: &Range<i64>) -> Cleaner {
         let options = CleanerOptions {
             now_ms: self.options.now_ms,
             delete_retention_ms: self.options.delete_retention_ms,
@@ -208,51 +169,56 @@ impl Pass<'_> {
         if let Some((dir, bytes_max)) = &self.options.spill {
             keys = keys.spilling_to(dir.clone(), *bytes_max, offsets);
         }
-        let mut cleaner = Cleaner::new(options, keys, Vec::new());
         // No batch has to be kept for the sake of producer state, which is in the snapshots.
-        cleaner.set_producers(ProducerHistory::new(&[]).with_transactions(&[], &aborted));
-        Ok(Some((cleaner, dirty)))
+        Cleaner::new(options, keys, Vec::new(), &[])
     }
 
-    /// Adds the keys of a range to the key map, and returns the offset up to which all keys fit.
-    /// Returns `None` if the host stopped the pass.
+    /// Adds the keys of a range to the key map, and returns the offset up to which all keys are known:
+    /// they fit, and their transactions have ended. Returns `None` if the host stopped the pass.
     async fn learn(
         &self,
         cleaner: &Arc<Mutex<Cleaner>>,
         range: Range<i64>,
     ) -> Result<Option<i64>, TierError> {
         let manifest = self.reader.manifests().manifest(self.tp)?;
-        let (mut next, mut linked) = (range.start, LinkedTransactions::default());
-        while next < range.end {
+        let (mut next, mut known_end) = (range.start, range.end);
+        let mut known = TransactionOutcomes::default();
+        while next < known_end {
             let entry = self.reader.manifests().entry_at(&manifest, next).await?;
             let entry = entry.ok_or(TierError::Hole { tp: self.tp, offset: next })?;
             next = entry.end_offset;
             if self.is_unreadable(&entry) {
                 continue;
             }
-            let store = self.uploader.store.as_ref();
-            let mut batches = ObjectBatches::new(store, self.open(&entry).await?);
+            let mut batches = match self.open(&entry).await {
+                Err(error) if error.kind() == ErrorKind::Corrupt => continue,
+                object => ObjectBatches::new(self.uploader.store.as_ref(), object?),
+            };
             loop {
                 let read = self.noted(&entry, batches.next().await)?;
                 if read.is_empty() {
                     break;
                 }
-                read_to_markers(self.reader, self.tp, &mut linked, &read).await?;
-                cleaner.lock().set_linked(&linked, &read);
-                let bytes = total_len(&read);
+                let (outcomes, bytes) = (self.outcomes(&mut known, &read).await?, total_len(&read));
+                let read: Vec<_> = read.into_iter().zip(outcomes).collect();
+                if let Some((open, _)) = read.iter().find(|(_, outcome)| *outcome == Outcome::Open)
+                {
+                    known_end = known_end.min(open.header().base_offset);
+                }
                 let from = range.start;
                 let left_out = self.on_thread(cleaner, move |cleaner| {
-                    read.iter().find_map(|batch| cleaner.note_keys(batch, from))
+                    read.iter()
+                        .find_map(|(batch, outcome)| cleaner.note_keys(batch, *outcome, from))
                 });
                 if let Some(offset) = left_out.await? {
-                    return Ok(Some(offset));
+                    return Ok(Some(offset.min(known_end)));
                 }
                 if !self.host.worked(bytes).await {
                     return Ok(None);
                 }
             }
         }
-        Ok(Some(range.end))
+        Ok(Some(known_end))
     }
 
     /// Runs `work` on a thread that may block.
@@ -261,11 +227,18 @@ impl Pass<'_> {
         cleaner: &Arc<Mutex<Cleaner>>,
         work: impl FnOnce(&mut Cleaner) -> T + Send + 'static,
     ) -> Result<T, TierError> {
-        let (sender, receiver) = oneshot::channel();
         let cleaner = Arc::clone(cleaner);
+        self.run_blocking(move || work(&mut cleaner.lock())).await
+    }
+
+    pub(super) async fn run_blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, TierError> {
+        let (sender, receiver) = oneshot::channel();
         let work = Box::new(move || {
             // The receiver is gone if the pass was dropped.
-            let _ = sender.send(work(&mut cleaner.lock()));
+            let _ = sender.send(work());
         });
         self.host.run(work).await;
         receiver.await.map_err(|_| TierError::Closed)
@@ -358,7 +331,8 @@ impl Pass<'_> {
         // The keys of an unreadable object were never compared, so the tombstones after it must
         // stay.
         let first_unreadable = self.unreadable.lock().keys().next().copied();
-        let clean_end = first_unreadable.map_or(known_end, |first| first.max(state.dirty_start));
+        let clean_end =
+            first_unreadable.map_or(known_end, |first| first.clamp(state.dirty_start, known_end));
         let swap = Swap {
             entry,
             sources: entries.iter().map(|entry| entry.object_id).collect(),
@@ -401,8 +375,7 @@ impl Pass<'_> {
             let mut batches = ObjectBatches::new(store, self.open(entry).await?);
             loop {
                 let read = self.noted(entry, batches.next().await)?;
-                read_to_markers(self.reader, self.tp, &mut state.linked, &read).await?;
-                state.cleaner.lock().set_linked(&state.linked, &read);
+                let outcomes = self.outcomes(&mut state.outcomes, &read).await?;
                 let is_end = read.is_empty();
                 let is_over = is_end && index + 1 == entries.len();
                 let bytes = total_len(&read);
@@ -410,11 +383,13 @@ impl Pass<'_> {
                 state.end_offset = read.last().map_or(from, |last| last.header().end_offset());
                 let cleaned = self.on_thread(&state.cleaner, move |cleaner| {
                     let mut out = Vec::new();
-                    let is_new = |batch: &&RecordBatch| batch.header().last_offset() >= from;
-                    for batch in read.iter().filter(is_new) {
+                    for (batch, outcome) in read.iter().zip(outcomes) {
+                        if batch.header().last_offset() < from {
+                            continue;
+                        }
                         // An object of a former leader may have different batch boundaries.
                         let batch = batch_from(batch, from)?;
-                        cleaner.clean(&RecordBatch::parse(&batch)?, &mut out)?;
+                        cleaner.clean(&RecordBatch::parse(&batch)?, outcome, &mut out)?;
                     }
                     if is_over {
                         cleaner.finish(&mut out)?;

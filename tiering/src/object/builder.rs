@@ -155,7 +155,7 @@ impl ObjectBuilder {
                     |min: i64| Some(min.min(batch.min_timestamp(DECOMPRESSED_BYTES_MAX).ok()?));
                 self.min_timestamp = self.min_timestamp.and_then(smaller);
             }
-            self.see(&header)?;
+            self.see(&header, batch.max_timestamp())?;
             self.aborted.extend(aborted_by(&header, &batches[at..]));
             at += header.total_len();
         }
@@ -167,7 +167,7 @@ impl ObjectBuilder {
         Ok(())
     }
 
-    fn see(&mut self, header: &BatchHeader) -> Result<(), TierError> {
+    fn see(&mut self, header: &BatchHeader, max_timestamp: i64) -> Result<(), TierError> {
         let last_offset = header.last_offset();
         let in_order = self.index.is_empty() || header.base_offset >= self.next_offset;
         if !in_order || last_offset >= self.identity.end_offset {
@@ -184,8 +184,8 @@ impl ObjectBuilder {
             });
             self.indexed_at = self.position;
         }
-        if header.max_timestamp > self.max_timestamp {
-            self.max_timestamp = header.max_timestamp;
+        if max_timestamp > self.max_timestamp {
+            self.max_timestamp = max_timestamp;
             self.max_timestamp_offset = last_offset;
         }
         self.position += header.total_len() as u64;
@@ -268,7 +268,7 @@ impl ObjectBuilder {
 
 /// The transaction that the batch at the front of `bytes` aborts. Its marker tells where it began,
 /// also if that is in another object. Apache Kafka's markers do not tell, so readers derive their
-/// transactions ([`strandline_log::LinkedTransactions`]).
+/// transactions ([`strandline_log::TransactionOutcomes`]).
 fn aborted_by(header: &BatchHeader, bytes: &[u8]) -> Option<AbortedTransaction> {
     let record =
         header.attributes.is_control().then(|| ControlRecord::of_batch(bytes)).flatten()?;

@@ -240,8 +240,12 @@ impl Footer {
 
     /// The first position at which a record with at least this timestamp can be.
     pub(crate) fn position_before_timestamp(&self, timestamp: i64) -> u64 {
-        let after =
-            self.record.index.partition_point(|entry| entry.max_timestamp_before < timestamp);
+        let index = &self.record.index;
+        // Earlier versions did not index the batches whose headers have no largest timestamp.
+        if index.get(1).is_some_and(|second| second.max_timestamp_before < 0) {
+            return 0;
+        }
+        let after = index.partition_point(|entry| entry.max_timestamp_before < timestamp);
         self.record.index[after.saturating_sub(1)].position as u64
     }
 

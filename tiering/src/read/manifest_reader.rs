@@ -5,6 +5,7 @@ use std::sync::Arc;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
+use strandline_protocol::record_batch::CLOCK_LEAD_MAX_MS;
 use strandline_protocol::{TopicPartition, Uuid};
 
 use super::bounded_cache::BoundedCache;
@@ -131,23 +132,27 @@ impl ManifestReader {
         }
     }
 
-    /// The first entry at or above `offset` that holds a record with at least this timestamp.
+    /// The first entry at or above `offset` that holds a record with at least this timestamp, or may
+    /// hold one because its batches have no largest timestamp.
     pub(crate) async fn entry_by_timestamp(
         &self,
         manifest: &Manifest,
         timestamp: i64,
         offset: i64,
     ) -> Result<Option<SegmentEntry>, TierError> {
-        let matches = |end: i64, max_timestamp: i64| end > offset && max_timestamp >= timestamp;
+        let matches = |end: i64, max: i64| end > offset && (max >= timestamp || max < 0);
+        let may_hold = |entry: &&SegmentEntry| {
+            let is_recent = entry.created_at_ms.saturating_add(CLOCK_LEAD_MAX_MS) >= timestamp;
+            matches(entry.end_offset, entry.max_timestamp)
+                && (entry.max_timestamp >= 0 || is_recent)
+        };
         let mut next =
             manifest.root.clone().filter(|root| matches(root.end_offset, root.max_timestamp));
         let mut waiting: Vec<PageRef> = Vec::new();
         while let Some(reference) = next {
             match self.page(manifest.tp, &reference).await?.as_ref() {
                 Page::Entries(entries) => {
-                    if let Some(entry) =
-                        entries.iter().find(|entry| matches(entry.end_offset, entry.max_timestamp))
-                    {
+                    if let Some(entry) = entries.iter().find(may_hold) {
                         return Ok(Some(entry.clone()));
                     }
                 }
@@ -168,11 +173,7 @@ impl ManifestReader {
             }
             next = waiting.pop();
         }
-        Ok(manifest
-            .tail
-            .iter()
-            .find(|entry| matches(entry.end_offset, entry.max_timestamp))
-            .cloned())
+        Ok(manifest.tail.iter().find(may_hold).cloned())
     }
 
     /// The pages of level 0, in order.

@@ -27,4 +27,4 @@ mod timestamps;
 pub(crate) use footer_reader::{load_footer, load_whole};
 pub(crate) use manifest_reader::{ManifestReader, load_page};
 pub(crate) use remote_reader::RemoteReader;
-pub(crate) use scan::Wanted;
+pub use scan::Wanted;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 use strandline_log::AbortedTransaction;
-use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Records;
+use strandline_protocol::{TopicPartition, Uuid};
 use strandline_supervisor::spawn_owned;
 use tokio::sync::watch;
 
@@ -191,6 +191,28 @@ impl RemoteReader {
         Ok(found)
     }
 
+    /// See [`crate::Tier::unsettled_from`].
+    pub(crate) async fn unsettled_from(
+        &self,
+        tp: TopicPartition,
+        offsets: Range<i64>,
+    ) -> Result<i64, TierError> {
+        let end = offsets.end.min(self.inner.manifests.manifest(tp)?.tiered_end_offset);
+        let mut next = offsets.start;
+        while next < end {
+            let object = self.object_at(tp, next).await?;
+            // A rewritten object has only the producers of its last source.
+            let footer = object.footer.record();
+            let is_rewritten = footer.last_source_id != Uuid::ZERO || !footer.parts.is_empty();
+            let open = object.footer.open_transaction_offset();
+            if let Some(offset) = is_rewritten.then_some(next).or(open) {
+                return Ok(offset);
+            }
+            next = object.entry.end_offset;
+        }
+        Ok(i64::MAX)
+    }
+
     async fn read_at(&self, manifest: &Manifest, wanted: Wanted) -> Result<Records, TierError> {
         check_tiered(manifest, wanted.offset)?;
         let wanted = Wanted { max_bytes: wanted.max_bytes.clamp(1, READ_BYTES_MAX), ..wanted };
@@ -203,7 +225,8 @@ impl RemoteReader {
             let entry = self.entry(manifest, offset).await?;
             let object = self.inner.footers.open(manifest.tp, &entry).await?;
             let found = self.scan(&object, Wanted { offset, ..wanted }, stream.as_ref()).await?;
-            if !found.slices.is_empty() {
+            // A reader whose next batch is too large for this read keeps its stream.
+            if !found.slices.is_empty() || !found.at_end {
                 let found = self.join_small(manifest, wanted, &small, found).await;
                 let reached = Reached {
                     object: &found.object,
@@ -218,10 +241,7 @@ impl RemoteReader {
                 let streams = &self.inner.streams;
                 let stream = streams.put(manifest.tp, next, stream, reached, reserve, now);
                 self.fill(manifest.tp, stream);
-                return Ok(records(found.slices));
-            }
-            if !found.at_end {
-                break;
+                return Ok(records(found.slices).detached(CHUNK_BYTES));
             }
             offset = entry.end_offset;
         }

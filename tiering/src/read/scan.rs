@@ -116,13 +116,23 @@ impl Window {
 
 /// Which batches are wanted.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Wanted {
+pub struct Wanted {
     /// From the batch that contains or follows this offset.
-    pub(crate) offset: i64,
-    /// At most this many bytes, but at least one batch.
-    pub(crate) max_bytes: usize,
+    pub offset: i64,
+    /// At most this many bytes, unless the first batch is larger.
+    pub max_bytes: usize,
+    /// Nothing, if the first batch is larger than this.
+    pub first_bytes_max: usize,
     /// No batch that reaches this offset.
-    pub(crate) limit_offset: i64,
+    pub limit_offset: i64,
+}
+
+impl Wanted {
+    /// At least one batch, whatever its size.
+    #[must_use]
+    pub fn new(offset: i64, max_bytes: usize, limit_offset: i64) -> Self {
+        Self { offset, max_bytes, first_bytes_max: usize::MAX, limit_offset }
+    }
 }
 
 /// A search through an object that resumes when more chunks have arrived.
@@ -187,6 +197,9 @@ impl Scan {
                     break;
                 }
             } else if head.last_offset() >= self.wanted.offset {
+                if head.total_len() > self.wanted.first_bytes_max {
+                    break;
+                }
                 self.start = Some(self.position);
             }
             self.position += head.total_len() as u64;

@@ -67,7 +67,12 @@ impl RemoteReader {
             if !found.at_end || left == 0 {
                 break;
             }
-            let rest = Wanted { offset: entry.base_offset, max_bytes: left, ..wanted };
+            let rest = Wanted {
+                offset: entry.base_offset,
+                max_bytes: left,
+                first_bytes_max: left,
+                ..wanted
+            };
             let read = async {
                 let object = self.footers().open(manifest.tp, entry).await?;
                 self.scan(&object, rest, None).await
@@ -77,7 +82,7 @@ impl RemoteReader {
             };
             // The first batch of an object can overlap the object before it, after a compaction.
             let first = more.slices.first().and_then(|it| parse_batch(it, &"", 0).ok());
-            if size(&more) > left || first.is_none_or(|it| it.base_offset < found.next_offset) {
+            if first.is_none_or(|it| it.base_offset < found.next_offset) {
                 break;
             }
             left -= size(&more);

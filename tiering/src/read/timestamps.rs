@@ -77,14 +77,17 @@ impl RemoteReader {
                 return Err(TierError::Closed);
             };
             let end = position + header.total_len() as u64;
-            if header.max_timestamp >= timestamp && header.last_offset() >= from {
+            let may_match = header.max_timestamp >= timestamp || header.lacks_max_timestamp();
+            if may_match && header.last_offset() >= from {
                 self.load(object, &mut window, end, Nearby::default).await?;
                 let batch = window.joined(position, end);
                 let batch = RecordBatch::parse(&batch).map_err(|error| {
                     let what = format!("batch at offset {}", header.base_offset);
                     TierError::corrupt(what, &object.key, error.to_string())
                 })?;
-                return Ok(Some(batch));
+                if batch.max_timestamp() >= timestamp {
+                    return Ok(Some(batch));
+                }
             }
             position = end;
             window.forget_before(chunk_of(position));

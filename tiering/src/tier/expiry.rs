@@ -86,7 +86,13 @@ impl Tier {
                 return Ok(start);
             }
             for part in self.live_parts(tp, &entry, log_start).await? {
-                if !scan.expires(&part.retained(next)) {
+                let mut retained = part.retained(next);
+                if let Some(cutoff_ms) = scan.expires_only_by_time(&retained) {
+                    let live = retained.above(log_start.min(retained.end_offset - 1));
+                    retained.max_timestamp =
+                        self.newest_timestamp(tp, &entry, live, cutoff_ms).await?;
+                }
+                if !scan.expires(&retained) {
                     return Ok(start);
                 }
                 next = part.end_offset;

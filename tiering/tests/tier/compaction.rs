@@ -144,6 +144,10 @@ struct Host {
 
 #[async_trait]
 impl CompactionHost for Host {
+    fn local_log(&self) -> Option<Arc<strandline_log::PartitionLog>> {
+        None
+    }
+
     async fn run(&self, work: Box<dyn FnOnce() + Send>) {
         work();
     }

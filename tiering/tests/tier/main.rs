@@ -19,6 +19,7 @@ mod faults;
 mod gate;
 mod growth;
 mod leaders;
+mod memory_log;
 mod merge;
 mod minio;
 mod model;

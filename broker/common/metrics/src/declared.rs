@@ -125,6 +125,11 @@ pub const DECLARED: &[Declared] = &[
         "",
         "Records that share groups rejected, or that reached the delivery count limit",
     ),
+    counter(
+        "follower_out_bytes",
+        "",
+        "Bytes of record batches sent to consumers from partitions that this broker follows",
+    ),
     gauge("journal_files", "state", "Journal files by state"),
     gauge("journal_live_bytes", "", "Bytes in the journal that a partition still needs"),
     gauge(
@@ -230,6 +235,11 @@ pub const DECLARED: &[Declared] = &[
     counter("tier_requests", "operation", "Requests to the object store"),
     counter("tier_job_requests", "job", "Requests to the object store, by what they were for"),
     counter("tier_request_errors", "operation", "Requests to the object store that failed"),
+    counter(
+        "tier_read_bytes",
+        "",
+        "Bytes of record batches read from the object store or its cache",
+    ),
     counter("tier_request_bytes", "operation", "Bytes moved to and from the object store"),
     gauge("tier_blocked", "cause", "1 while tiering is blocked, by cause"),
     gauge(

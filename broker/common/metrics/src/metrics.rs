@@ -173,6 +173,8 @@ pub struct Metrics {
     pub group_rebalances: Counter,
     /// Records that share groups rejected or got too often.
     pub share_archived_records: Counter,
+    /// Bytes that consumers got from partitions that this broker follows.
+    pub follower_out_bytes: Counter,
     pub journal_groups: JournalGroups,
     sources: Arc<Sources>,
 }
@@ -235,6 +237,12 @@ impl Metrics {
             share_archived_records.clone(),
         );
         registry.register("group_rebalances", help("group_rebalances"), group_rebalances.clone());
+        let follower_out_bytes = Counter::default();
+        registry.register(
+            "follower_out_bytes",
+            help("follower_out_bytes"),
+            follower_out_bytes.clone(),
+        );
         let journal_groups = JournalGroups::new();
         for (name, histogram) in [
             ("journal_group_write_seconds", &journal_groups.seconds),
@@ -258,6 +266,7 @@ impl Metrics {
             refused_by_reason: Mutex::default(),
             group_rebalances,
             share_archived_records,
+            follower_out_bytes,
             journal_groups,
             sources,
         }
@@ -426,6 +435,7 @@ impl Metrics {
         }
         all.add("connections_accepted", "", count(&self.connections_accepted));
         all.add("share_archived_records", "", count(&self.share_archived_records));
+        all.add("follower_out_bytes", "", count(&self.follower_out_bytes));
         all.add("group_rebalances", "", count(&self.group_rebalances));
         all.add("journal_group_write_seconds", "", distribution(&self.journal_groups.seconds));
         all.add("journal_group_bytes", "", distribution(&self.journal_groups.bytes));

@@ -40,11 +40,11 @@ mod error;
 pub mod format;
 pub mod inspect;
 mod journal;
-mod linked_transactions;
 mod options;
 mod partition;
 mod signal;
 mod store;
+mod transaction_outcomes;
 
 pub use batch::PayloadError;
 pub use disk::{Disk, OsDisk};
@@ -52,7 +52,6 @@ pub use error::{AppendError, LogError, ReadError};
 pub use journal::recovery::{Corruption, DamagedRange, RecoveryReport, TornEnd};
 pub use journal::stats::JournalStats;
 pub use journal::{Backfill, Journal, Purge, PurgeError};
-pub use linked_transactions::{LINKED_PRODUCER_IDS, LinkedOutcome, LinkedTransactions};
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;
 pub use options::{BATCH_BYTES_MAX, FatalHook, GroupHook, JournalOptions, PartitionLogOptions};
@@ -62,3 +61,6 @@ pub use partition::{
     SegmentInfo, TransactionEnd,
 };
 pub use store::space::DiskLevel;
+pub use transaction_outcomes::{
+    LINKED_PRODUCER_IDS, Outcome, TransactionOutcomes, is_in_transaction,
+};

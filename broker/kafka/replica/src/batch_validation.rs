@@ -110,14 +110,15 @@ pub fn decompresses(records: &Records, config: &TopicConfig) -> bool {
     };
     match header.attributes.codec() {
         Ok(Codec::None) | Err(_) => false,
-        Ok(codec) => must_decompress(codec, config),
+        Ok(codec) => must_decompress(&header, codec, config),
     }
 }
 
 /// Whether compressed records are checked: only if every record needs a key, the size of records is
-/// limited, or the batch is stored in another codec.
-fn must_decompress(codec: Codec, config: &TopicConfig) -> bool {
-    config.cleanup_compact
+/// limited, the batch is stored in another codec, or its header cannot have the largest timestamp.
+fn must_decompress(header: &BatchHeader, codec: Codec, config: &TopicConfig) -> bool {
+    header.max_timestamp < header.base_timestamp.max(0)
+        || config.cleanup_compact
         || config.decompressed_record_max.is_some()
         || target(config.compression_type, codec) != codec
 }
@@ -230,7 +231,7 @@ fn check_records(
     rules: Rules<'_>,
     log_append_time: Option<i64>,
 ) -> Result<Bytes, Rejected> {
-    if codec != Codec::None && !must_decompress(codec, rules.config) {
+    if codec != Codec::None && !must_decompress(batch.header(), codec, rules.config) {
         return Ok(batch.into_bytes());
     }
     let compact = rules.config.cleanup_compact;

@@ -49,6 +49,7 @@ mod partition;
 mod partitions;
 pub mod purgatory;
 mod queue;
+pub mod read;
 mod read_only;
 mod records;
 mod rejected_batches;

@@ -33,6 +33,7 @@ const failoverTimeout = 30 * time.Second
 
 // newClient adds TLS and SASL to the options of a client.
 func newClient(options records.Options, more ...kgo.Opt) *kgo.Client {
+	more = append(more, kgo.Rack("clients"))
 	given := options.Security
 	if strings.HasSuffix(given["protocol"], "SSL") {
 		authorities, err := os.ReadFile(given["ca"])

@@ -25,6 +25,7 @@ var codecs = map[string]sarama.CompressionCodec{
 func config() *sarama.Config {
 	config := sarama.NewConfig()
 	config.ClientID = "sarama"
+	config.RackID = "clients"
 	config.Consumer.MaxWaitTime = 100 * time.Millisecond
 	return config
 }

@@ -70,6 +70,7 @@ public final class Lines {
     private static void read(String bootstrap, List<String> topics, boolean follow) {
         Properties properties = new Properties();
         properties.put("bootstrap.servers", bootstrap);
+        properties.put("client.rack", "clients");
         properties.put("isolation.level", "read_committed");
         properties.put("enable.auto.commit", "false");
         try (KafkaConsumer<String, String> consumer =

@@ -42,6 +42,7 @@ public final class Streams {
         Properties properties = new Properties();
         properties.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         properties.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
+        properties.put(StreamsConfig.consumerPrefix("client.rack"), "clients");
         properties.put(StreamsConfig.STATE_DIR_CONFIG, file.resolveSibling("expected").toString());
         try (TopologyTestDriver driver = new TopologyTestDriver(Shop.topology(), properties, Instant.EPOCH)) {
             Map<String, TestInputTopic<String, String>> inputs = new HashMap<>();

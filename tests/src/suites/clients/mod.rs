@@ -5,6 +5,7 @@ pub(super) mod matrix;
 
 use anyhow::Result;
 use strandline_harness::clients::Client;
+use strandline_harness::reads::Reads;
 
 use super::server::{Server, is_against_kafka};
 use crate::suite::{Class, Need, Run, Suite, When};
@@ -20,18 +21,45 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
+pub(crate) const BUCKET_SUITE: Suite = Suite {
+    name: "clients-bucket",
+    about: "the suite clients, while records move to the bucket at once",
+    when: When::Full,
+    run: |run| on_cluster(run, Reads::Bucket),
+    ..SUITE
+};
+
+pub(crate) const FOLLOWERS_SUITE: Suite = Suite {
+    name: "clients-followers",
+    about: "the suite clients, reading from followers",
+    when: When::Full,
+    run: |run| on_cluster(run, Reads::Followers),
+    ..SUITE
+};
+
+/// Half of the clients have a rack, and one of three partitions is led in it.
+const LEAST_SHARE: f64 = 0.15;
+
 fn run(run: &mut Run) -> Result<()> {
+    // Three brokers have everything that one has, and more.
+    if !run.is_full() && !is_against_kafka() {
+        return on_cluster(run, Reads::Leaders);
+    }
+    let mut server = Server::start(run, "clients")?;
+    show(run, &mut server)?;
+    server.finish(run);
+    Ok(())
+}
+
+fn on_cluster(run: &mut Run, reads: Reads) -> Result<()> {
+    Server::with_reads(run, "clients", &[], (reads, LEAST_SHARE), show)
+}
+
+fn show(run: &mut Run, server: &mut Server) -> Result<()> {
     for client in Client::ALL {
         client.install()?;
     }
-    // Three brokers have everything that one has, and more.
-    let mut server = match run.is_full() || is_against_kafka() {
-        true => Server::start(run, "clients")?,
-        false => Server::start_cluster(run, "clients")?,
-    };
     matrix::create_topic(&server.bootstrap())?;
     matrix::run(run, &server.bootstrap())?;
-    groups::run(run, &mut server)?;
-    server.finish(run);
-    Ok(())
+    groups::run(run, server)
 }

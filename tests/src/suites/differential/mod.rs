@@ -12,6 +12,7 @@
 //! | [`player`], [`connection`], [`compare`] | sends a sequence to both and compares |
 //! | [`rights`] | who may do what, by the users and rules of the suite `security` |
 //! | [`known`], `known.txt` | intended differences, with their reasons |
+//! | [`detour`] | the same fetches from the bucket or a follower |
 //! | [`shrink`] | the shortest sequence that shows a difference |
 //!
 //! A new API gets random requests at once. To cover its states and errors: sequences in `sequences/`, and rows in
@@ -25,6 +26,7 @@
 mod batches;
 mod compare;
 mod connection;
+mod detour;
 mod generator;
 mod known;
 mod names;
@@ -46,9 +48,11 @@ use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::broker::{Broker, BrokerOptions};
+use strandline_harness::reads::Reads;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use self::compare::Difference;
+use self::detour::{Detour, LEADER};
 use self::generator::{Generator, fields_without_values};
 use self::known::Known;
 use self::names::SCOPES;
@@ -68,6 +72,25 @@ pub(crate) const SUITE: Suite = Suite {
     inputs: &[],
     run,
 };
+
+pub(crate) const BUCKET_SUITE: Suite = Suite {
+    name: "differential-bucket",
+    about: "the fetches of the suite differential, from the bucket",
+    when: When::Full,
+    run: |run| fetch_elsewhere(run, Reads::Bucket),
+    ..SUITE
+};
+
+pub(crate) const FOLLOWERS_SUITE: Suite = Suite {
+    name: "differential-followers",
+    about: "the fetches of the suite differential, from a follower",
+    when: When::Full,
+    run: |run| fetch_elsewhere(run, Reads::Followers),
+    ..SUITE
+};
+
+/// Followers answer only the newer versions, and open transactions hold back uploads.
+const LEAST_SHARE: f64 = 0.2;
 
 /// A running Kafka broker to use.
 const KAFKA: &str = "STRANDLINE_TEST_KAFKA";
@@ -123,11 +146,7 @@ fn run(run: &mut Run) -> Result<()> {
         .set("log.local.retention.bytes", -2);
     let mut broker = broker.allow_warnings().start()?;
     let schema = Schema::load()?;
-    let started = SystemClock::default().unix_millis();
-    let (scope, now) = (format!("{SCOPES}{started:x}"), started - 3_600_000);
-    let mut player =
-        Player::new(&schema, Known::load()?, (&address, broker.bootstrap()), (scope, now));
-    player.warm_up()?;
+    let mut player = player(&schema, &address, broker.bootstrap())?;
     let served = player.served()?;
     let sequences = written::load(&schema, &served)?;
     let only = std::env::var(SEQUENCES).ok().or_else(|| run.is_full().then(String::new));
@@ -146,6 +165,37 @@ fn run(run: &mut Run) -> Result<()> {
     summary(run, &player);
     run.check("diagnostics", broker.check_diagnostics());
     run.check("clean stop", Broker::stop(&mut broker));
+    Ok(())
+}
+
+fn player<'a>(schema: &'a Schema, kafka: &str, strandline: &str) -> Result<Player<'a>> {
+    let started = SystemClock::default().unix_millis();
+    let (scope, now) = (format!("{SCOPES}{started:x}"), started - 3_600_000);
+    let mut player = Player::new(schema, Known::load()?, (kafka, strandline), (scope, now));
+    player.warm_up()?;
+    Ok(player)
+}
+
+/// Plays every written sequence that has a fetch.
+fn fetch_elsewhere(run: &mut Run, reads: Reads) -> Result<()> {
+    let kafka = ApacheKafka::start(&run.dir().join("kafka"), "1g", KAFKA_SETTINGS)?;
+    let mut cluster =
+        reads.start(&run.dir().join("strandline"), &[("min.insync.replicas", "1")])?;
+    let schema = Schema::load()?;
+    let mut player = player(&schema, &kafka.bootstrap(), &cluster.address(LEADER)?)?;
+    let sequences = written::load(&schema, &player.served()?)?;
+    player.take_detour(Detour::new(reads, &cluster)?);
+    for sequence in &sequences {
+        if sequence.round(0).iter().any(|step| step.api == "Fetch") {
+            let is_equal = play(run, &mut player, sequence)?;
+            run.add_passed(is_equal.into());
+        }
+    }
+    if let Some(share) = run.attempt("the source of the reads", reads.share(&cluster, LEAST_SHARE))
+    {
+        run.note(format_args!("{reads:?} supplied {:.0}% of the fetched bytes", share * 100.0));
+    }
+    run.check("clean stop", cluster.stop());
     Ok(())
 }
 

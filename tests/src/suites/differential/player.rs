@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::compare::{Difference, compare, errors_in};
 use super::connection::{Connection, Reaction};
+use super::detour::Detour;
 use super::known::Known;
 use super::names::{Names, SCOPES};
 use super::schema::Schema;
@@ -83,6 +84,9 @@ struct Side {
     address: String,
     connections: HashMap<u8, Connection>,
     names: Names,
+    detour: Option<Detour>,
+    /// Where each connection was opened.
+    peers: HashMap<u8, String>,
 }
 
 /// Both brokers.
@@ -116,7 +120,8 @@ pub(super) struct Player<'a> {
 impl Side {
     fn new(address: &str) -> Self {
         let names = Names::new("~", 0, "");
-        Self { address: address.to_owned(), connections: HashMap::new(), names }
+        let (connections, peers) = Default::default();
+        Self { address: address.to_owned(), connections, names, detour: None, peers }
     }
 
     fn begin(&mut self, scope: &str, now: i64) {
@@ -125,12 +130,17 @@ impl Side {
     }
 
     fn send(&mut self, schema: &Schema, step: &Step) -> Result<()> {
-        let connection = match self.connections.remove(&step.connection) {
-            Some(connection) => connection,
-            None => Connection::open(&self.address)?,
+        let mut body = self.names.resolve(&step.body);
+        let address = match &self.detour {
+            Some(detour) => detour.route(step, &mut body)?,
+            None => &self.address,
         };
-        let connection = self.connections.entry(step.connection).or_insert(connection);
-        connection.send(schema, step, &self.names.resolve(&step.body))
+        let former = self.peers.insert(step.connection, address.to_owned());
+        let connection = match self.connections.remove(&step.connection) {
+            Some(connection) if former.is_some_and(|former| former == address) => connection,
+            _ => Connection::open(address)?,
+        };
+        self.connections.entry(step.connection).or_insert(connection).send(schema, step, &body)
     }
 
     /// The reaction to a request that is answered at once.
@@ -180,6 +190,11 @@ impl<'a> Player<'a> {
             reached: BTreeMap::new(),
             count: 0,
         }
+    }
+
+    /// From now on, only the answers to Fetch are compared.
+    pub(super) fn take_detour(&mut self, detour: Detour) {
+        self.strandline.detour = Some(detour);
     }
 
     /// Differences that need no report.
@@ -325,8 +340,13 @@ impl<'a> Player<'a> {
                 // With several mistakes, each may name another one.
                 differences.retain(|difference| !difference.is_refused_by_both());
             }
+            let has_detour = self.strandline.detour.is_some();
+            if has_detour {
+                // A follower leaves it to the leader to refuse an offset beyond its log.
+                differences.retain(|difference| difference.strandline != "OFFSET_NOT_AVAILABLE");
+            }
             let kafka_lags = may_lag(step, &kafka);
-            let strandline_lags = self.is_writing && may_write(step, &strandline);
+            let strandline_lags = (self.is_writing || has_detour) && may_write(step, &strandline);
             if differences.iter().all(|difference| self.known.explains(difference))
                 || !kafka_lags && !strandline_lags
                 || Instant::now() >= deadline
@@ -358,6 +378,9 @@ impl<'a> Player<'a> {
             || step.api == "Produce" && step.body["TransactionalId"].is_string();
         self.has_diverged |=
             leaves_traces && !matches!(&kafka, Reaction::Answer(a) if errors_in(a).is_empty());
+        if self.strandline.detour.is_some() && step.api != "Fetch" {
+            return Ok(Vec::new());
+        }
         Ok(self.known.take_explained(differences))
     }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use strandline_harness::lines;
 use strandline_harness::process::Process;
+use strandline_harness::reads::Reads;
 use strandline_harness::wire::Wire;
 
 use self::input::{INPUTS, Input};
@@ -27,26 +28,51 @@ pub(crate) const SUITE: Suite = Suite {
     budget_seconds: 240,
     needs: &[Need::Kafka, Need::Streams],
     inputs: &[],
-    run,
+    run: |run| play(run, Reads::Leaders),
 };
+
+pub(crate) const BUCKET_SUITE: Suite = Suite {
+    name: "streams-bucket",
+    about: "the suite streams, while records move to the bucket at once",
+    when: When::Full,
+    run: |run| play(run, Reads::Bucket),
+    ..SUITE
+};
+
+pub(crate) const FOLLOWERS_SUITE: Suite = Suite {
+    name: "streams-followers",
+    about: "the suite streams, reading from followers",
+    when: When::Full,
+    run: |run| play(run, Reads::Followers),
+    ..SUITE
+};
+
+/// Most records are read as soon as they are written, before any upload.
+const LEAST_SHARE: f64 = 0.1;
 
 const PARTITIONS: i32 = 3;
 
 /// Longest wait for a state of the application.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn run(run: &mut Run) -> Result<()> {
+fn play(run: &mut Run, reads: Reads) -> Result<()> {
     let input = Input::write(run)?;
     let expected = lines::java("Streams")?.arg("expect").arg(&input.all).args(RESULTS).output()?;
     let expected = Results::from_lines(lines::parse(&expected)?);
     run.note(format_args!("{} keys in the results", expected.len()));
     for protocol in ["classic", "streams"] {
-        Server::each_with(run, protocol, protocol::SETTINGS, |run, server| {
+        let check = |run: &mut Run, server: &mut Server| {
             let dir = run.dir().join(format!("state-{}", run.checks()));
             let shown = show(run, server, (protocol, &dir), &input, &expected);
             run.check(format_args!("results with group.protocol={protocol}"), shown);
             Ok(())
-        })?;
+        };
+        match reads {
+            Reads::Leaders => Server::each_with(run, protocol, protocol::SETTINGS, check)?,
+            _ => {
+                Server::with_reads(run, protocol, protocol::SETTINGS, (reads, LEAST_SHARE), check)?
+            }
+        }
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Rewrites batches without their superseded records. No I/O.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::ops::{ControlFlow, Range};
 
 use bytes::{Bytes, BytesMut};
@@ -11,7 +11,8 @@ use strandline_protocol::record_batch::{
 };
 
 use super::key_map::{KeyHash, KeyHasher, KeyMap};
-use super::producer_history::{ProducerHistory, TransactionOutcome};
+use crate::Outcome;
+use crate::partition::ProducerState;
 
 /// Minimum time in ms for which markers are kept after a pass has removed the records that they
 /// abort: a fetch that has read older records still looks them up.
@@ -39,7 +40,10 @@ pub struct CleanerOptions {
 #[derive(Debug)]
 pub struct Cleaner {
     options: CleanerOptions,
-    producers: ProducerHistory,
+    /// Base offsets of the batches and markers that the state of live producers consists of.
+    needed: HashSet<i64>,
+    /// The last batch that stays although its marker is lost.
+    lost_offset: Option<i64>,
     keys: KeyMap,
     /// Offsets at which a batch has to end, ascending.
     borders: VecDeque<i64>,
@@ -99,25 +103,34 @@ struct RecordSummary {
 }
 
 impl Cleaner {
-    /// Nothing is known of producers and keys yet: see [`Cleaner::set_producers`] and [`Cleaner::note_keys`].
+    /// No key is known yet: see [`Cleaner::note_keys`]. `live` are the producers that are still in use, as
+    /// they are at the end of what is rewritten.
     #[must_use]
-    pub fn new(options: CleanerOptions, keys: KeyMap, borders: Vec<i64>) -> Self {
-        let producers = ProducerHistory::default();
-        let borders = borders.into();
-        let (start, end, leader_epoch) = (-1, -1, -1);
-        Self { options, producers, keys, borders, start, end, leader_epoch, joined: None }
+    pub fn new(
+        options: CleanerOptions,
+        keys: KeyMap,
+        borders: Vec<i64>,
+        live: &[ProducerState],
+    ) -> Self {
+        let batches = live.iter().flat_map(|state| &state.batches).map(|batch| batch.base_offset);
+        let markers = live.iter().map(|state| state.last_marker_offset);
+        Self {
+            options,
+            needed: batches.chain(markers).collect(),
+            lost_offset: None,
+            keys,
+            borders: borders.into(),
+            start: -1,
+            end: -1,
+            leader_epoch: -1,
+            joined: None,
+        }
     }
 
-    /// Sets what is known of producers and transactions.
-    pub fn set_producers(&mut self, producers: ProducerHistory) {
-        self.producers = producers;
-    }
-
-    /// Sets the outcomes of the linked transactions in the next batches, for a caller whose list of
-    /// aborted transactions comes from footers.
-    pub fn set_linked(&mut self, linked: &crate::LinkedTransactions, batches: &[RecordBatch]) {
-        let outcomes = linked.outcomes(batches);
-        self.producers.linked = outcomes.map(|(batch, end)| (batch.last_offset(), end)).collect();
+    /// The offset of the last batch that was kept because the marker of its transaction is lost.
+    #[must_use]
+    pub fn lost_offset(&self) -> Option<i64> {
+        self.lost_offset
     }
 
     /// Number of keys that are known.
@@ -129,11 +142,9 @@ impl Cleaner {
     /// Notes the keys of a batch at or above an offset. Returns the first offset whose key had no room, which is never
     /// `from`.
     #[must_use]
-    pub fn note_keys(&mut self, batch: &RecordBatch, from: i64) -> Option<i64> {
+    pub fn note_keys(&mut self, batch: &RecordBatch, outcome: Outcome, from: i64) -> Option<i64> {
         let header = batch.header();
-        if header.attributes.is_control()
-            || self.producers.outcome(header) != TransactionOutcome::Committed
-        {
+        if header.attributes.is_control() || outcome != Outcome::Committed {
             return None;
         }
         let hasher = self.keys.hasher();
@@ -180,7 +191,12 @@ impl Cleaner {
     ///
     /// # Errors
     /// If a batch cannot be written; the pass is to end.
-    pub fn clean(&mut self, batch: &RecordBatch, out: &mut Vec<Bytes>) -> Result<(), BatchError> {
+    pub fn clean(
+        &mut self,
+        batch: &RecordBatch,
+        outcome: Outcome,
+        out: &mut Vec<Bytes>,
+    ) -> Result<(), BatchError> {
         let header = batch.header();
         if self.start < 0 {
             (self.start, self.end) = (header.base_offset, header.base_offset);
@@ -194,19 +210,62 @@ impl Cleaner {
             self.finish(out)?;
             self.leader_epoch = header.partition_leader_epoch;
         }
-        let is_needed = self.producers.needs(header);
+        let is_needed = self.needed.contains(&header.base_offset);
         if header.attributes.is_control() {
             return self.marker(batch, is_needed, out);
         }
-        match self.producers.outcome(header) {
-            TransactionOutcome::Open => self.whole(batch.bytes().clone(), out),
-            TransactionOutcome::Aborted if is_needed => self.alone(header, None, out),
-            TransactionOutcome::Aborted => {
-                self.end = header.end_offset();
-                Ok(())
-            }
-            TransactionOutcome::Committed => self.data(batch, is_needed, out),
+        match outcome {
+            Outcome::Committed => self.data(batch, is_needed, out),
+            Outcome::Aborted { .. } => self.remove(header, is_needed, out),
+            Outcome::Open => self.unchanged(batch.bytes().clone(), header, out),
+            Outcome::Lost => self.without_marker(batch, is_needed, out),
         }
+    }
+
+    /// Removes all records of a batch.
+    fn remove(
+        &mut self,
+        header: &BatchHeader,
+        is_needed: bool,
+        out: &mut Vec<Bytes>,
+    ) -> Result<(), BatchError> {
+        if is_needed {
+            return self.alone(header, None, out);
+        }
+        self.end = header.end_offset();
+        Ok(())
+    }
+
+    /// Keeps all records of a batch, and so the tombstones and markers after it too.
+    fn unchanged(
+        &mut self,
+        batch: Bytes,
+        header: &BatchHeader,
+        out: &mut Vec<Bytes>,
+    ) -> Result<(), BatchError> {
+        self.options.deletes_below = self.options.deletes_below.min(header.base_offset);
+        self.whole(batch, out)
+    }
+
+    /// Removes only superseded records. The batch stays transactional, so that no later pass takes it
+    /// for committed, and its tombstones get no horizon.
+    fn without_marker(
+        &mut self,
+        batch: &RecordBatch,
+        is_needed: bool,
+        out: &mut Vec<Bytes>,
+    ) -> Result<(), BatchError> {
+        let header = batch.header();
+        let Ok(kept) = self.kept(batch) else {
+            return self.unchanged(batch.bytes().clone(), header, out);
+        };
+        if kept.count == 0 {
+            return self.remove(header, is_needed, out);
+        }
+        self.lost_offset = Some(header.base_offset);
+        let mut builder = builder_like(header)?.transactional();
+        append_all(&mut builder, header.base_offset, batch, |index, _| kept.has(index))?;
+        self.whole(builder.covering(header.last_offset_delta).build()?, out)
     }
 
     /// Finishes the batch in progress: everything that was passed in is covered then.
@@ -287,9 +346,7 @@ impl Cleaner {
                     %error,
                     "compaction cannot decode a batch and keeps it unchanged"
                 );
-                // So does whatever deletes a record in it.
-                self.options.deletes_below = self.options.deletes_below.min(header.base_offset);
-                return self.whole(committed(batch, is_needed), out);
+                return self.unchanged(committed(batch, is_needed), header, out);
             }
         };
         let is_whole = kept.count == kept.seen
@@ -336,12 +393,7 @@ impl Cleaner {
         records: Option<(&RecordBatch, &KeptRecords)>,
         out: &mut Vec<Bytes>,
     ) -> Result<(), BatchError> {
-        let mut builder = RecordBatchBuilder::new(header.attributes.codec()?)
-            .base_offset(header.base_offset)
-            .leader_epoch(header.partition_leader_epoch)
-            .producer(header.producer_id, header.producer_epoch, header.base_sequence)
-            .timestamp_type(header.attributes.timestamp_type())
-            .max_timestamp(header.max_timestamp);
+        let mut builder = builder_like(header)?;
         if let Some((batch, kept)) = records {
             if kept.has_tombstone {
                 let horizon = horizon_of(header).unwrap_or_else(|| self.new_horizon());
@@ -445,6 +497,16 @@ fn part(batch: &RecordBatch, offsets: Range<i64>) -> Result<Bytes, BatchError> {
     builder.covering(delta(last, from)).build()
 }
 
+/// A builder for a batch with the same place, producer and time, outside any transaction.
+fn builder_like(header: &BatchHeader) -> Result<RecordBatchBuilder, BatchError> {
+    Ok(RecordBatchBuilder::new(header.attributes.codec()?)
+        .base_offset(header.base_offset)
+        .leader_epoch(header.partition_leader_epoch)
+        .producer(header.producer_id, header.producer_epoch, header.base_sequence)
+        .timestamp_type(header.attributes.timestamp_type())
+        .max_timestamp(header.max_timestamp))
+}
+
 /// `offset - base`, or the largest number that a batch can hold.
 fn delta(offset: i64, base: i64) -> i32 {
     i32::try_from(offset - base).unwrap_or(i32::MAX - 1)
@@ -544,10 +606,10 @@ mod tests {
             deletes_below: i64::MAX,
             batch_bytes: 1 << 10,
         };
-        let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 100), Vec::new());
-        assert!(log.iter().all(|batch| cleaner.note_keys(batch, 0).is_none()));
+        let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 100), Vec::new(), &[]);
+        assert!(log.iter().all(|batch| cleaner.note_keys(batch, Outcome::Committed, 0).is_none()));
         let mut out = Vec::new();
-        log.iter().for_each(|batch| cleaner.clean(batch, &mut out).unwrap());
+        log.iter().for_each(|batch| cleaner.clean(batch, Outcome::Committed, &mut out).unwrap());
         cleaner.finish(&mut out).unwrap();
         let (mut left, mut end) = (Vec::new(), 0);
         for batch in out {

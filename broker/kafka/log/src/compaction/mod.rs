@@ -25,16 +25,16 @@
 //!    id, and small ones are merged.
 //! 7. A committed transaction becomes plain data, so that it does not depend on its marker. A
 //!    transaction that has no marker yet is left unchanged.
+//! 8. Outcomes come from markers alone. The records of a transaction whose marker is lost supersede
+//!    nothing, and stay until a later record supersedes them.
 
 mod cleaner;
 mod empty_batches;
 mod key_map;
 mod pass;
-mod producer_history;
 mod spilled_keys;
 
 pub use cleaner::{Cleaner, CleanerOptions, batch_from, batch_until};
 pub use empty_batches::empty_batches;
 pub use key_map::KeyMap;
 pub use pass::{Compacted, Compaction, CompactionError, CompactionOptions, Progress};
-pub use producer_history::ProducerHistory;

@@ -7,13 +7,11 @@ use strandline_protocol::record_batch::{BatchHeader, RecordBatch};
 
 use super::cleaner::{Cleaner, CleanerOptions};
 use super::key_map::KeyMap;
-use super::producer_history::ProducerHistory;
 use crate::error::{LogError, ReadError};
 use crate::journal::rewrite::Rewrite;
 use crate::options::sabotaged;
-use crate::partition::producers::ProducerTable;
-use crate::partition::replay::fold;
-use crate::partition::{AbortedTransaction, LocalRead, PartitionLog};
+use crate::partition::{LocalRead, PartitionLog};
+use crate::{Outcome, TransactionOutcomes};
 
 /// Bytes that one step reads.
 const STEP_BYTES: usize = 1 << 20;
@@ -25,6 +23,9 @@ pub struct CompactionOptions {
     pub end_offset: i64,
     /// The high watermark: a transaction with a marker below it is decided.
     pub high_watermark: i64,
+    /// A transaction with its marker at or above this offset is left unchanged. Segments that are still
+    /// to be uploaded need its first batch, to say that it is open.
+    pub uploaded_end: i64,
     /// The time, ms since 1970.
     pub now_ms: i64,
     /// `delete.retention.ms`
@@ -66,6 +67,8 @@ pub struct Compacted {
     pub bytes_after: u64,
     /// Keys that were noted.
     pub keys: usize,
+    /// The offset of a batch that was kept because the marker of its transaction is lost.
+    pub lost_offset: Option<i64>,
 }
 
 /// What a step did.
@@ -93,10 +96,8 @@ pub struct Compaction {
     log: Arc<PartitionLog>,
     cleaner: Cleaner,
     phase: Phase,
-    producers: ProducerHistory,
-    /// Transactions from the end of what is clean on: none that is older is in doubt.
-    transactions: ProducerTable,
-    aborted: Vec<AbortedTransaction>,
+    /// Transactions from the end of what is clean on. Older ones are plain data, or have lost their marker.
+    outcomes: TransactionOutcomes,
     high_watermark: i64,
     /// The next offset to read.
     next: i64,
@@ -117,7 +118,9 @@ impl Compaction {
     /// If something that it needs cannot be read.
     pub fn begin(log: &Arc<PartitionLog>, options: &CompactionOptions) -> Result<Self, ReadError> {
         let scope = log.compaction_scope(options.end_offset);
-        let producers = ProducerHistory::new(&log.live_producers(scope.end)?);
+        let live = log.live_producers(scope.end)?;
+        let mut outcomes = TransactionOutcomes::starting_at(scope.clean_end);
+        outcomes.leave_open_from(options.uploaded_end);
         let keys = u64::try_from(scope.end - scope.clean_end).unwrap_or(0);
         let cleaner = CleanerOptions {
             now_ms: options.now_ms,
@@ -128,11 +131,9 @@ impl Compaction {
         let keys = KeyMap::new(options.key_bytes_max, keys);
         Ok(Self {
             log: Arc::clone(log),
-            cleaner: Cleaner::new(cleaner, keys, scope.borders.clone()),
+            cleaner: Cleaner::new(cleaner, keys, scope.borders.clone(), &live),
             phase: Phase::FollowingTransactions,
-            producers,
-            transactions: ProducerTable::default(),
-            aborted: Vec::new(),
+            outcomes,
             high_watermark: options.high_watermark,
             next: scope.clean_end,
             end: scope.end,
@@ -178,48 +179,50 @@ impl Compaction {
     /// Follows the transactions of the dirty part to their markers, which may be after its end.
     fn follow_transactions(&mut self) -> Result<Progress, CompactionError> {
         let batches = self.read(self.high_watermark)?;
-        let mut bytes = 0;
-        for batch in &batches {
-            bytes += batch.bytes().len() as u64;
-            let aborted = &mut self.aborted;
-            fold(&mut self.transactions, batch.bytes(), (self.next, i64::MAX), |transaction| {
-                aborted.push(transaction);
-            });
-            self.next = batch.header().end_offset();
-        }
-        let first_open = self.transactions.first_open_offset();
-        let is_decided = first_open.is_none_or(|first| first >= self.end);
-        if !batches.is_empty() && (self.next < self.end || !is_decided) {
+        let bytes = batches.iter().map(|batch| batch.bytes().len() as u64).sum();
+        self.outcomes.extend(&batches);
+        self.next = self.outcomes.end_offset();
+        if batches.is_empty() {
+            self.outcomes.reach_end(self.log.last_stable_offset_at(self.next));
+        } else if self.next < self.end || self.outcomes.awaits_marker_below(self.end) {
             return Ok(Progress::Worked(bytes));
         }
-        // What is not decided yet supersedes nothing: the next pass begins there.
-        self.known_end = first_open.map_or(self.end, |first| first.min(self.end));
-        let producers = std::mem::take(&mut self.producers);
-        let states = self.transactions.states();
-        if sabotaged!(self.log.core().store.options, CompactAborted) {
-            self.aborted.clear();
-        }
-        self.cleaner.set_producers(producers.with_transactions(&states, &self.aborted));
         self.phase = Phase::NotingKeys;
         self.next = self.clean_end;
         Ok(Progress::Worked(bytes))
     }
 
-    fn note_keys(&mut self) -> Result<Progress, CompactionError> {
-        if self.known_end <= self.clean_end {
-            return Ok(Progress::Done(self.done));
+    fn outcome(&self, batch: &RecordBatch) -> Outcome {
+        match self.outcomes.outcome(batch.header()) {
+            Outcome::Aborted { .. }
+                if sabotaged!(self.log.core().store.options, CompactAborted) =>
+            {
+                Outcome::Committed
+            }
+            outcome => outcome,
         }
+    }
+
+    fn note_keys(&mut self) -> Result<Progress, CompactionError> {
         let batches = self.read(self.end)?;
         let mut bytes = 0;
         let mut is_over = batches.is_empty();
         for batch in &batches {
             bytes += batch.bytes().len() as u64;
-            if let Some(offset) = self.cleaner.note_keys(batch, self.clean_end) {
+            let outcome = self.outcome(batch);
+            if outcome == Outcome::Open {
+                // It supersedes nothing yet, so the next pass begins here.
+                self.known_end = self.known_end.min(batch.header().base_offset);
+            }
+            if let Some(offset) = self.cleaner.note_keys(batch, outcome, self.clean_end) {
                 self.end_at(batch.header(), offset);
                 is_over = true;
                 break;
             }
             self.next = batch.header().end_offset();
+        }
+        if self.known_end <= self.clean_end {
+            return Ok(Progress::Done(self.done));
         }
         if is_over || self.next >= self.end {
             self.phase = Phase::Cleaning;
@@ -246,7 +249,7 @@ impl Compaction {
         let mut worked = 0;
         for batch in &batches {
             let mut out = Vec::new();
-            self.cleaner.clean(batch, &mut out)?;
+            self.cleaner.clean(batch, self.outcome(batch), &mut out)?;
             let bytes = batch.bytes().len() as u64;
             self.done.bytes_before += bytes;
             worked += bytes;
@@ -261,6 +264,7 @@ impl Compaction {
         let _ = self.write(out)?;
         self.finish_file()?;
         self.done.keys = self.cleaner.keys();
+        self.done.lost_offset = self.cleaner.lost_offset();
         self.done.end_offset = self.done.end_offset.min(self.known_end);
         Ok(Progress::Done(self.done))
     }

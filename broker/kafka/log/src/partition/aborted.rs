@@ -3,7 +3,7 @@
 //! A marker includes the first offset of its transaction, so footers have complete entries. The
 //! newest entries are kept in memory, including all those of the open file, which has no footer
 //! yet. Older ones are looked up in footers. Apache Kafka's markers lack that offset, so their
-//! transactions may be missing here: see [`crate::LinkedTransactions`].
+//! transactions may be missing here: see [`crate::TransactionOutcomes`].
 
 use super::extents::Extent;
 use super::log::{Inner, PartitionLog};

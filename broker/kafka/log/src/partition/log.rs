@@ -15,6 +15,7 @@ use super::producer_snapshot::ProducerSnapshot;
 use super::producers::{AbortedTransaction, CompletedTransaction, ProducerState, ProducerTable};
 use super::queued_log::QueuedLog;
 use super::recently_aborted::RecentlyAborted;
+use super::retention_times::UnsetTimestamps;
 use super::state_records::{LogBounds, SegmentSummary};
 use crate::error::LogError;
 use crate::format::run::Run;
@@ -93,6 +94,7 @@ pub(super) struct Inner {
     /// Transactions whose marker may not be durable yet.
     pub(super) completed: Vec<CompletedTransaction>,
     pub(super) aborted: RecentlyAborted,
+    pub(super) unset: UnsetTimestamps,
     pub(super) leadership: Leadership,
     /// Followers read the batches of a leader while they are being written.
     pub(super) has_followers: bool,
@@ -158,6 +160,7 @@ impl PartitionLog {
             start_producers,
             completed: Vec::new(),
             aborted: RecentlyAborted::new(aborted, bounds.local_log_start_offset),
+            unset: UnsetTimestamps::below(bounds.log_end_offset),
             leadership: Leadership::Unset,
             has_followers: false,
             closed: false,

@@ -45,6 +45,7 @@ mod read_plan;
 mod recently_aborted;
 mod replace;
 pub(crate) mod replay;
+mod retention_times;
 pub(crate) mod run_reader;
 pub(crate) mod saved_state;
 mod sealed_segment;

@@ -13,6 +13,7 @@ use super::journal_core::JournalCore;
 use super::read_ahead::{FileRanges, read_ahead};
 use super::run_reader::{RunReader, together};
 use crate::batch;
+use crate::disk::BLOCK;
 use crate::error::ReadError;
 use crate::format::footer::FileIndex;
 use crate::format::run::Run;
@@ -180,14 +181,28 @@ impl ReadPlan {
         let mut rest = runs.as_slice();
         while !rest.is_empty() && !self.collector.full {
             let (now, later) = rest.split_at(together(rest));
-            reader.read(now, |run, payload| {
+            let earlier = std::mem::take(&mut self.collector.records);
+            self.collector.at_least_one &= earlier.is_empty();
+            let read = reader.read(now, |run, payload| {
                 let wanted = self.collector.offset.max(run.base_offset);
                 add_intact(&mut self.collector, &payload, run, extent, wanted)
-            })?;
+            });
+            let added = std::mem::replace(&mut self.collector.records, earlier);
+            for slice in added.detached(buffer_bytes(now)).slices() {
+                self.collector.records.push(slice.clone());
+            }
+            read?;
             rest = later;
         }
         Ok(())
     }
+}
+
+/// The size of the buffer into which consecutive runs are read.
+fn buffer_bytes(runs: &[Run]) -> usize {
+    let end = runs.last().map_or(0, |last| last.payload_position() + u64::from(last.length));
+    let span = end.saturating_sub(runs.first().map_or(0, Run::position));
+    usize::try_from(span.next_multiple_of(BLOCK as u64)).unwrap_or(usize::MAX)
 }
 
 /// Tells the kernel which parts of files `plans` will read.

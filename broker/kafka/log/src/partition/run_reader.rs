@@ -11,7 +11,7 @@ use crate::format::run::Run;
 use crate::store::Store;
 use crate::store::files::FilePin;
 
-/// Runs with no more than this between them are read with one call, in bytes.
+/// The most bytes between two runs that are read with one call.
 pub(super) const READ_GAP_MAX: u64 = 16 << 10;
 /// One call reads at most this much unless a single run is larger, in bytes.
 const READ_BYTES_MAX: u64 = 2 << 20;
@@ -93,14 +93,16 @@ impl RunReader<'_> {
     }
 }
 
-/// How many of the first runs are read with one call.
+/// How many of the first runs are read with one call. The gaps belong to other partitions, whose
+/// readers read them too, so they may add at most half.
 pub(super) fn together(runs: &[Run]) -> usize {
     let start = runs[0].position();
     let mut end = start + padded_entry_len(runs[0].length as usize) as u64;
     let mut count = 1;
     for run in &runs[1..] {
         let run_end = run.position() + padded_entry_len(run.length as usize) as u64;
-        let near = run.position() >= end && run.position() - end <= READ_GAP_MAX;
+        let gap_max = READ_GAP_MAX.min(u64::from(run.length) / 2);
+        let near = run.position() >= end && run.position() - end <= gap_max;
         if !near || run_end - start > READ_BYTES_MAX {
             break;
         }

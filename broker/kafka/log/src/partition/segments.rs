@@ -26,6 +26,15 @@ pub struct SegmentInfo {
     pub active: bool,
 }
 
+impl SegmentInfo {
+    /// The time from which it ages, as far as headers tell. Before deleting it, ask
+    /// [`PartitionLog::segments_to_expire`].
+    #[must_use]
+    pub fn retention_timestamp(&self) -> i64 {
+        if self.max_timestamp >= 0 { self.max_timestamp } else { self.created_ms }
+    }
+}
+
 impl Inner {
     /// Whether a segment is to be closed because of its age.
     fn is_old(&self, segment: &SegmentSummary, now: i64) -> bool {
@@ -56,6 +65,9 @@ impl Inner {
     /// it or it is too old.
     pub(super) fn count_batch(&mut self, batch: &BatchHeader, now: i64) -> Option<SegmentStart> {
         let size = batch.total_len() as u64;
+        if batch.lacks_max_timestamp() {
+            self.unset.end_offset = self.unset.end_offset.max(batch.end_offset());
+        }
         let rolled = match self.segments.last() {
             Some(active) if active.bytes > 0 => {
                 let full = active.bytes + size > self.options.segment_bytes;

@@ -1,10 +1,11 @@
 //! Finds batches by timestamp. The index is the largest timestamp of each run, stored in footers
-//! and for the open file, and the largest of each file, kept in memory.
+//! and for the open file, and the largest of each file, kept in memory. Runs and files without a
+//! largest timestamp are searched batch by batch.
 
 use std::ops::Range;
 
 use bytes::Bytes;
-use strandline_protocol::record_batch::{RecordBatch, batch_headers};
+use strandline_protocol::record_batch::{CLOCK_LEAD_MAX_MS, RecordBatch, batch_headers};
 
 use super::extents::Extent;
 use super::log::PartitionLog;
@@ -24,11 +25,13 @@ struct Search {
     start: i64,
     limit: i64,
     timestamp: i64,
+    /// Batches below this offset were written too early to have the timestamp.
+    recent_start: i64,
 }
 
 impl PartitionLog {
     /// The first batch with records at or above `from` and the local log start, below
-    /// `limit_offset`, that says of itself that one of its timestamps is at least `timestamp`. Whether
+    /// `limit_offset`, whose largest timestamp is at least `timestamp`. Whether
     /// that record is above `from`, it is for the caller to see. Blocks.
     ///
     /// # Errors
@@ -44,11 +47,18 @@ impl PartitionLog {
             let inner = self.inner.lock();
             let start = from.max(inner.local_start);
             let limit = limit_offset.min(inner.durable_end);
-            let new_enough = |max: i64, base: i64| max >= timestamp && base < limit;
+            let earliest_ms = timestamp.saturating_sub(CLOCK_LEAD_MAX_MS);
+            let earlier = inner.segments.iter().rfind(|segment| segment.created_ms < earliest_ms);
+            let recent_start = earlier.map_or(0, |segment| segment.base_offset);
+            let is_candidate = |max: i64, offsets: Range<i64>| {
+                offsets.start < limit && may_reach(max, offsets.end, timestamp, recent_start)
+            };
             let sealed = inner.extents.iter();
-            let sealed = sealed.filter(|e| new_enough(e.max_timestamp, e.base_offset));
+            let sealed =
+                sealed.filter(|e| is_candidate(e.max_timestamp, e.base_offset..e.end_offset));
             let open = inner.open_runs.iter();
-            let open = open.filter(|r| new_enough(r.max_timestamp, r.base_offset));
+            let open =
+                open.filter(|r| is_candidate(r.max_timestamp, r.base_offset..r.end_offset()));
             Search {
                 sealed: sealed
                     .filter_map(|e| Some((*e, self.core.store.files.pin(e.file)?)))
@@ -59,6 +69,7 @@ impl PartitionLog {
                 start,
                 limit,
                 timestamp,
+                recent_start,
             }
         };
         for (extent, pin) in &search.sealed {
@@ -102,7 +113,12 @@ impl PartitionLog {
             if run.base_offset >= limit {
                 break;
             }
-            if run.max_timestamp < search.timestamp {
+            if !may_reach(
+                run.max_timestamp,
+                run.end_offset(),
+                search.timestamp,
+                search.recent_start,
+            ) {
                 continue;
             }
             let mut found = None;
@@ -133,9 +149,16 @@ impl PartitionLog {
 impl Search {
     fn in_payload(&self, payload: &Bytes, offsets: &Range<i64>) -> Option<RecordBatch> {
         let batches = batch_headers(payload).take_while(|(_, b)| b.base_offset < offsets.end);
-        let mut wanted = batches
-            .filter(|(_, b)| b.end_offset() > offsets.start && b.max_timestamp >= self.timestamp);
+        let wanted = batches.filter(|(_, b)| b.end_offset() > offsets.start);
         // It was parsed when it was appended.
-        wanted.find_map(|(at, b)| RecordBatch::parse(&payload.slice(at..at + b.total_len())).ok())
+        wanted
+            .filter_map(|(at, b)| RecordBatch::parse(&payload.slice(at..at + b.total_len())).ok())
+            .find(|batch| batch.max_timestamp() >= self.timestamp)
     }
+}
+
+/// Whether batches that end at `end_offset`, and whose headers have at most `max`, may have a record at
+/// `timestamp` or later.
+fn may_reach(max: i64, end_offset: i64, timestamp: i64, recent_start: i64) -> bool {
+    max >= timestamp || (max < 0 && end_offset > recent_start)
 }

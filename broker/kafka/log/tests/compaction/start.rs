@@ -48,6 +48,7 @@ fn a_pass_leaves_no_hole_behind_a_start_within_a_run() {
     append(&journal, &log, &[10]);
     log.set_log_start_offset(5, 1).unwrap();
     let options = CompactionOptions {
+        uploaded_end: i64::MAX,
         end_offset: 20,
         high_watermark: 30,
         now_ms: 1,

@@ -389,6 +389,7 @@ impl World<'_> {
         let dirt = self.log.dirtiness(self.high_watermark, self.settings.compaction_lag_ms);
         let has_small_map = self.rng.one_in(4);
         let options = CompactionOptions {
+            uploaded_end: i64::MAX,
             end_offset: dirt.end_offset,
             high_watermark: self.high_watermark,
             now_ms: self.now_ms(),

@@ -29,6 +29,15 @@ impl Records {
         &self.slices
     }
 
+    /// The same records, copied if they use less than half of the `buffer_bytes` that they keep alive.
+    #[must_use]
+    pub fn detached(mut self, buffer_bytes: usize) -> Self {
+        if self.len < buffer_bytes / 2 {
+            self.slices.iter_mut().for_each(|slice| *slice = Bytes::copy_from_slice(slice));
+        }
+        self
+    }
+
     /// Adds a slice at the end.
     pub fn push(&mut self, slice: Bytes) {
         self.len += slice.len();

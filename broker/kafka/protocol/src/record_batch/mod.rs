@@ -52,6 +52,7 @@ pub use patch::{
 };
 pub use reader::{RecordFields, RecordHead, RecordReader};
 pub use record::{HeaderIter, RecordIter, RecordView};
+pub use time::CLOCK_LEAD_MAX_MS;
 pub use view::{DecodedRecords, RecordBatch};
 
 /// Producer id of batches from producers without idempotence.

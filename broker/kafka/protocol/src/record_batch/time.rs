@@ -2,7 +2,20 @@
 
 use super::{BatchError, BatchHeader, RecordBatch};
 
+/// How far a record's timestamp can be ahead of its append with the default of
+/// `message.timestamp.after.max.ms`.
+pub const CLOCK_LEAD_MAX_MS: i64 = 3_600_000;
+
+/// The most bytes that are decompressed to find the largest timestamp of a stored batch.
+const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
+
 impl BatchHeader {
+    /// Whether the producer did not set the largest timestamp, as Sarama did not before 2025.
+    #[must_use]
+    pub fn lacks_max_timestamp(&self) -> bool {
+        self.max_timestamp < 0 && self.records_count > 0
+    }
+
     /// Timestamp and offset that stand for all records at or above `from`, when they are not read
     /// individually: the offset is never too late.
     #[must_use]
@@ -22,6 +35,27 @@ impl RecordBatch {
             Err(BatchError::Compression(_)) => Some(self.header().as_a_whole(from)),
             Err(_) => None,
         }
+    }
+
+    /// The largest timestamp of its records. They are read only if the header
+    /// [lacks it](BatchHeader::lacks_max_timestamp), and only as far as they can be.
+    #[must_use]
+    pub fn max_timestamp(&self) -> i64 {
+        let header = self.header();
+        if !header.lacks_max_timestamp() {
+            return header.max_timestamp;
+        }
+        let Ok(mut reader) = self.reader(DECOMPRESSED_BYTES_MAX) else {
+            return header.base_timestamp;
+        };
+        let mut max = None;
+        while let Ok(Some(record)) = reader.next_record() {
+            max = max.max(Some(record.timestamp));
+            if reader.fields(|_| ()).is_err() {
+                break;
+            }
+        }
+        max.unwrap_or(header.base_timestamp)
     }
 
     /// The smallest timestamp of its records; `i64::MAX` if it has none.

@@ -171,17 +171,22 @@ impl Compactor {
         let config = partition.topic().config();
         // What is uploaded is as it was written. So the store has a whole table at any time: no record is missing there
         // because of a later one that is only here.
-        let tp = partition.topic_partition();
-        let uploads = config.tiered && !config.tier_copy_disabled;
-        let tiered_end = || self.metadata.tables().partition_state(&tp).tiered_end_offset;
-        let end = if uploads { tiered_end() } else { i64::MAX };
-        let mut end = partition.high_watermark().min(end);
+        let mut end = partition.high_watermark().min(self.uploaded_end(partition));
         if let Some(limit) = crate::table_hold::compaction_limit(&self.metadata, partition) {
             // A table can stop within a batch, and a pass cannot.
             let starts = partition.log().segments().into_iter().map(|segment| segment.base_offset);
             end = end.min(starts.filter(|start| *start <= limit).max().unwrap_or(0));
         }
         partition.log().dirtiness(end, ms(config.compaction_lag_min))
+    }
+
+    /// The offset from which the log is still to be uploaded.
+    pub(super) fn uploaded_end(&self, partition: &Partition) -> i64 {
+        let config = partition.topic().config();
+        if !config.tiered || config.tier_copy_disabled {
+            return i64::MAX;
+        }
+        self.metadata.tables().partition_state(&partition.topic_partition()).tiered_end_offset
     }
 
     /// How much there is to compact in the object store, if that is this broker's business.
@@ -220,6 +225,13 @@ impl Compactor {
                 Ok(None) => Some(self.backoff()),
                 Ok(Some(compacted)) => {
                     tracing::debug!(partition = %tp, ?place, ?compacted, ?took, "compacted");
+                    if let Some(offset) = compacted.lost_offset {
+                        let topic = &*partition.topic().label();
+                        tracing::warn!(topic, partition = %tp, offset,
+                            "the marker of a transaction is lost, so its records may be committed or \
+                             aborted. Consumers get them, and compaction keeps them and the earlier \
+                             values of their keys. Write these keys again to replace them");
+                    }
                     self.metrics.finished(&compacted, self.clock.unix_millis(), took);
                     None
                 }

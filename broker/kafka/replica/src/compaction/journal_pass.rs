@@ -65,6 +65,7 @@ impl Compactor {
         CompactionOptions {
             end_offset,
             high_watermark,
+            uploaded_end: self.uploaded_end(partition),
             now_ms: self.clock.unix_millis(),
             delete_retention_ms: ms(partition.topic().config().delete_retention),
             deletes_below: self

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use strandline_log::PartitionLog;
 use strandline_tiering::{CompactionHost, ErrorKind, StoreJob, TierCompactionOptions};
 use tokio_util::sync::CancellationToken;
 
@@ -38,6 +39,10 @@ impl CompactionHost for Host<'_> {
                 return;
             }
         }
+    }
+
+    fn local_log(&self) -> Option<Arc<PartitionLog>> {
+        Some(Arc::clone(self.partition.log()))
     }
 
     async fn worked(&self, bytes: u64) -> bool {

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use strandline_log::{Backfill, Journal, SegmentInfo};
+use strandline_log::{Backfill, Journal, PartitionLog};
 use strandline_metadata::Metadata;
 use strandline_metadata::records::SetLogStart;
 use strandline_protocol::TopicPartition;
@@ -178,7 +178,7 @@ impl BrokerTier {
             seals_at_ms: log.seals_at_ms(),
             active: active
                 .filter(|segment| segment.base_offset < segment.end_offset)
-                .map(|segment| retained(&segment)),
+                .map(RetainedSegment::from),
             mode,
             // A compacted topic has live keys anywhere.
             keeps_local_copy: config.tier_local_copy
@@ -251,20 +251,6 @@ impl BrokerTier {
     }
 }
 
-/// A local segment as retention sees it.
-pub(super) fn retained(segment: &SegmentInfo) -> RetainedSegment {
-    RetainedSegment {
-        base_offset: segment.base_offset,
-        end_offset: segment.end_offset,
-        size_bytes: segment.size_bytes,
-        // Records without a timestamp age from when they were appended, as Kafka's files do.
-        max_timestamp: match segment.max_timestamp {
-            -1 => segment.created_ms,
-            timestamp => timestamp,
-        },
-    }
-}
-
 /// The limits of a topic as the tier counts them.
 pub(super) fn retention(config: &TopicConfig) -> RetentionSettings {
     let ms = |age: std::time::Duration| i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
@@ -290,6 +276,10 @@ impl TierHost for BrokerTier {
 
     fn cluster_time_ms(&self) -> Option<i64> {
         self.time_ms()
+    }
+
+    fn local_log(&self, tp: TopicPartition) -> Option<Arc<PartitionLog>> {
+        self.journal.log(&tp)
     }
 
     fn retention_limit(&self, tp: TopicPartition) -> i64 {

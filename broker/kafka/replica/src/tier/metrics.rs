@@ -31,6 +31,7 @@ impl MetricsSource for TierMetrics {
         samples.push(Sample::plain("tier_upload_debt_bytes", stats.upload_debt_bytes as f64));
         samples.push(Sample::plain("tier_unknown_segments", stats.unknown_segments as f64));
         samples.push(Sample::plain("tier_damaged_objects", stats.damaged_objects as f64));
+        samples.push(Sample::plain("tier_read_bytes", stats.read_bytes as f64));
         samples.push(Sample::plain("tier_scrubbed_bytes", stats.scrubbed_bytes as f64));
         for partition in self.host.led() {
             let tenant = &partition.topic().tenant;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::LOG_RETENTION_CHECK_INTERVAL_MS;
 use strandline_supervisor::{JobSpec, Supervisor};
-use strandline_tiering::{RetainedSegment, RetentionScan, TierHost as _, start_after_retention};
+use strandline_tiering::{RetentionScan, TierHost as _, segments_to_expire, start_after_retention};
 
-use super::host::{BrokerTier, retained, retention};
+use super::host::{BrokerTier, retention};
 use crate::Partition;
 
 const JOB: JobSpec =
@@ -71,7 +71,7 @@ impl UntieredRetention {
                 continue;
             }
             let (Some(leader_epoch), Some(offset)) =
-                (partition.leader_epoch(), self.expired(&partition))
+                (partition.leader_epoch(), self.expired(&partition).await)
             else {
                 continue;
             };
@@ -91,22 +91,17 @@ impl UntieredRetention {
     }
 
     /// The log start after retention, or `None` if everything stays.
-    fn expired(&self, partition: &Partition) -> Option<i64> {
+    async fn expired(&self, partition: &Partition) -> Option<i64> {
         let config = partition.topic().config();
         if !config.cleanup_delete {
             return None;
         }
-        let log = partition.log();
-        let log_start = log.log_start_offset();
-        let segments = log.segments().into_iter();
-        let segments: Vec<RetainedSegment> = segments
-            .filter(|segment| segment.end_offset > log_start)
-            .map(|segment| retained(&segment))
-            .collect();
+        let (log, settings, now_ms) = (partition.log(), retention(&config), self.host.time_ms());
+        let segments = segments_to_expire(log, log.log_start_offset(), &settings, now_ms).await;
         let scan = RetentionScan::total(
-            &retention(&config),
+            &settings,
             segments.iter().map(|segment| segment.size_bytes).sum(),
-            self.host.time_ms(),
+            now_ms,
             partition.high_watermark().min(self.host.retention_limit(partition.topic_partition())),
         );
         start_after_retention(scan, segments)

@@ -16,6 +16,7 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_registry::Registry;
 use strandline_replica::TransactionMarkers;
+use strandline_replica::read::MarkersAhead;
 use strandline_replica::{HighWatermarks, Partition, Partitions};
 use strandline_resources::{Blocking, Gate, MemoryBudget, MemoryError};
 use strandline_resources::{Decompression, PoolName};
@@ -36,7 +37,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::RequestContext;
 use super::fetch::FetchSessions;
-use super::fetch::linked::MarkersAhead;
 use super::init_producer_id::ProducerIds;
 
 /// What a [`Broker`] is made of.

@@ -1,8 +1,6 @@
 //! Kafka API: Fetch. Records from an offset on; waits for them if there are none.
 
-pub(super) mod aborted;
-pub(crate) mod linked;
-pub(super) mod read;
+pub(super) mod entry;
 pub(super) mod session;
 
 use std::sync::Arc;
@@ -16,8 +14,9 @@ use strandline_protocol::messages::{FetchRequest, FetchResponse};
 use strandline_protocol::{ErrorCode, TopicPartition};
 use tokio::time::Instant;
 
-use self::read::{Entry, Limits, Round, count_records};
+use self::entry::{Entry, start_round};
 pub use self::session::FetchSessions;
+use strandline_replica::read::{Limits, Round, count_records};
 use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_resources::{Reservation, TimeSlice};
 use strandline_security::{Operation, Resource};
@@ -91,13 +90,10 @@ pub async fn handle(
     let limits = limits(broker, &request, bytes_max);
     let shares = broker.shares_of(context);
     let round = wait(broker, shares, &entries, limits, deadline).await;
-    let (mut data, memory) = round.complete(broker, shares, deadline).await;
+    let (data, memory) = round.complete(deadline).await;
     if let Some(account) = context.rated_account() {
         let bytes = data.iter().filter_map(|data| data.records.as_ref()).map(Records::len).sum();
         account.pass(Rate::BytesOut, bytes).await;
-    }
-    if limits.isolation == Isolation::ReadCommitted {
-        aborted::add(broker, &entries, &mut data).await;
     }
     let mut response = respond(broker, context, kind, entries, data).await;
     if is_replica(&request) {
@@ -129,19 +125,19 @@ fn limits(broker: &Broker, request: &FetchRequest, bytes_max: Option<usize>) -> 
 }
 
 /// Waits until the partitions have enough bytes, one of them has an error, or the deadline is reached.
-async fn wait(
-    broker: &Arc<Broker>,
-    shares: &Shares,
-    entries: &[Entry],
+async fn wait<'a>(
+    broker: &'a Broker,
+    shares: &'a Shares,
+    entries: &'a [Entry],
     limits: Limits,
     deadline: Instant,
-) -> Round {
+) -> Round<'a> {
     let partitions = || entries.iter().filter_map(|e| e.partition.as_ref().ok());
     let mut waiting: Option<Arc<DelayedFetch>> = None;
     loop {
-        let round = Round::start(broker, shares, entries, limits);
+        let round = start_round(broker, shares, entries, limits);
         let over = entries.is_empty() || Instant::now() >= deadline;
-        if over || round.satisfies(limits) || broker.stopping.is_cancelled() {
+        if over || round.is_satisfied() || broker.stopping.is_cancelled() {
             return round;
         }
         let Some(wait) = &waiting else {
@@ -243,7 +239,7 @@ async fn respond(
     let mut results = Vec::with_capacity(entries.len());
     let mut slice = TimeSlice::begin();
     for (entry, mut data) in entries.into_iter().zip(data) {
-        count(entry.partition.as_ref().ok(), &data);
+        count(broker, entry.partition.as_ref().ok(), &data);
         if version >= CURRENT_LEADER_FROM
             && is_about_leaders(data.error_code)
             && let Some(tp) = &entry.tp
@@ -276,12 +272,15 @@ async fn respond(
     }
 }
 
-fn count(partition: Option<&Arc<Partition>>, data: &PartitionData) {
+fn count(broker: &Broker, partition: Option<&Arc<Partition>>, data: &PartitionData) {
     if let (Some(partition), Some(records)) = (partition, &data.records)
         && !records.is_empty()
     {
         let metrics = &partition.topic().metrics;
         metrics.sent(records.len() as u64, count_records(records));
+        if partition.leader_epoch().is_none() {
+            broker.metrics.follower_out_bytes.inc_by(records.len() as u64);
+        }
     }
 }
 

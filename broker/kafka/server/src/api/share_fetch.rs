@@ -17,7 +17,8 @@ use strandline_protocol::messages::share_fetch_response::{
 };
 use strandline_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_replica::{DelayedFetch, Isolation, Partition};
+use strandline_replica::read::{Limits, count_records};
+use strandline_replica::{DelayedFetch, Partition};
 use strandline_security::Operation;
 use strandline_security::quota::CONSUMER_BYTE_RATE;
 use strandline_settings::broker_settings::FETCH_MAX_BYTES;
@@ -25,9 +26,9 @@ use strandline_tenancy::Rate;
 use tokio::time::Instant;
 
 use self::batches::{batches, cut};
-use super::fetch::read::{Entry, Limits, Round, count_records};
+use super::fetch::entry::{Entry, start_round};
 use super::fetch::session::Wanted;
-use super::fetch::{aborted, within_plan};
+use super::fetch::within_plan;
 use super::leader_hints::{LeaderHints, LeaderNode};
 use super::share_consumer::ShareConsumer;
 use super::topic_ref::TopicRef;
@@ -275,14 +276,11 @@ impl Fetch<'_> {
             }
         }
         let resources = self.broker.shares_of(self.context);
-        let round = Round::start(self.broker, resources, &entries, limits);
-        if !is_last && !round.satisfies(limits) {
+        let round = start_round(self.broker, resources, &entries, limits);
+        if !is_last && !round.is_satisfied() {
             return Read::Nothing;
         }
-        let (mut data, _memory) = round.complete(self.broker, resources, self.deadline).await;
-        if limits.isolation == Isolation::ReadCommitted {
-            aborted::add(self.broker, &entries, &mut data).await;
-        }
+        let (data, _memory) = round.complete(self.deadline).await;
         let mut left = i64::from(self.request.max_records);
         let mut outcome = Read::Nothing;
         for ((tp, shared, offset), data) in read_from.into_iter().zip(data) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::codec::{Records, StrBytes};
@@ -13,7 +13,7 @@ use strandline_protocol::messages::produce_request::{PartitionProduceData, Topic
 use strandline_protocol::messages::{
     AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest, ProduceRequest,
 };
-use strandline_protocol::record_batch::RecordBatchBuilder;
+use strandline_protocol::record_batch::{RecordBatchBuilder, patch_max_timestamp};
 
 use super::{Address, To, check, now, persist};
 use crate::suites::model::reference::{Log, Outcome, Record, split};
@@ -107,7 +107,12 @@ impl Producer {
             let (key, value) = (Some(key.as_bytes()), value.as_deref().map(str::as_bytes));
             builder.append(*timestamp, key, value, &[(b"id", Some(id.as_bytes()))])?;
         }
-        Ok(Batch { topic: topic.to_owned(), partition, records, bytes: builder.build()? })
+        let mut bytes = BytesMut::from(builder.build()?);
+        // As Sarama before 2025.
+        if records.len().is_multiple_of(3) {
+            patch_max_timestamp(&mut bytes, -1);
+        }
+        Ok(Batch { topic: topic.to_owned(), partition, records, bytes: bytes.freeze() })
     }
 
     /// Sends a batch until it is acknowledged, and adds it to the reference. Returns its offset.

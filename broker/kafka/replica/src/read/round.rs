@@ -1,0 +1,262 @@
+//! One pass over the partitions of a request: from memory at once, from files and the object store later.
+
+use std::time::Duration;
+
+use strandline_log::{BATCH_BYTES_MAX, LocalRead, ReadPlan};
+use strandline_protocol::ErrorCode;
+use strandline_protocol::codec::Records;
+use strandline_protocol::messages::fetch_response::PartitionData;
+use strandline_resources::{MEMORY_TIMEOUT, Reservation, SMALL_RESPONSE_BYTES};
+use strandline_supervisor::spawn_owned;
+use strandline_tiering::Wanted;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::batches::end_offset;
+use super::range::{self, without_records};
+use super::{Limits, Position, Readable, Reader};
+use crate::Isolation;
+
+/// The shortest timeout of a read from the object store: an impatient client would never get any data
+/// otherwise.
+const REMOTE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+
+/// A read from the object store has at least the time for its topic's largest batch at this rate. A
+/// large batch takes longer than a client usually waits, even from the cache.
+const REMOTE_BYTES_PER_MS: u64 = 8 << 10;
+
+/// A response takes at most the free memory of the pool divided by this, so that many large fetches leave
+/// room for small ones.
+const FREE_SHARE: usize = 4;
+
+/// The read of a partition that has records.
+struct Read<'a> {
+    /// Its place in the response.
+    index: usize,
+    partition: &'a dyn Readable,
+    wanted: Wanted,
+    source: Source,
+}
+
+enum Source {
+    /// Nothing is left to read.
+    Local,
+    Disk(ReadPlan),
+    /// The task continues after a timeout, so that its data is in the cache when the client retries.
+    Store(Option<JoinHandle<Result<Records, ErrorCode>>>),
+}
+
+/// One pass over all partitions of a request.
+pub struct Round<'a> {
+    reader: Reader<'a>,
+    limits: Limits,
+    data: Vec<PartitionData>,
+    reads: Vec<Read<'a>>,
+    /// Bytes that were read from memory.
+    bytes: usize,
+    /// The most bytes that files and the object store are expected to add.
+    elsewhere: usize,
+    /// A result must not wait, or a limit ended a read before the end of the log.
+    is_due: bool,
+}
+
+impl std::fmt::Debug for Round<'_> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Round").field("limits", &self.limits).finish_non_exhaustive()
+    }
+}
+
+impl<'a> Round<'a> {
+    /// Reads what is in memory of every partition, in order. Does not block.
+    pub fn start(
+        reader: Reader<'a>,
+        mut limits: Limits,
+        partitions: impl ExactSizeIterator<Item = (Result<&'a dyn Readable, ErrorCode>, Position)>,
+    ) -> Self {
+        let share = reader.memory.responses().available() / FREE_SHARE;
+        limits.max_bytes = limits.max_bytes.min(share.max(SMALL_RESPONSE_BYTES));
+        let (data, reads) = (Vec::with_capacity(partitions.len()), Vec::new());
+        let mut round = Self { reader, limits, data, reads, bytes: 0, elsewhere: 0, is_due: false };
+        for (partition, position) in partitions {
+            let mut data = without_records(position.partition, ErrorCode::None);
+            if let Err(error) = partition.and_then(|found| round.add(found, &position, &mut data)) {
+                round.is_due = true;
+                data = without_records(position.partition, error);
+            }
+            round.data.push(data);
+        }
+        round
+    }
+
+    /// Whether the response can be sent now.
+    pub fn is_satisfied(&self) -> bool {
+        // The size of a read from disk is not known in advance, but it is not empty.
+        self.is_due || self.elsewhere > 0 || self.bytes >= self.limits.min_bytes
+    }
+
+    fn add(
+        &mut self,
+        partition: &'a dyn Readable,
+        position: &Position,
+        data: &mut PartitionData,
+    ) -> Result<(), ErrorCode> {
+        let Some((log, end)) = range::check(partition, position, self.limits.isolation, data)?
+        else {
+            self.is_due = true;
+            return Ok(());
+        };
+        let (offset, taken) = (position.offset, self.bytes + self.elsewhere);
+        let (is_first, left) = (taken == 0, self.limits.max_bytes.saturating_sub(taken));
+        let max_bytes = usize::try_from(position.max_bytes).unwrap_or(0).min(left);
+        if offset >= end || (max_bytes == 0 && !is_first) {
+            self.is_due |= offset < end;
+            return Ok(());
+        }
+        let first_bytes_max = if is_first { usize::MAX } else { max_bytes };
+        let wanted = Wanted { offset, max_bytes, first_bytes_max, limit_offset: end };
+        let source = match log.read(offset, max_bytes, end, is_first) {
+            Ok(LocalRead::Ready(records)) => {
+                self.bytes += records.len();
+                if self.bytes < self.limits.min_bytes {
+                    self.is_due |= end_offset(&records).is_some_and(|read| read < end);
+                }
+                data.records = Some(records);
+                Source::Local
+            }
+            Ok(LocalRead::Disk(plan)) => Source::Disk(plan),
+            Err(error) => {
+                self.reader.fallback(partition, offset, &error)?;
+                Source::Store(None)
+            }
+        };
+        if !matches!(source, Source::Local) {
+            // The first batch is read whatever its size.
+            let pool = usize::try_from(self.reader.memory.responses().limit());
+            let batch = partition.batch_bytes_max().min(pool.unwrap_or(usize::MAX) / FREE_SHARE);
+            self.elsewhere += max_bytes.max(if is_first { batch } else { 0 }).max(1);
+        } else if self.limits.isolation == Isolation::ReadUncommitted {
+            // The most frequent read needs no further step, and so no allocation.
+            return Ok(());
+        }
+        self.reads.push(Read { index: self.data.len(), partition, wanted, source });
+        Ok(())
+    }
+
+    /// Reads the rest, and reserves memory for all records until the response is written.
+    pub async fn complete(
+        mut self,
+        deadline: Instant,
+    ) -> (Vec<PartitionData>, Option<Reservation>) {
+        let needed = self.bytes + self.elsewhere;
+        if needed == 0 {
+            return (self.data, None);
+        }
+        let pool = self.reader.memory.response_pool(needed);
+        // One batch may be larger than the limits, or than the whole pool.
+        let needed = needed.min(usize::try_from(pool.limit()).unwrap_or(usize::MAX));
+        let Ok(mut memory) = pool.reserve(needed, MEMORY_TIMEOUT).await else {
+            self.data.iter_mut().for_each(|data| data.records = Some(Records::default()));
+            return (self.data, None);
+        };
+        if self.elsewhere > 0 {
+            Box::pin(self.read_elsewhere(deadline)).await;
+            let bytes = self.keep_within_limit();
+            // The first batch may be larger than expected, and is sent even without memory for it.
+            let _ = memory.try_grow(bytes.saturating_sub(memory.bytes()));
+            memory.shrink_to(bytes);
+        }
+        if self.limits.isolation == Isolation::ReadCommitted {
+            for read in std::mem::take(&mut self.reads) {
+                let (data, is_stored) = (&mut self.data[read.index], read.is_stored());
+                let added =
+                    self.reader.add_aborted(read.partition, read.wanted.offset, is_stored, data);
+                if let Err(error) = added.await {
+                    // Without its aborted transactions, there are no records either.
+                    *data = without_records(data.partition_index, error);
+                }
+            }
+        }
+        (self.data, Some(memory))
+    }
+
+    async fn read_elsewhere(&mut self, deadline: Instant) {
+        self.begin_stored();
+        self.read_files().await;
+        // Ranges that turned out to be unreadable on disk.
+        self.begin_stored();
+        let stored = self.reads.iter().filter(|read| read.is_stored());
+        let batch_bytes = stored.map(|read| read.partition.batch_bytes_max()).max().unwrap_or(0);
+        let millis = batch_bytes.min(BATCH_BYTES_MAX) as u64 / REMOTE_BYTES_PER_MS;
+        let timeout = REMOTE_TIMEOUT_MIN.max(Duration::from_millis(millis));
+        let deadline = deadline.max(Instant::now() + timeout);
+        for read in &mut self.reads {
+            // If it is not ready, the client retries.
+            if let Source::Store(Some(task)) = &mut read.source
+                && let Ok(Ok(result)) = tokio::time::timeout_at(deadline, task).await
+            {
+                set_result(&mut self.data[read.index], result);
+            }
+        }
+    }
+
+    fn begin_stored(&mut self) {
+        let Some(tier) = self.reader.tier else {
+            return;
+        };
+        for read in &mut self.reads {
+            if let Source::Store(task @ None) = &mut read.source {
+                *task =
+                    Some(spawn_owned(self.reader.read_stored(tier, read.partition, read.wanted)));
+            }
+        }
+    }
+
+    /// Runs the plans on a thread that may block.
+    async fn read_files(&mut self) {
+        let (mut reads, mut plans) = (Vec::new(), Vec::new());
+        for read in self.reads.iter_mut().filter(|read| !read.is_stored()) {
+            if let Source::Disk(plan) = std::mem::replace(&mut read.source, Source::Local) {
+                plans.push(plan);
+                reads.push(read);
+            }
+        }
+        if plans.is_empty() {
+            return;
+        }
+        let results = self.reader.blocking.run(move || ReadPlan::run_all(plans)).await;
+        for (read, result) in reads.into_iter().zip(results.unwrap_or_default()) {
+            let result = result.or_else(|error| {
+                self.reader.fallback(read.partition, read.wanted.offset, &error)?;
+                read.source = Source::Store(None);
+                Ok(Records::default())
+            });
+            set_result(&mut self.data[read.index], result);
+        }
+    }
+
+    /// Drops the records that no longer fit because the first batch was larger than expected. Returns
+    /// the bytes that are left.
+    fn keep_within_limit(&mut self) -> usize {
+        let mut bytes = 0;
+        for records in self.data.iter_mut().filter_map(|data| data.records.as_mut()) {
+            if bytes > 0 && bytes + records.len() > self.limits.max_bytes {
+                *records = Records::default();
+            }
+            bytes += records.len();
+        }
+        bytes
+    }
+}
+
+impl Read<'_> {
+    fn is_stored(&self) -> bool {
+        matches!(self.source, Source::Store(_))
+    }
+}
+
+fn set_result(data: &mut PartitionData, result: Result<Records, ErrorCode>) {
+    match result {
+        Ok(records) => data.records = Some(records),
+        Err(error) => *data = without_records(data.partition_index, error),
+    }
+}

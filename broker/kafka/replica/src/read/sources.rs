@@ -1,0 +1,71 @@
+//! Reads from the object store, and the error codes of both the store and the journal.
+
+use std::sync::Arc;
+
+use strandline_log::ReadError;
+use strandline_protocol::ErrorCode;
+use strandline_protocol::codec::Records;
+use strandline_tiering::{ErrorKind, Tier, TierError, Wanted};
+
+use super::{Readable, Reader};
+
+impl<'a> Reader<'a> {
+    /// The object store, if it may have what the local log has failed to supply.
+    pub(super) fn fallback(
+        &self,
+        partition: &dyn Readable,
+        offset: i64,
+        error: &ReadError,
+    ) -> Result<&'a Arc<Tier>, ErrorCode> {
+        let tp = partition.log().topic_partition();
+        let code = match (error, self.tier) {
+            (ReadError::BelowLocalStart { .. }, Some(tier)) => return Ok(tier),
+            // Retention has just deleted it.
+            (ReadError::BelowLocalStart { .. } | ReadError::AboveEnd { .. }, _) => {
+                return Err(ErrorCode::OffsetOutOfRange);
+            }
+            (_, Some(tier)) if offset < tier.tiered_end_offset(tp) => return Ok(tier),
+            // Damage is permanent until `topic repair` removes it. A disk error may be transient.
+            (ReadError::Damaged { .. }, _) => ErrorCode::CorruptMessage,
+            _ => ErrorCode::KafkaStorageError,
+        };
+        let topic = &*partition.topic_label();
+        tracing::error!(topic, partition = %tp, offset, %error, "cannot read the journal");
+        Err(code)
+    }
+
+    /// A read from the object store that borrows nothing, so that it can outlive its request.
+    pub(super) fn read_stored(
+        &self,
+        tier: &Arc<Tier>,
+        partition: &dyn Readable,
+        wanted: Wanted,
+    ) -> impl Future<Output = Result<Records, ErrorCode>> + Send + use<> {
+        let (tier, log) = (Arc::clone(tier), Arc::clone(partition.log()));
+        let share = self.read_ahead.cloned();
+        async move {
+            let tp = log.topic_partition();
+            let error = match tier.read_within(share, tp, wanted).await {
+                Ok(records) => return Ok(records),
+                Err(error) => error,
+            };
+            let code = store_error(&error);
+            if code != ErrorCode::OffsetOutOfRange {
+                tier.report(Some(tp), &error);
+            } else if log.log_start_offset().max(log.local_log_start_offset()) <= wanted.offset {
+                // It came back to the local log meanwhile: the client finds it there.
+                return Ok(Records::default());
+            }
+            Err(code)
+        }
+    }
+}
+
+fn store_error(error: &TierError) -> ErrorCode {
+    match error {
+        // Retries do not help, `topic repair` does.
+        TierError::Corrupt { .. } | TierError::ObjectMissing { .. } => ErrorCode::CorruptMessage,
+        error if error.kind() == ErrorKind::Invalid => ErrorCode::OffsetOutOfRange,
+        _ => ErrorCode::KafkaStorageError,
+    }
+}

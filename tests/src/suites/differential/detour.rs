@@ -1,0 +1,93 @@
+//! Makes the fetches of a written sequence read from the bucket or a follower. The sequences are written
+//! for one broker, so only the answers to Fetch are compared then.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::reads::{NEARBY, Reads};
+use strandline_harness::wire::{Body, Wire, api};
+
+use super::step::Step;
+use crate::suites::admin::Api;
+
+/// Leads every partition.
+pub(super) const LEADER: i32 = NODES[0];
+
+/// Version from which followers answer (KIP-392).
+const FOLLOWER_FETCH_FROM: i16 = 11;
+
+/// Where the requests of a sequence go.
+#[derive(Debug)]
+pub(super) struct Detour {
+    reads: Reads,
+    addresses: BTreeMap<i32, String>,
+    admin: Api,
+}
+
+impl Detour {
+    pub(super) fn new(reads: Reads, cluster: &Cluster) -> Result<Self> {
+        let addresses = NODES.into_iter().map(|node| Ok((node, cluster.address(node)?)));
+        let addresses = addresses.collect::<Result<_>>()?;
+        Ok(Self { reads, addresses, admin: Api::new(cluster.admin_address(LEADER)?) })
+    }
+
+    /// Prepares the cluster and the `body` of a request, and returns the address of its broker.
+    pub(super) fn route(&self, step: &Step, body: &mut Value) -> Result<&str> {
+        let node = match (&*step.api, self.reads) {
+            ("CreateTopics", _) => {
+                body["Topics"].as_array_mut().into_iter().flatten().for_each(assign);
+                LEADER
+            }
+            ("Fetch", Reads::Bucket) => self.offload().map(|()| LEADER)?,
+            ("Fetch", _) if step.version >= FOLLOWER_FETCH_FROM && is_for_followers(body) => NEARBY,
+            ("Fetch" | "Produce", _) => LEADER,
+            _ => self.coordinator(step, body)?.unwrap_or(LEADER),
+        };
+        self.addresses.get(&node).map(String::as_str).context("an unknown broker")
+    }
+
+    fn offload(&self) -> Result<()> {
+        for topic in self.admin.column("/v1/topics", "name")? {
+            let topic = topic.as_str().context("a topic without a name")?;
+            let answer = self.admin.send(&format!("POST /v1/topics/{topic}/offload"), "")?;
+            // A topic may have an open transaction, or have just been deleted.
+            ensure!([200, 404, 409].contains(&answer.status), "offload of {topic}: {answer:?}");
+        }
+        Ok(())
+    }
+
+    fn coordinator(&self, step: &Step, body: &Value) -> Result<Option<i32>> {
+        let id =
+            body["TransactionalId"].as_str().or_else(|| body["V3AndBelowTransactionalId"].as_str());
+        let (key, key_type) = match (id, body["GroupId"].as_str()) {
+            (Some(id), _) if step.api != "TxnOffsetCommit" => (id, 1),
+            (_, Some(group)) => (group, 0),
+            _ => return Ok(None),
+        };
+        let find = Body::new().string(key).i8(key_type);
+        let mut answer =
+            Wire::connect(&self.addresses[&LEADER])?.call(api::FIND_COORDINATOR, 1, &find)?;
+        let (_throttle, error, _message) = (answer.i32()?, answer.i16()?, answer.string()?);
+        Ok(Some(answer.i32()?).filter(|_| error == 0))
+    }
+}
+
+/// Gives a topic with one replica a second one.
+fn assign(topic: &mut Value) {
+    if let Some(count @ 1..) = topic["NumPartitions"].as_i64()
+        && topic["ReplicationFactor"] == 1
+    {
+        let partition = |index| json!({ "PartitionIndex": index, "BrokerIds": [LEADER, NEARBY] });
+        topic["Assignments"] = (0..count).map(partition).collect();
+        (topic["NumPartitions"], topic["ReplicationFactor"]) = (json!(-1), json!(-1));
+    }
+}
+
+/// Only a leader knows whether a client's log has diverged. And a fetch with a session cannot be repeated
+/// while the follower catches up.
+fn is_for_followers(fetch: &Value) -> bool {
+    let text = fetch.to_string();
+    !["LastFetchedEpoch", "SessionEpoch", "Replica"].iter().any(|field| text.contains(field))
+}
