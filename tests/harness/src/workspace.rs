@@ -21,7 +21,8 @@ static PROGRAMS: OnceLock<PathBuf> = OnceLock::new();
 #[must_use]
 pub fn root() -> &'static Path {
     static CHECKOUT: OnceLock<Option<PathBuf>> = OnceLock::new();
-    let checkout = CHECKOUT.get_or_init(|| std::env::var_os("STRANDLINE_CHECKOUT").map(Into::into));
+    // Brokers inherit the variable, and would take a name with `STRANDLINE_` for a setting.
+    let checkout = CHECKOUT.get_or_init(|| std::env::var_os("TESTS_CHECKOUT").map(Into::into));
     checkout.as_deref().unwrap_or_else(build_root)
 }
 

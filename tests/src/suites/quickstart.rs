@@ -80,8 +80,8 @@ fn dev(dir: &Path, command: Cmd, readme: &[String]) -> Result<usize> {
         try_out(dir, suggestion).with_context(|| format!("suggestion `{suggestion}`"))?;
     }
     tutorial::follow_commands(dir.join("tutorial")).context(tutorial::PAGE)?;
-    let misses = metric_sum(&get_ok(ADMIN, "/metrics")?, "strandline_cache_misses_total", &[]);
-    ensure!(misses > 0.0, "the tutorial's file was not read from the object store");
+    let read = metric_sum(&get_ok(ADMIN, "/metrics")?, "strandline_tier_read_bytes_total", &[]);
+    ensure!(read > 0.0, "the tutorial's file was not read from the object store");
     process.signal(rustix::process::Signal::INT)?;
     process.wait_end(Duration::from_secs(30))?;
     Ok(suggestions.len())

@@ -1,8 +1,9 @@
 //! `tutorial`: follows docs/tutorial.md from top to bottom against a development broker.
 //!
-//! The `sh` blocks run as written, the last one in `quickstart`. Each program is saved under the name in its first line and run
-//! with the pinned client libraries. The `console` blocks, which install those libraries and start
-//! the programs, do not run; the suite only checks that they name the pinned versions.
+//! The `sh` blocks run as written, the last one only in `quickstart`. Each program is saved under the
+//! name in its first line and run with the pinned client libraries. The `console` blocks, which install
+//! those libraries and start the programs, do not run; the suite only checks that they name the pinned
+//! versions.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

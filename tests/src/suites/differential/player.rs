@@ -341,7 +341,10 @@ impl<'a> Player<'a> {
                 differences.retain(|difference| !difference.is_refused_by_both());
             }
             let has_detour = self.strandline.detour.is_some();
-            if has_detour {
+            if has_detour && step.api != "Fetch" {
+                // Three brokers always differ from one. Only an error may be worth waiting for.
+                differences.retain(|difference| difference.field.ends_with("ErrorCode"));
+            } else if has_detour {
                 // A follower leaves it to the leader to refuse an offset beyond its log.
                 differences.retain(|difference| difference.strandline != "OFFSET_NOT_AVAILABLE");
             }

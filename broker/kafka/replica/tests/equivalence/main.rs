@@ -41,7 +41,7 @@ const REACHED: [&str; 11] = [
 
 #[test]
 fn every_copy_gives_the_same_answer() {
-    let count = seed_count(24, THOROUGH_SEEDS);
+    let count = seed_count(100, THOROUGH_SEEDS);
     let reached = Mutex::new(BTreeMap::<&str, u64>::new());
     check_seeds(count, |seed| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
