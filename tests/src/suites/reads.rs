@@ -12,6 +12,7 @@ use strandline_harness::reads::{CLIENT_RACK, NEARBY, Reads};
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::{Body, Wire, api, batches};
 
+use super::admin::Api;
 use crate::suite::{Class, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
@@ -64,6 +65,10 @@ fn deleted_records(run: &Run) -> Result<()> {
     wait_until("the follower refuses", Duration::from_secs(30), || {
         Ok(fetch(&mut follower)?.0 == OFFSET_OUT_OF_RANGE)
     })?;
+    // The follower must not wait for an upload of the deleted records.
+    let admin = Api::new(cluster.admin_address(NODES[0])?);
+    let answer = admin.send(&format!("POST /v1/topics/{TOPIC}/offload"), "")?;
+    ensure!(answer.status == 200, "the offload answers {answer:?}");
     cluster.stop()
 }
 

@@ -229,7 +229,7 @@ impl Compactor {
                         let topic = &*partition.topic().label();
                         tracing::warn!(topic, partition = %tp, offset,
                             "the marker of a transaction is lost, so its records may be committed or \
-                             aborted. Consumers get them, and compaction keeps them and the earlier \
+                             aborted. Consumers may get them, and compaction keeps them and the earlier \
                              values of their keys. Write these keys again to replace them");
                     }
                     self.metrics.finished(&compacted, self.clock.unix_millis(), took);

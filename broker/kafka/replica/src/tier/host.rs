@@ -168,11 +168,14 @@ impl BrokerTier {
         if partition.topic().evicts_at(self.clock.unix_millis()) {
             retention.local_retention_bytes = Some(0);
         }
+        let tp = partition.topic_partition();
+        // A follower's log adopts a new start late, and the leader uploads nothing below it.
+        let log_start_offset = log.log_start_offset().max(self.committed_log_start(&tp));
         Some(LedPartition {
-            tp: partition.topic_partition(),
+            tp,
             // Nothing is committed for a partition that is followed.
             leader_epoch: partition.leader_epoch().unwrap_or(-1),
-            log_start_offset: log.log_start_offset(),
+            log_start_offset,
             local_start_offset: log.queued_local_log_start_offset(),
             last_stable_offset: partition.last_stable_offset(),
             seals_at_ms: log.seals_at_ms(),
@@ -185,7 +188,7 @@ impl BrokerTier {
                 || config.cleanup_compact && mode == TierMode::Leave,
             backfill_bytes_max: Backfill::bytes_max(log),
             is_offloaded: Arc::strong_count(&partition.topic().offloads) > 1,
-            replicas: Self::others(partition, log.log_start_offset()),
+            replicas: Self::others(partition, log_start_offset),
             retention,
             segments: segments
                 .into_iter()
