@@ -1,11 +1,13 @@
 //! Makes the fetches of a written sequence read from the bucket or a follower. The sequences are written
 //! for one broker, so only the answers to Fetch are compared then.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::reads::{NEARBY, Reads};
 use strandline_harness::wire::{Body, Wire, api};
 
@@ -23,14 +25,32 @@ const FOLLOWER_FETCH_FROM: i16 = 11;
 pub(super) struct Detour {
     reads: Reads,
     addresses: BTreeMap<i32, String>,
-    admin: Api,
+    admin_addresses: BTreeMap<i32, String>,
+    /// Bytes that were fetched from deleted topics, whose counters are gone.
+    fetched_bytes: Cell<f64>,
 }
 
 impl Detour {
     pub(super) fn new(reads: Reads, cluster: &Cluster) -> Result<Self> {
         let addresses = NODES.into_iter().map(|node| Ok((node, cluster.address(node)?)));
         let addresses = addresses.collect::<Result<_>>()?;
-        Ok(Self { reads, addresses, admin: Api::new(cluster.admin_address(LEADER)?) })
+        let admin = |node| Ok((node, cluster.admin_address(node)?.to_owned()));
+        let admin_addresses = NODES.into_iter().map(admin).collect::<Result<_>>()?;
+        Ok(Self { reads, addresses, admin_addresses, fetched_bytes: Cell::default() })
+    }
+
+    /// The share of the fetched bytes that came the intended way.
+    pub(super) fn share(&self) -> Result<f64> {
+        let supplied = self.sum(match self.reads {
+            Reads::Bucket => "strandline_tier_read_bytes_total",
+            _ => "strandline_follower_out_bytes_total",
+        })?;
+        Ok(supplied / self.fetched_bytes.get())
+    }
+
+    fn sum(&self, metric: &str) -> Result<f64> {
+        let value = |address: &String| Ok(metric_sum(&get_ok(address, "/metrics")?, metric, &[]));
+        self.admin_addresses.values().map(value).sum()
     }
 
     /// Prepares the cluster and the `body` of a request, and returns the address of its broker.
@@ -38,6 +58,11 @@ impl Detour {
         let node = match (&*step.api, self.reads) {
             ("CreateTopics", _) => {
                 body["Topics"].as_array_mut().into_iter().flatten().for_each(assign);
+                LEADER
+            }
+            ("DeleteTopics", _) => {
+                let bytes = self.sum("strandline_topic_out_bytes_total")?;
+                self.fetched_bytes.set(self.fetched_bytes.get() + bytes);
                 LEADER
             }
             ("Fetch", Reads::Bucket) => self.offload().map(|()| LEADER)?,
@@ -49,9 +74,10 @@ impl Detour {
     }
 
     fn offload(&self) -> Result<()> {
-        for topic in self.admin.column("/v1/topics", "name")? {
+        let admin = Api::new(&self.admin_addresses[&LEADER]);
+        for topic in admin.column("/v1/topics", "name")? {
             let topic = topic.as_str().context("a topic without a name")?;
-            let answer = self.admin.send(&format!("POST /v1/topics/{topic}/offload"), "")?;
+            let answer = admin.send(&format!("POST /v1/topics/{topic}/offload"), "")?;
             // A topic may have an open transaction, or have just been deleted.
             ensure!([200, 404, 409].contains(&answer.status), "offload of {topic}: {answer:?}");
         }

@@ -191,10 +191,10 @@ fn fetch_elsewhere(run: &mut Run, reads: Reads) -> Result<()> {
             run.add_passed(is_equal.into());
         }
     }
-    if let Some(share) = run.attempt("the source of the reads", reads.share(&cluster, LEAST_SHARE))
-    {
-        run.note(format_args!("{reads:?} supplied {:.0}% of the fetched bytes", share * 100.0));
-    }
+    let share = player.detour().context("no detour")?.share()?;
+    run.note(format_args!("{reads:?} supplied {:.0}% of the fetched bytes", share * 100.0));
+    let is_enough = (share >= LEAST_SHARE).then_some(());
+    run.check("the source of the reads", is_enough.context("too few bytes came from there"));
     run.check("clean stop", cluster.stop());
     Ok(())
 }

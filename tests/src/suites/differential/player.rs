@@ -24,6 +24,9 @@ const PATIENCE: Duration = Duration::from_millis(150);
 /// How long a broker may take to learn what another part of it has done.
 const LAG: Duration = Duration::from_millis(700);
 
+/// The same with a [`Detour`], where a repeated fetch also waits for uploads or for a follower.
+const DETOUR_LAG: Duration = Duration::from_secs(3);
+
 /// Requests whose answer may depend on what others do.
 const PATIENT: [&str; 3] = ["JoinGroup", "SyncGroup", "Fetch"];
 
@@ -197,6 +200,14 @@ impl<'a> Player<'a> {
         self.strandline.detour = Some(detour);
     }
 
+    pub(super) fn detour(&self) -> Option<&Detour> {
+        self.strandline.detour.as_ref()
+    }
+
+    fn lag(&self) -> Duration {
+        if self.detour().is_some() { DETOUR_LAG } else { LAG }
+    }
+
     /// Differences that need no report.
     pub(super) fn known(&mut self) -> &mut Known {
         &mut self.known
@@ -333,14 +344,14 @@ impl<'a> Player<'a> {
         mut kafka: Reaction,
         mut strandline: Reaction,
     ) -> Result<Vec<Difference>> {
-        let deadline = Instant::now() + LAG;
+        let deadline = Instant::now() + self.lag();
         let differences = loop {
             let mut differences = compare(&step.api, step.version, &kafka, &strandline);
             if self.is_random {
                 // With several mistakes, each may name another one.
                 differences.retain(|difference| !difference.is_refused_by_both());
             }
-            let has_detour = self.strandline.detour.is_some();
+            let has_detour = self.detour().is_some();
             if has_detour && step.api != "Fetch" {
                 // Three brokers always differ from one. Only an error may be worth waiting for.
                 differences.retain(|difference| difference.field.ends_with("ErrorCode"));
@@ -381,7 +392,7 @@ impl<'a> Player<'a> {
             || step.api == "Produce" && step.body["TransactionalId"].is_string();
         self.has_diverged |=
             leaves_traces && !matches!(&kafka, Reaction::Answer(a) if errors_in(a).is_empty());
-        if self.strandline.detour.is_some() && step.api != "Fetch" {
+        if self.detour().is_some() && step.api != "Fetch" {
             return Ok(Vec::new());
         }
         Ok(self.known.take_explained(differences))
@@ -401,7 +412,7 @@ impl<'a> Player<'a> {
         let topics: Value = topics.filter_map(all_ends).collect();
         let body = json!({"ReplicaId": -1, "Topics": topics});
         let ends = Step::new(self.schema, 0, self.schema.key("ListOffsets")?, 4, body)?;
-        let deadline = Instant::now() + LAG;
+        let deadline = Instant::now() + self.lag();
         while let Reaction::Answer(answer) = self.kafka.exchange(self.schema, &ends)?
             && errors_in(&answer).iter().any(|error| LAG_ERRORS.contains(error))
             && Instant::now() < deadline
