@@ -346,7 +346,9 @@ impl<'a> Player<'a> {
     ) -> Result<Vec<Difference>> {
         let deadline = Instant::now() + self.lag();
         let differences = loop {
-            let mut differences = compare(&step.api, step.version, &kafka, &strandline);
+            let cut = self.detour().map(|detour| detour.expected(&kafka, &strandline));
+            let expected = cut.as_ref().unwrap_or(&kafka);
+            let mut differences = compare(&step.api, step.version, expected, &strandline);
             if self.is_random {
                 // With several mistakes, each may name another one.
                 differences.retain(|difference| !difference.is_refused_by_both());
