@@ -355,8 +355,10 @@ impl<'a> Player<'a> {
             }
             let has_detour = self.detour().is_some();
             if has_detour && step.api != "Fetch" {
-                // Three brokers always differ from one. Only an error may be worth waiting for.
-                differences.retain(|difference| difference.field.ends_with("ErrorCode"));
+                // Three brokers always differ from one. Only errors and missing topics are worth a wait.
+                differences.retain(|Difference { field, .. }| {
+                    field.ends_with("ErrorCode") || field.starts_with("Topics[")
+                });
             } else if has_detour {
                 // A follower leaves it to the leader to refuse an offset beyond its log.
                 differences.retain(|difference| difference.strandline != "OFFSET_NOT_AVAILABLE");
