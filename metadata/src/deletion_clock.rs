@@ -25,8 +25,10 @@ const VERDICT_AGE_MAX: Duration = Duration::from_secs(60);
 /// Why nothing is deleted by time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClockProblem {
-    /// The clocks of the brokers differ, or too few are known.
+    /// The clocks of the brokers differ, or are not compared yet.
     NoMajority,
+    /// Too few brokers are running to compare their clocks.
+    TooFewBrokers,
     /// This broker's clock is ahead of those of most others by so many milliseconds, or behind.
     Differs(i64),
     /// This broker's clock is behind the timestamps of the metadata.
@@ -43,9 +45,11 @@ impl fmt::Display for ClockProblem {
             "If the clock is correct, restart this broker once with --set time.reset=true";
         f.write_str("nothing is deleted by time: ")?;
         match self {
-            Self::NoMajority => f.write_str(
-                "the clocks of the brokers differ, or too few brokers are available to compare \
-                 them. Synchronize the clocks with NTP",
+            Self::NoMajority => {
+                f.write_str("the clocks of the brokers differ. Synchronize them with NTP")
+            }
+            Self::TooFewBrokers => f.write_str(
+                "too few brokers are running to compare their clocks. Start those that are down",
             ),
             Self::Differs(ms) => write!(
                 f,
@@ -246,7 +250,7 @@ impl DeletionClock {
     pub(crate) fn log(&self, found: Option<ClockProblem>) {
         let mut logged = self.logged.lock();
         let now = self.clock.monotonic();
-        if found != Some(ClockProblem::NoMajority) {
+        if !matches!(found, Some(ClockProblem::NoMajority | ClockProblem::TooFewBrokers)) {
             logged.undecided = None;
         } else if now.saturating_sub(*logged.undecided.get_or_insert(now)) < VERDICT_AGE_MAX {
             return;

@@ -241,8 +241,16 @@ impl Metadata {
     }
 
     fn check_clock(&self) -> Result<i64, ClockProblem> {
-        let is_alone = self.topology().brokers.len() < 2;
-        self.inner.shared.deletion_clock.now_ms(self.cluster_time_ms(), is_alone)
+        let topology = self.topology();
+        let is_alone = topology.brokers.len() < 2;
+        let lacks_brokers = || {
+            self.controller_id() == NO_BROKER
+                || topology.live_brokers().count() * 2 <= topology.brokers.len()
+        };
+        match self.inner.shared.deletion_clock.now_ms(self.cluster_time_ms(), is_alone) {
+            Err(ClockProblem::NoMajority) if lacks_brokers() => Err(ClockProblem::TooFewBrokers),
+            now => now,
+        }
     }
 
     /// Brokers whose clocks differ from those of most others, and by how many milliseconds they are ahead.

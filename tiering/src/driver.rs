@@ -6,8 +6,7 @@
 //! logged when it begins and occasionally while it lasts, and the operation is retried after a
 //! pause. While the prefix is not ours, nothing is uploaded or deleted in the store (I20).
 //!
-//! A local byte is dropped only after the store has confirmed the object that holds it (I21). Lost
-//! objects are uploaded again from the local log.
+//! A local byte is dropped only after the store has confirmed the object that holds it (I21).
 //!
 //! The loop sleeps until there is work: a partition was woken ([`TierWaker`]), an upload finished,
 //! a deadline passed (a segment is too old to stay open or to stay local, or a pause after a
@@ -146,8 +145,6 @@ pub struct TierDriver {
     schedule: Schedule,
     round: Round,
     sweeps: Sweeps,
-    /// Partitions whose local segments are compared with what the store has.
-    unverified: HashSet<TopicPartition>,
     /// Partitions whose tiered history is copied back to the local disk.
     backfills: BackfillQueue,
     /// The value of [`Tier::possible_losses`] that has already been handled.
@@ -158,7 +155,7 @@ pub struct TierDriver {
 enum TaskResult {
     Claimed(Result<(), TierError>),
     Uploaded(TopicPartition, Result<Uploaded, TierError>),
-    Reuploaded(TopicPartition, Result<bool, TierError>),
+
     Backfilled(TopicPartition, Result<bool, TierError>),
     Swept(TopicPartition, Result<Swept, TierError>),
 }
@@ -186,6 +183,8 @@ struct Round {
     postponed: HashSet<TopicPartition>,
     /// The store is unreachable, so work that needs it waits for the next round.
     unreachable: bool,
+    /// When a request has last found it so. Evictions cannot wait for the next round.
+    unreachable_at: Duration,
 }
 
 impl std::fmt::Debug for TierDriver {
@@ -220,7 +219,7 @@ impl TierDriver {
             schedule: Schedule::default(),
             round: Round::default(),
             sweeps: Sweeps::default(),
-            unverified: HashSet::new(),
+
             backfills: BackfillQueue::default(),
             possible_losses,
         }
@@ -259,7 +258,7 @@ impl TierDriver {
                 () = stop.cancelled() => break,
                 Some(done) = self.work.join_next(), if !self.work.is_empty() => self.task_finished(done.ok()),
                 () = waker.woken() => {}
-                () = self.tier.found_damage() => {}
+
                 _ = lineage.changed() => {}
                 () = tokio::time::sleep(idle) => {}
             }
@@ -278,7 +277,7 @@ impl TierDriver {
         self.start_claim();
         let possible_losses = self.tier.possible_losses();
         if std::mem::replace(&mut self.possible_losses, possible_losses) != possible_losses {
-            self.unverified.extend(self.host.partitions());
+            self.host.partitions().into_iter().for_each(|tp| self.tier.request_repair(tp));
         }
         let now = self.clock.monotonic();
         let mut due = self.waker.take();
@@ -332,7 +331,7 @@ impl TierDriver {
         self.tier.retain_partitions(|tp| known.contains(tp));
         self.sweeps.keep_only(|tp| known.contains(tp));
         self.waiting.retain(|tp, _| known.contains(tp));
-        self.unverified.retain(|tp| known.contains(tp));
+
         self.backfills.keep_only(|tp| known.contains(tp));
         self.schedule.keep_only(|tp| known.contains(tp));
         self.round = Round {
@@ -427,44 +426,9 @@ impl TierDriver {
     }
 
     fn start_uploads(&mut self) {
-        if self.tier.is_claimed() {
-            self.start_verification();
-        }
         // Repeat if a chosen upload was no longer needed: it took the slot of another one, which
         // nothing else would wake.
         while self.tier.is_claimed() && self.start_chosen() {}
-    }
-
-    /// Compares local segments with the store and uploads lost objects again.
-    fn start_verification(&mut self) {
-        let now = self.clock.monotonic();
-        self.unverified.extend(self.tier.newly_damaged());
-        // A sweep would take an object that is uploaded again for an orphan.
-        let candidates = self.unverified.iter().filter(|tp| !self.sweeps.is_running(tp));
-        let candidates = candidates.copied().map(Candidate::alone).collect();
-        for tp in self.plan.choose(candidates, now) {
-            self.unverified.remove(&tp);
-            let partition = self.host.partition(tp);
-            let Some(partition) = partition.filter(LedPartition::is_led) else {
-                self.plan.succeeded(&tp);
-                continue;
-            };
-            // A former leader may have uploaded records that are still in this log's active
-            // segment. They can be uploaded again only once it is sealed and durable.
-            let tiered_end = self.tier.tiered_end_offset(tp);
-            if partition.active.is_some_and(|active| active.base_offset < tiered_end) {
-                self.host.seal(tp);
-                self.unverified.insert(tp);
-                self.plan.failed(tp, now);
-                continue;
-            }
-            let tier = Arc::clone(&self.tier);
-            self.spawn(StoreJob::Uploads, async move {
-                let epoch = partition.leader_epoch;
-                let upload = tier.reupload_lost(tp, epoch, &partition.segments);
-                TaskResult::Reuploaded(tp, upload.await)
-            });
-        }
     }
 
     /// Starts the uploads that the plan chooses. True if a chosen one was not needed any more.
@@ -500,7 +464,7 @@ impl TierDriver {
         match done {
             Some(TaskResult::Claimed(result)) => self.claimed(result),
             Some(TaskResult::Uploaded(tp, result)) => self.uploaded(tp, result),
-            Some(TaskResult::Reuploaded(tp, result)) => self.reuploaded(tp, result),
+
             Some(TaskResult::Backfilled(tp, result)) => self.backfilled(tp, result),
             Some(TaskResult::Swept(tp, result)) => self.swept(tp, result),
             None => {}
@@ -520,28 +484,6 @@ impl TierDriver {
             self.clock.monotonic() + self.claim.retries.get_or_insert(first).next_pause();
         self.claim.failure = Some(error.explain());
         self.tier.report(None, &error);
-    }
-
-    fn reuploaded(&mut self, tp: TopicPartition, result: Result<bool, TierError>) {
-        self.released(tp);
-        if !matches!(result, Ok(false)) {
-            self.sweeps.repeat(&tp);
-        }
-        match result {
-            Ok(lost) => {
-                if lost {
-                    tracing::info!(%tp, "re-uploaded segments that were lost in the object store");
-                }
-                self.plan.succeeded(&tp);
-                self.tier.report_success();
-                self.waker.wake(tp);
-            }
-            Err(error) => {
-                self.unverified.insert(tp);
-                self.plan.failed(tp, self.clock.monotonic());
-                self.tier.report(Some(tp), &error);
-            }
-        }
     }
 
     /// The upload of the partition has finished: resumes the work that was postponed for it.
@@ -584,11 +526,15 @@ impl TierDriver {
         }
     }
 
-    /// Drops local segments that are tiered and beyond `local.retention.*`. They stay readable in
-    /// the store, so an unreliable clock does not prevent it.
+    /// Drops local records that are tiered, and evicted or beyond `local.retention.*`. They stay
+    /// readable in the store, so an unreliable clock does not prevent it.
     async fn retain_local(&mut self, partition: &LedPartition) -> Result<(), TierError> {
         let tp = partition.tp;
-        let possible = self.tier.may_delete() && !self.round.unreachable;
+        let is_evicting = partition.evicts_below > partition.local_start_offset;
+        let retries_at = self.round.unreachable_at + self.tier.options().retry_pause;
+        let may_ask =
+            !self.round.unreachable || is_evicting && self.clock.monotonic() >= retries_at;
+        let possible = self.tier.may_delete() && may_ask;
         // The leader relies on these replicas keeping their local data.
         let stays = partition.keeps_local_copy
             || partition.mode == TierMode::Leave
@@ -596,24 +542,21 @@ impl TierDriver {
         if stays || !possible {
             return Ok(());
         }
-        let Some(below) = self.expired_locally(partition) else {
+        let stored_end = self.tier.tiered_end_offset(tp).min(partition.last_stable_offset);
+        let evicted = partition.evicts_below.min(stored_end);
+        let below = self.expired_locally(partition).unwrap_or(0).max(evicted);
+        if below <= partition.local_start_offset {
             return Ok(());
-        };
+        }
         // Records below the log start do not need an object.
         let from =
             partition.segments.first().map_or(partition.local_start_offset, |it| it.base_offset());
         let from = from.max(partition.log_start_offset);
-        let held = match self.tier.stored_until(tp, from, below, CONFIRMED_MAX).await {
-            Err(error @ TierError::ObjectMissing { .. }) => {
-                self.unverified.insert(tp);
-                return Err(error);
-            }
-            held => held?,
-        };
+        let held = self.tier.stored_until(tp, from, below, CONFIRMED_MAX).await?;
         let mut ends = partition.segments.iter().map(|segment| segment.end_offset());
-        // A follower's segments need not end where the leader's do.
-        let exact = Some(held.min(below)).filter(|_| partition.is_offloaded);
-        if let Some(end) = exact.or_else(|| ends.rfind(|end| *end <= held)) {
+        // A follower's segments need not end where the leader's do, so an eviction cuts them.
+        let end = ends.rfind(|end| *end <= held).unwrap_or(0).max(held.min(evicted));
+        if end > partition.local_start_offset {
             self.host.delete_local_below(tp, end).await?;
             if held < below {
                 self.waker.wake(tp);
@@ -622,15 +565,11 @@ impl TierDriver {
         Ok(())
     }
 
-    /// The offset below which local data may go once the store has confirmed it.
+    /// The offset below which local retention lets data go once the store has confirmed it.
     fn expired_locally(&self, partition: &LedPartition) -> Option<i64> {
-        let tiered_end_offset = self.tier.tiered_end_offset(partition.tp);
-        if partition.is_offloaded {
-            let below = tiered_end_offset.min(partition.last_stable_offset);
-            return (below > partition.local_start_offset).then_some(below);
-        }
         partition.segments.first()?;
-        let now_ms = self.clock.unix_millis();
+        let (now_ms, tiered_end_offset) =
+            (self.clock.unix_millis(), self.tier.tiered_end_offset(partition.tp));
         let segments = partition.retained_locally(now_ms);
         let bytes = segments.iter().map(|segment| segment.size_bytes).sum();
         let scan =
@@ -667,7 +606,9 @@ impl TierDriver {
         // One unanswered request marks the store as unreachable for this round. An error response
         // for one partition says nothing about the others.
         let class = error.store_class();
-        self.round.unreachable |= class.is_some_and(StoreFaultClass::is_unresponsive);
+        if class.is_some_and(StoreFaultClass::is_unresponsive) {
+            (self.round.unreachable, self.round.unreachable_at) = (true, self.clock.monotonic());
+        }
         self.tier.report(Some(tp), error);
     }
 

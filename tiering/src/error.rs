@@ -443,12 +443,12 @@ impl TierError {
                  --execute`. If the original brokers are still running, stop this copy"
             ),
             Self::ObjectMissing { tp, key } => format!(
-                "{key} of {tp} is missing in the store although the manifest refers to it. Local data is kept and \
-                 uploaded again"
+                "{key} of {tp} is missing in the store although the manifest refers to it. It is \
+                 restored from another copy, if there is one"
             ),
             Self::Corrupt { what, key, detail } => format!(
-                "{what} of {key} is damaged ({detail}). It was not served. Restore the object \
-                 from a copy, or from a versioned bucket with `strandline tier recover`"
+                "{what} of {key} is damaged ({detail}). It was not served, and is restored from \
+                 another copy, if there is one"
             ),
             Self::FormatFromTheFuture { .. } => {
                 format!(

@@ -12,6 +12,7 @@
 //! read(offset) ──> manifest ──> footer ──> chunks: cache | GET                                [`read`]
 //! objects ──> without superseded records ──> one object in their place                       [`compaction`]
 //! small objects ──> one object with the same batches                                         [`merge`]
+//! damaged object ──> its intact batches, and those of other copies ──> one object in its place [`repair`]
 //! ```
 //!
 //! Rules that hold everywhere (numbers are those of the design):
@@ -54,6 +55,7 @@ mod repair;
 mod retention;
 mod schedule;
 mod scrub;
+mod scrub_schedule;
 mod sealed_segment;
 mod segment_source;
 mod stats;
@@ -93,10 +95,12 @@ pub use outage::Problem;
 pub use purge::{Purge, PurgeError};
 pub use read::Wanted;
 pub use recovery::{Recovery, RecoveryPlan};
+pub use repair::{Copies, CutTransaction, Found, Missing, Repaired, Spares};
 pub use retention::{
     RetainedSegment, RetentionScan, RetentionSettings, segments_to_expire, start_after_retention,
 };
 pub use scrub::{ScrubOptions, Scrubber};
+pub use scrub_schedule::{Due, ScrubSchedule};
 pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
 pub use stats::TierStats;
 pub use store::{Bucket, StoreJob, StoreLocation, StoreOptions, open_store};

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use strandline_log::{ProducerState, SealedSegment};
 
+use crate::error::TierError;
 use crate::format::{self, ProducerEntry, ProducerSnapshot, SnapshotBatch};
 use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
 
@@ -36,16 +37,25 @@ impl SegmentSource for SealedSegment {
 
     fn producers(&self) -> Result<ProducersAtEnd, String> {
         let producers = Self::producers(self).map_err(|error| error.to_string())?;
-        let open_transaction_offset =
-            producers.iter().filter_map(|p| p.transaction_first_offset).min();
-        let snapshot =
-            ProducerSnapshot { producers: producers.iter().map(producer_entry).collect() };
-        let snapshot = format::encode_versioned(&snapshot).map_err(|error| error.to_string())?;
-        Ok(ProducersAtEnd { snapshot, open_transaction_offset })
+        ProducersAtEnd::of(&producers).map_err(|error| error.to_string())
     }
 
     fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_> {
         Box::new(Self::batches(self).map(|batches| batches.map_err(|error| error.to_string())))
+    }
+}
+
+impl ProducersAtEnd {
+    /// The producers of a log.
+    ///
+    /// # Errors
+    /// `Invalid` if they do not fit the format.
+    pub fn of(producers: &[ProducerState]) -> Result<Self, TierError> {
+        let open_transaction_offset =
+            producers.iter().filter_map(|p| p.transaction_first_offset).min();
+        let snapshot =
+            ProducerSnapshot { producers: producers.iter().map(producer_entry).collect() };
+        Ok(Self { snapshot: format::encode_versioned(&snapshot)?, open_transaction_offset })
     }
 }
 

@@ -1,6 +1,7 @@
 //! [`Tier`]: uploads, reads, retention and cleanup of one object store.
 
 mod checkpoint;
+mod damage;
 mod expiry;
 mod hidden_times;
 mod leaving;
@@ -87,8 +88,6 @@ pub struct Tier {
     known_times: Mutex<HashMap<TopicPartition, hidden_times::KnownTimes>>,
     outage: Outage,
     failed_reads: FailedReads,
-    /// Held while lost objects are uploaded again: until they are committed they look like orphans.
-    restoring: tokio::sync::Mutex<()>,
     lineage: watch::Sender<Lineage>,
     writes: writes::Writes,
     rewriting: replacing::Rewriting,
@@ -199,7 +198,7 @@ impl Tier {
             known_times: Mutex::default(),
             outage: Outage::default(),
             failed_reads: FailedReads::default(),
-            restoring: tokio::sync::Mutex::default(),
+
             lineage: watch::Sender::new(Lineage::Current),
             writes: writes::Writes::default(),
         })
@@ -295,11 +294,6 @@ impl Tier {
         self.failed_reads.lasting(self.clock.monotonic())
     }
 
-    /// The time since a check last found one of the objects that are known to be damaged.
-    pub fn damage_age(&self) -> Option<Duration> {
-        self.reader.manifests().damaged().last_found().map(|at| at.elapsed())
-    }
-
     /// The failure that keeps the tier from working now.
     pub fn problem(&self) -> Option<Problem> {
         let behind = self.check_not_behind().err();
@@ -307,7 +301,9 @@ impl Tier {
     }
 
     /// Logs what is wrong and what to do, when a cause begins and occasionally while it lasts.
+    /// Damage is reported to the repair.
     pub fn report(&self, tp: Option<TopicPartition>, error: &TierError) {
+        tp.inspect(|tp| self.note_damage(*tp, error));
         let tp = tp.map(tracing::field::display);
         tracing::debug!(tp, %error, "the tier failed");
         if !self.outage.begins(error, self.clock.monotonic()) {
@@ -421,6 +417,11 @@ impl Tier {
                 // An offset outside the store is the reader's mistake.
                 if error.kind() != ErrorKind::Invalid {
                     self.failed_reads.failed(tp, error.explain(), self.clock.monotonic());
+                }
+                self.note_damage(tp, error);
+                if error.store_class().is_some_and(verify::is_refused_range) {
+                    // The store refuses a range of an object that is shorter than it should be.
+                    self.request_repair(tp);
                 }
             }
         }

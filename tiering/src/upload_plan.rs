@@ -42,8 +42,8 @@ pub struct LedPartition {
     pub keeps_local_copy: bool,
     /// Bytes that are copied back to the local log at once.
     pub backfill_bytes_max: u64,
-    /// Everything that is tiered leaves the local disk now, whatever the retention is.
-    pub is_offloaded: bool,
+    /// What is tiered below this offset leaves the local disk now, whatever the retention is.
+    pub evicts_below: i64,
     /// The other replicas; `None` while one of them is unavailable, or this broker is not the
     /// leader.
     pub replicas: Option<OtherReplicas>,
@@ -177,13 +177,6 @@ pub struct Candidate {
     pub memory_bytes: u64,
     /// Its newest timestamp; the oldest goes first.
     pub max_timestamp: i64,
-}
-
-impl Candidate {
-    /// A candidate of unknown size that goes before all others.
-    pub(crate) fn alone(tp: TopicPartition) -> Self {
-        Self { tp, memory_bytes: 0, max_timestamp: i64::MIN }
-    }
 }
 
 impl UploadPlan {

@@ -5,9 +5,10 @@
 //!
 //! 1. Restored topics get their former number of replicas back.
 //! 2. Brokers that are drained or were removed lose their replicas to others.
-//! 3. Brokers get equal numbers of replicas: a new one gets its share.
-//! 4. Disks get equally full.
-//! 5. Brokers are the preferred leaders of equally many partitions. No data moves for that.
+//! 3. Replicas that share a rack move to other racks, as after the outage of a zone.
+//! 4. Brokers get equal numbers of replicas: a new one gets its share.
+//! 5. Disks get equally full.
+//! 6. Brokers are the preferred leaders of equally many partitions. No data moves for that.
 //!
 //! Each move reduces an imbalance without increasing that of an earlier rule, so balancing
 //! terminates. No move puts replicas from two racks into one, unless a broker must be vacated and
@@ -86,6 +87,7 @@ pub fn balance(topology: &Topology, load: &Load, at_once: usize, rebalance: bool
     plan.restore_replicas();
     plan.evacuate_brokers();
     if rebalance && plan.is_stable {
+        plan.spread_racks();
         plan.balance_replicas();
         plan.balance_disks();
         plan.balance_leaders();
@@ -307,6 +309,25 @@ impl<'a> Plan<'a> {
             let are_there = replicas.iter().all(|id| self.topology.brokers.contains_key(id));
             if are_there && *replicas != *partition.replicas {
                 self.add_move(index, replicas, reason);
+            }
+        }
+    }
+
+    fn spread_racks(&mut self) {
+        for index in 0..self.partitions.len() {
+            let Partition { replicas, bytes, can_move, is_whole, .. } = &self.partitions[index];
+            let before = crowding(self.topology, replicas.iter());
+            if before == 0 || !can_move || !is_whole || self.free == 0 {
+                continue;
+            }
+            // From the end, so that the preferred leader stays.
+            let way = (0..replicas.len()).rev().find_map(|at| {
+                let (from, to) = (replicas[at], self.replacement(replicas, at, *bytes)?);
+                let after = replicas.iter().map(|id| if *id == from { &to } else { id });
+                (crowding(self.topology, after) < before).then_some((from, to))
+            });
+            if let Some(way) = way {
+                self.move_replica(index, way, MoveReason::Replicas);
             }
         }
     }

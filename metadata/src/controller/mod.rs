@@ -28,6 +28,7 @@ pub(crate) use leadership::{
 };
 pub(crate) use liveness::{Liveness, Suspicion};
 pub use placement::{PlacementError, assign_replicas, place_on_live, place_partitions};
+pub use racks::crowded_partitions;
 pub(crate) use reassignment::{reassign, settle};
 pub(crate) use replacement::next_replacement;
 pub use replacement::{Replacement, is_rebuilding, replacements};

@@ -203,6 +203,19 @@ impl Tables {
         offsets.get(topic_id, partition).map(StoredOffset::read)
     }
 
+    /// How far each group and share group has read a partition.
+    pub fn group_positions(&self, tp: &TopicPartition) -> Vec<(StrBytes, i64)> {
+        let position = |(id, group): (&StrBytes, &Arc<GroupEntry>)| {
+            let committed =
+                group.offsets.get(&tp.topic_id, tp.partition).map(|it| it.read().offset);
+            let shared = group.shares.get(tp).map(|share| {
+                share.start_offset + share.runs.iter().map(|run| i64::from(run.count)).sum::<i64>()
+            });
+            Some((id.clone(), committed.max(shared)?))
+        };
+        self.capture().iter().flat_map(|shard| shard.groups.iter().filter_map(position)).collect()
+    }
+
     /// All offsets that `group_id` committed, by topic id and partition.
     pub fn offsets(&self, group_id: &str) -> Vec<(TopicPartition, CommittedOffset)> {
         let group = self.group_shard(group_id).groups.get(group_id).cloned().unwrap_or_default();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::raft::VoteResponse;
+use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use parking_lot::Mutex;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Stream};
@@ -16,7 +16,8 @@ use super::leader_contact::LeaderContact;
 use super::messages::{self, Request};
 use super::network::{REQUESTS, SNAPSHOTS};
 use super::state_machine;
-use super::types::Raft;
+use super::types::{Raft, TypeConfig};
+use crate::fatal::fatal;
 use crate::records::*;
 use crate::snapshot::SnapshotStore;
 
@@ -103,6 +104,7 @@ impl PeerService {
             Request::AppendRequest(request) => {
                 let request = messages::append_entries(request);
                 let request = request.map_err(|error| LinkError::Frame(error.to_string()))?;
+                self.exit_if_histories_differ(&request);
                 self.contact.hear_leader_of(request.vote.leader_id.term);
                 let Ok(response) = self.raft.append_entries(request).await else {
                     return Ok(None);
@@ -131,6 +133,27 @@ impl PeerService {
             Request::RemoveRequest(request) => encode(&self.controller.remove(&request).await),
         };
         Ok(Some(answer))
+    }
+
+    /// A leader has every committed entry, unless a majority has started from older copies of its
+    /// disks. Raft does not expect that, and this node may then have the only copy of newer data.
+    fn exit_if_histories_differ(&self, request: &AppendEntriesRequest<TypeConfig>) {
+        let metrics = self.raft.metrics();
+        let (vote, applied) = {
+            let now = metrics.borrow();
+            (now.vote, now.last_applied)
+        };
+        let Some(applied) = applied.filter(|_| request.vote >= vote) else { return };
+        let mut ids = request.prev_log_id.iter().chain(request.entries.iter().map(|it| &it.log_id));
+        if let Some(id) = ids.find(|id| id.index <= applied.index && **id > applied) {
+            let advice = format!(
+                "they lack the committed entries from {} on, so they have started from older copies of \
+                 their disks. Keep this data directory. To continue with its newer history, stop all \
+                 brokers, and run `strandline cluster recover` on this one",
+                id.index
+            );
+            fatal("the other brokers have another history of the metadata", &advice);
+        }
     }
 
     /// The candidate may have heard of the leader's end a moment before this node. A refusal would delay the election by a

@@ -112,7 +112,7 @@ impl FoyerChunkCache {
         let builder = match dir {
             None => builder,
             Some(dir) => {
-                let capacity = options.disk_bytes.max(4 * BLOCK_BYTES);
+                let capacity = capacity(options.disk_bytes);
                 let device = FsDeviceBuilder::new(dir).with_capacity(capacity).build()?;
                 builder
                     .with_io_engine_config(PsyncIoEngineConfig::new())
@@ -128,6 +128,27 @@ impl FoyerChunkCache {
         };
         Ok(Self { cache: builder.build().await?, memory_bytes: options.memory_bytes })
     }
+}
+
+fn capacity(disk_bytes: usize) -> usize {
+    disk_bytes.max(4 * BLOCK_BYTES)
+}
+
+/// Removes the files of a cache that had more space than `disk_bytes`, or all if that is 0. foyer
+/// would neither use nor remove them. Blocks.
+///
+/// # Errors
+/// If the directory cannot be read or removed.
+pub fn remove_if_larger(dir: &Path, disk_bytes: usize) -> std::io::Result<()> {
+    let files = match std::fs::read_dir(dir) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        files => files?.collect::<Result<Vec<_>, _>>()?,
+    };
+    if disk_bytes == 0 || files.len() > capacity(disk_bytes) / BLOCK_BYTES {
+        // The directory itself may be a mount point.
+        files.iter().try_for_each(|file| std::fs::remove_file(file.path()))?;
+    }
+    Ok(())
 }
 
 #[async_trait]

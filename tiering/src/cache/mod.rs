@@ -16,7 +16,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use strandline_protocol::Uuid;
 
-pub use foyer_cache::FoyerChunkCache;
+pub use foyer_cache::{FoyerChunkCache, remove_if_larger};
 
 use crate::checksum::crc32c;
 

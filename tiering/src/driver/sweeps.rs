@@ -40,7 +40,7 @@ impl Sweeps {
         self.last.remove(tp);
     }
 
-    pub(super) fn is_running(&self, tp: &TopicPartition) -> bool {
+    fn is_running(&self, tp: &TopicPartition) -> bool {
         self.running.contains(tp)
     }
 }
@@ -99,9 +99,7 @@ impl TierDriver {
         }
         self.tier.set_unknown(tp, found.unknown);
         if found.is_incomplete {
-            // This broker may still have the missing segments locally, even if earlier leaders did
-            // not.
-            self.unverified.insert(tp);
+            self.tier.request_repair(tp);
         }
         // The orphan of a failed upload can be deleted once another upload has replaced it.
         let failed = self.plan.has_failed(&tp).then(|| self.clock.unix_millis());

@@ -42,6 +42,22 @@ pub(crate) const TRASH_LEAF: i8 = 2;
 /// topic no longer needs it.
 pub(crate) const TRASH_SHARED: i8 = 3;
 
+/// Consecutive entries of a repaired manifest.
+pub(crate) enum Leaf {
+    /// A page of level 0 that stays.
+    Kept(PageRef),
+    New(Vec<SegmentEntry>),
+}
+
+impl Leaf {
+    pub(crate) fn new_entries(&self) -> &[SegmentEntry] {
+        match self {
+            Self::Kept(_) => &[],
+            Self::New(entries) => entries,
+        }
+    }
+}
+
 /// Changes manifests.
 pub(crate) struct ManifestWriter {
     pub(crate) store: Arc<dyn ObjectStore>,
@@ -270,38 +286,35 @@ impl ManifestWriter {
         self.keep_or_drop(change.await, trash).await
     }
 
-    /// Replaces all entries of the manifest with `entries`, some of which are new. From `new_start`
-    /// on they count as not compacted. `gone` is moved to the trash; other replaced objects are
-    /// left to the sweep.
+    /// Replaces the pages and the tail of the manifest with `leaves`, and moves `gone` to the trash.
+    /// Replaced pages are left to the sweep.
     pub(crate) async fn replace(
         &self,
         manifest: &Manifest,
         leader_epoch: i32,
-        entries: &[SegmentEntry],
-        new_start: i64,
+        leaves: Vec<Leaf>,
         gone: &[SegmentEntry],
     ) -> Result<(), TierError> {
         let items = gone.iter().map(trash_segment).collect();
         let trash = self.write_trash(manifest, leader_epoch, items).await?;
-        let change = self.replace_root(manifest, leader_epoch, entries, new_start).await;
-        self.keep_or_drop(change, trash).await
-    }
-
-    async fn replace_root(
-        &self,
-        manifest: &Manifest,
-        leader_epoch: i32,
-        entries: &[SegmentEntry],
-        new_start: i64,
-    ) -> Result<i64, TierError> {
-        let leaves = self.write_leaves(manifest, leader_epoch, entries).await?;
-        let clean_end = manifest.root_checkpoint().clean_end_offset.min(new_start);
-        let checkpoint = CleanerCheckpoint::at(clean_end).with(entries);
-        let root = self.write_root(manifest, leader_epoch, leaves, checkpoint).await?;
-        let root = root.ok_or_else(|| TierError::Invalid("no entries to put back".to_owned()))?;
-        let replaced = manifest.tail.len();
-        let kind = ManifestChangeKind::Replace { root, replaced };
-        self.commit(manifest, leader_epoch, kind).await
+        let change = async {
+            let mut pages = Vec::new();
+            for leaf in leaves {
+                match leaf {
+                    Leaf::Kept(page) => pages.push(page),
+                    Leaf::New(entries) => {
+                        pages.extend(self.write_leaves(manifest, leader_epoch, &entries).await?);
+                    }
+                }
+            }
+            let checkpoint = manifest.cleaner_checkpoint();
+            let root = self.write_root(manifest, leader_epoch, pages, checkpoint).await?;
+            let root =
+                root.ok_or_else(|| TierError::Invalid("no entries to put back".to_owned()))?;
+            let kind = ManifestChangeKind::Replace { root, replaced: manifest.tail.len() };
+            self.commit(manifest, leader_epoch, kind).await
+        };
+        self.keep_or_drop(change.await, trash).await
     }
 
     /// The objects that only `manifest` refers to once a new manifest has taken over its entries

@@ -219,12 +219,6 @@ impl Footer {
         self.record.index[after.saturating_sub(1)].position as u64
     }
 
-    /// The first offset of the next indexed batch.
-    pub(crate) fn indexed_after(&self, offset: i64) -> Option<i64> {
-        let after = self.record.index.partition_point(|entry| entry.offset <= offset);
-        self.record.index.get(after).map(|entry| entry.offset)
-    }
-
     /// The offset of the first indexed batch that is at most `bytes` before `end`, or else of the
     /// last one that begins before `end`; and the approximate number of bytes from there to `end`.
     pub(crate) fn last_part(&self, end: i64, bytes: u64) -> (i64, u64) {

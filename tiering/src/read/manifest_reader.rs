@@ -233,10 +233,20 @@ impl ManifestReader {
         tp: TopicPartition,
         entry: &SegmentEntry,
     ) -> Result<(), TierError> {
-        let key = self.keys.object(tp, entry);
         if self.damaged.contains(&entry.object_id) {
+            let key = self.keys.object(tp, entry);
             return Err(TierError::corrupt("object", key, "it was found damaged"));
         }
+        self.check_length(tp, entry).await
+    }
+
+    /// Checks that the object of an entry exists and has its length, without reading it.
+    pub(crate) async fn check_length(
+        &self,
+        tp: TopicPartition,
+        entry: &SegmentEntry,
+    ) -> Result<(), TierError> {
+        let key = self.keys.object(tp, entry);
         let meta = match self.store.head(&key).await {
             Ok(meta) => meta,
             Err(object_store::Error::NotFound { .. }) => {

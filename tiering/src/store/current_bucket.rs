@@ -52,6 +52,23 @@ impl CurrentBucket {
         versions.into_iter().find(|version| version.is_latest)
     }
 
+    /// The ids of the old versions of a key that can be read and have this length. There are none
+    /// for a broker that may not list them.
+    pub(crate) async fn old_versions(
+        &self,
+        key: &Path,
+        bytes: u64,
+    ) -> Result<Vec<String>, TierError> {
+        let Some(bucket) = self.versions().await? else { return Ok(Vec::new()) };
+        let mut versions = match bucket.of_key(key.as_ref()).await {
+            Err(BucketError::Denied { .. } | BucketError::Unsupported { .. }) => Vec::new(),
+            versions => versions?,
+        };
+        versions
+            .retain(|it| !(it.is_latest || it.is_marker || it.is_soft_deleted || it.is_archived));
+        Ok(versions.into_iter().filter(|it| it.bytes == bytes).map(|it| it.id).collect())
+    }
+
     /// Whether the bucket is known to lock new objects for some time.
     pub(crate) async fn locks_objects(&self) -> bool {
         let Ok(StoreLocation::Bucket(location)) = self.location() else {

@@ -1,9 +1,7 @@
-//! Replaces objects in the history of a partition: lost ones, damaged ones, and by compaction or
-//! merging.
+//! Replaces objects in the history of a partition by compaction or merging.
 
 use std::collections::HashSet;
-use std::ops::Range;
-use std::sync::Arc;
+
 use std::time::Duration;
 
 use strandline_log::Dirtiness;
@@ -14,30 +12,25 @@ use tokio::sync::watch;
 use super::Tier;
 use crate::compaction::Swapper;
 use crate::compaction::{CompactionHost, Pass, TierCompactionOptions, Unreadable};
-use crate::error::{ErrorKind, TierError};
+use crate::error::TierError;
 use crate::format::SegmentEntry;
 use crate::merge::{MergeOutcome, rewrite};
 use crate::read::ManifestReader;
-use crate::repair::Repair;
-use crate::segment_source::SegmentSource;
 
-/// Attempts to commit a repair while uploads change the manifest as well.
-const REPAIRS_MAX: usize = 9;
-
-/// The partitions that are being compacted or merged. A compaction relies on the ends of objects:
+/// The partitions that are being compacted, merged or repaired. A compaction relies on the ends of objects:
 /// it knows the outcome of transactions only up to one of them.
 #[derive(Debug, Default)]
 pub(super) struct Rewriting(watch::Sender<HashSet<TopicPartition>>);
 
-/// The turn of a compaction or a merge, which ends when this is dropped.
-struct Turn<'a>(&'a Rewriting, TopicPartition);
+/// The turn of one of them, which ends when this is dropped.
+pub(super) struct Turn<'a>(&'a Rewriting, TopicPartition);
 
 impl Rewriting {
     fn try_begin(&self, tp: TopicPartition) -> Option<Turn<'_>> {
         self.0.send_if_modified(|busy| busy.insert(tp)).then(|| Turn(self, tp))
     }
 
-    async fn begin(&self, tp: TopicPartition) -> Turn<'_> {
+    pub(super) async fn begin(&self, tp: TopicPartition) -> Turn<'_> {
         let mut busy = self.0.subscribe();
         loop {
             if let Some(turn) = self.try_begin(tp) {
@@ -85,83 +78,6 @@ impl Tier {
         self.reader.manifests()
     }
 
-    /// Uploads those of the local `segments` again whose objects the store has lost. False if there
-    /// were none.
-    ///
-    /// # Errors
-    /// As [`Self::upload`].
-    pub async fn reupload_lost(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: i32,
-        segments: &[Arc<dyn SegmentSource>],
-    ) -> Result<bool, TierError> {
-        let _writing = self.writes.begin(tp.topic_id);
-        self.claim().await?;
-        let _restoring = self.restoring.lock().await;
-        let is_healed = self.heal_at_local_start(tp, leader_epoch, segments).await?;
-        Ok(self.uploader.reupload_lost(tp, leader_epoch, segments).await? || is_healed)
-    }
-
-    /// Replaces a damaged merged object that reaches into the local log, if it can be read up to
-    /// there. Otherwise it is left to [`Self::repair`].
-    async fn heal_at_local_start(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: i32,
-        local: &[Arc<dyn SegmentSource>],
-    ) -> Result<bool, TierError> {
-        let (reader, uploader) = (&self.reader, &self.uploader);
-        let Some(local_start) = local.first().map(|first| first.base_offset()) else {
-            return Ok(false);
-        };
-        let manifest = reader.manifests().manifest(tp)?;
-        let entry = reader.manifests().entry_at(&manifest, local_start).await.ok().flatten();
-        let spans = |entry: &SegmentEntry| {
-            entry.merge_state().is_some()
-                && entry.base_offset.max(manifest.log_start_offset) < local_start
-        };
-        if !entry
-            .filter(spans)
-            .is_some_and(|it| reader.manifests().damaged().contains(&it.object_id))
-        {
-            return Ok(false);
-        }
-        let repair = Repair { reader, uploader, tp, leader_epoch, local, local_start };
-        match repair.run(&(local_start..local_start)).await {
-            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(false),
-            repaired => repaired,
-        }
-    }
-
-    /// Replaces what cannot be read within `lost` by batches without records. False if everything
-    /// there can be read. `local` are the sealed segments of the log that begins at `local_start`.
-    /// Only the leader calls it.
-    ///
-    /// # Errors
-    /// As [`Self::upload`]; `Corrupt` if more is lost than that.
-    pub async fn repair(
-        &self,
-        tp: TopicPartition,
-        leader_epoch: i32,
-        lost: &Range<i64>,
-        local: &[Arc<dyn SegmentSource>],
-        local_start: i64,
-    ) -> Result<bool, TierError> {
-        let _writing = self.writes.begin(tp.topic_id);
-        self.claim().await?;
-        let _restoring = self.restoring.lock().await;
-        let (reader, uploader) = (&self.reader, &self.uploader);
-        let repair = Repair { reader, uploader, tp, leader_epoch, local, local_start };
-        for _ in 0..REPAIRS_MAX {
-            match repair.run(lost).await {
-                Err(TierError::Conflict { .. }) => {}
-                repaired => return repaired,
-            }
-        }
-        repair.run(lost).await
-    }
-
     /// How much of the history in the store is compacted; the end offset is that of the history.
     ///
     /// # Errors
@@ -204,10 +120,7 @@ impl Tier {
         // An orphan is recognised when the manifest's objects have the same bytes, which no object has
         // after compaction. So sweep first, and do not compact later uploads or a range that an
         // orphan extends beyond.
-        let swept = {
-            let _restoring = self.restoring.lock().await;
-            self.sweeper.sweep(tp, leader_epoch, Duration::ZERO, None).await?
-        };
+        let swept = self.sweeper.sweep(tp, leader_epoch, Duration::ZERO, None).await?;
         let limit = swept.ahead_from.map_or(dirty.end, |ahead_from| ahead_from.min(dirty.end));
         match pass.dirty(limit).await? {
             Some(dirty) => pass.run(dirty).await,

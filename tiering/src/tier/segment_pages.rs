@@ -6,10 +6,7 @@ use super::Tier;
 use crate::error::TierError;
 use crate::format::SegmentEntry;
 
-/// Entries of a page.
-const PAGE_ENTRIES: usize = 1_000;
-
-/// Reads the entries of a partition from the first on.
+/// Reads the entries of a partition in order.
 #[derive(Debug)]
 pub struct SegmentPages<'a> {
     tier: &'a Tier,
@@ -18,17 +15,49 @@ pub struct SegmentPages<'a> {
 }
 
 impl SegmentPages<'_> {
+    /// Skips the entries that end at or below `offset`.
+    #[must_use]
+    pub fn starting_at(self, offset: i64) -> Self {
+        Self { next: offset, ..self }
+    }
+
     /// The next entries; `None` after the last one.
     ///
     /// # Errors
-    /// `Store` or `Corrupt` if a manifest page cannot be read.
+    /// `Store` or `Corrupt` if a manifest page cannot be read. The next call continues after it.
     pub async fn next(&mut self) -> Result<Option<Vec<SegmentEntry>>, TierError> {
-        let entries = self.tier.segments(self.tp, self.next, PAGE_ENTRIES).await?;
-        let Some(last) = entries.last() else {
+        let (manifests, from) =
+            (self.tier.manifests(), std::mem::replace(&mut self.next, i64::MAX));
+        if from == i64::MAX {
             return Ok(None);
-        };
-        self.next = last.end_offset;
-        Ok(Some(entries))
+        }
+        let manifest = manifests.manifest(self.tp)?;
+        let mut entries = manifest.tail.clone();
+        if let Some(root) = manifest.root.as_ref().filter(|root| root.end_offset > from) {
+            self.next = root.end_offset;
+            let leaves = manifests.leaves(&manifest).await?;
+            if let Some(leaf) = leaves.iter().find(|leaf| leaf.end_offset > from) {
+                self.next = leaf.end_offset;
+                entries = manifests.entries(self.tp, leaf).await?;
+            }
+        }
+        entries.retain(|entry| entry.end_offset > from);
+        Ok(Some(entries).filter(|entries| !entries.is_empty()))
+    }
+
+    /// As [`Self::next`], but passes over damaged pages, which are reported to the repair.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn next_readable(&mut self) -> Result<Option<Vec<SegmentEntry>>, TierError> {
+        loop {
+            match self.next().await {
+                Err(error) if crate::repair::is_damage(&error) => {
+                    self.tier.note_damage(self.tp, &error)
+                }
+                entries => return entries,
+            }
+        }
     }
 }
 

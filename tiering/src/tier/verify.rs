@@ -3,14 +3,18 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
+use futures::future::join_all;
+use futures::{FutureExt as _, TryFutureExt as _};
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
 
 use super::{Tier, count};
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
-use crate::format::SegmentEntry;
+use crate::format::{PageRef, SegmentEntry};
 use crate::object::{Keys, verify_stored};
+use crate::read::load_page;
+use crate::repair::is_damage;
 use crate::store::classify::classify;
 
 /// Offsets of a manifest whose object is not in the store.
@@ -52,28 +56,31 @@ impl Tier {
                 Err(error) => return Err(error),
             }
         }
-        // A listing covers a thousand objects with one request.
-        let home = |entry: &SegmentEntry| match entry.topic_id {
-            Uuid::ZERO => tp,
-            topic_id => TopicPartition { topic_id, ..tp },
-        };
-        let mut lengths = HashMap::new();
-        for home in entries.iter().map(home).collect::<HashSet<_>>() {
-            let listed = self.trash.list_partition(home).await?.into_iter();
-            lengths.extend(listed.map(|(_, listed)| (listed.key.id(), listed.bytes)));
-        }
-        for entry in &entries {
-            if lengths.get(&entry.object_id) != Some(&entry.object_bytes.unsigned_abs()) {
-                lacks(entry.base_offset..entry.end_offset, keys.object(tp, entry));
-            }
+        for entry in self.missing_entries(tp, entries).await? {
+            lacks(entry.base_offset..entry.end_offset, keys.object(tp, &entry));
         }
         missing.sort_by_key(|range| range.offsets.start);
         Ok(missing)
     }
 
-    /// Has the driver upload the lost objects of a partition again, as far as they are local.
-    pub fn request_repair(&self, tp: TopicPartition) {
-        self.reader.manifests().damaged().suspect(tp);
+    /// Those of `entries` whose objects the store does not list with their lengths.
+    pub(super) async fn missing_entries(
+        &self,
+        tp: TopicPartition,
+        mut entries: Vec<SegmentEntry>,
+    ) -> Result<Vec<SegmentEntry>, TierError> {
+        let home = |entry: &SegmentEntry| match entry.topic_id {
+            Uuid::ZERO => tp,
+            topic_id => TopicPartition { topic_id, ..tp },
+        };
+        // A listing covers a thousand objects with one request.
+        let mut lengths = HashMap::new();
+        for home in entries.iter().map(home).collect::<HashSet<_>>() {
+            let listed = self.trash.list_partition(home).await?.into_iter();
+            lengths.extend(listed.map(|(_, listed)| (listed.key.id(), listed.bytes)));
+        }
+        entries.retain(|it| lengths.get(&it.object_id) != Some(&it.object_bytes.unsigned_abs()));
+        Ok(entries)
     }
 
     /// True if the store has this object now.
@@ -105,33 +112,28 @@ impl Tier {
     ) -> Result<i64, TierError> {
         let manifests = self.reader.manifests();
         let manifest = manifests.manifest(tp)?;
-        let mut next = start;
-        for _ in 0..objects_max {
-            if next >= end {
-                break;
-            }
+        let (mut entries, mut next) = (Vec::new(), start);
+        while next < end && entries.len() < objects_max {
             let entry = manifests.entry_at(&manifest, next).await?;
             let entry = entry.ok_or(TierError::Hole { tp, offset: next })?;
-            match manifests.check_stored(tp, &entry).await {
-                Ok(()) => next = entry.end_offset,
-                Err(TierError::ObjectMissing { .. }) if next > start => break,
-                Err(error) => return Err(error),
+            next = entry.end_offset;
+            entries.push(entry);
+        }
+        let checks: Vec<_> =
+            entries.iter().map(|it| manifests.check_stored(tp, it).boxed()).collect();
+        for (entry, checked) in entries.iter().zip(join_all(checks).await) {
+            match checked {
+                Err(error) if is_damage(&error) && entry.base_offset > start => {
+                    return Ok(entry.base_offset);
+                }
+                checked => checked?,
             }
         }
         Ok(next.min(end))
     }
 
-    /// Checks that the object of an entry exists and has its length, without reading it.
-    pub(crate) async fn check_length(
-        &self,
-        tp: TopicPartition,
-        entry: &SegmentEntry,
-    ) -> Result<(), TierError> {
-        self.reader.manifests().check_stored(tp, entry).await
-    }
-
-    /// Reads the whole object of an entry, bypassing all caches, and verifies its checksums. The
-    /// leader uploads a damaged object again if the records are still local.
+    /// Reads the whole object of an entry, bypassing all caches, and verifies its checksums.
+    /// Damage is reported to the repair.
     ///
     /// # Errors
     /// `Corrupt` or `ObjectMissing` if it is damaged or gone, `Store` if the store fails.
@@ -142,6 +144,10 @@ impl Tier {
             // The bytes may have been damaged in transit, so read once more before reporting
             // corruption.
             Err(TierError::Corrupt { .. }) => verify_stored(store, &key, entry).await,
+            // The footer of a truncated object is a range that the store refuses.
+            Err(error) if error.store_class().is_some_and(is_refused_range) => {
+                self.reader.manifests().check_length(tp, entry).await.and(Err(error))
+            }
             verified => verified,
         };
         if verified.as_ref().is_err_and(TierError::is_archived) {
@@ -156,9 +162,11 @@ impl Tier {
                 self.ownership.confirm().await?;
                 TierError::ObjectMissing { tp, key: key.to_string() }
             }
-            Err(error @ TierError::Corrupt { .. }) => error,
+            Err(error @ (TierError::Corrupt { .. } | TierError::ObjectMissing { .. })) => error,
             verified => {
-                manifests.damaged().remove(&entry.object_id);
+                if verified.is_ok() {
+                    manifests.damaged().remove(tp, &entry.object_id);
+                }
                 return verified;
             }
         };
@@ -173,18 +181,53 @@ impl Tier {
         Err(error)
     }
 
-    /// Forgets damaged objects of a partition that are not among those that its manifest refers to.
-    pub(crate) fn forget_replaced_damage(&self, tp: TopicPartition, referenced: &HashSet<Uuid>) {
-        self.reader.manifests().damaged().keep(tp, |id| referenced.contains(id));
+    /// Reads the selected manifest pages, bypassing the cache, and returns the damaged ones. They
+    /// are reported to the repair.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn verify_pages(
+        &self,
+        tp: TopicPartition,
+        is_wanted: impl Fn(&Uuid) -> bool + Send,
+    ) -> Result<Vec<(PageRef, TierError)>, TierError> {
+        let (manifests, store) = (self.reader.manifests(), self.trash.store.as_ref());
+        let (mut pages, mut damaged) = (self.live_pages(tp).await?, Vec::new());
+        pages.retain(|page| is_wanted(&page.page_id));
+        for page in pages {
+            let key = manifests.page_key(tp, &page);
+            let load = || load_page(store, tp, &page, &key);
+            // The bytes may have been damaged in transit.
+            match load().or_else(|_| load()).await {
+                Ok(_) => manifests.damaged().remove(tp, &page.page_id),
+                Err(error) if is_damage(&error) => damaged.push((page, error)),
+                Err(error) => return Err(error),
+            }
+        }
+        if !damaged.is_empty() {
+            self.ownership.confirm().await?;
+            let current = self.live_pages(tp).await?;
+            damaged.retain(|(page, _)| current.iter().any(|it| it.page_id == page.page_id));
+            damaged.iter().for_each(|(page, _)| self.suspect(tp, [page.page_id]));
+        }
+        Ok(damaged)
     }
 
-    /// Waits until [`Self::newly_damaged`] has something.
-    pub(crate) async fn found_damage(&self) {
-        self.reader.manifests().damaged().changed().await;
+    /// The root, and the pages below it if it can be read, without those below the log start.
+    pub(super) async fn live_pages(&self, tp: TopicPartition) -> Result<Vec<PageRef>, TierError> {
+        let manifest = self.reader.manifests().manifest(tp)?;
+        let mut pages = Vec::from_iter(manifest.root.clone());
+        if pages.iter().any(|root| root.level > 0) {
+            match self.reader.manifests().leaves(&manifest).await {
+                Err(error) if is_damage(&error) => {}
+                leaves => pages.extend(leaves?),
+            }
+        }
+        pages.retain(|page| page.end_offset > manifest.log_start_offset);
+        Ok(pages)
     }
+}
 
-    /// Partitions with objects that were found damaged since the last call.
-    pub(crate) fn newly_damaged(&self) -> HashSet<TopicPartition> {
-        self.reader.manifests().damaged().take_new()
-    }
+pub(super) fn is_refused_range(class: StoreFaultClass) -> bool {
+    matches!(class, StoreFaultClass::Truncated | StoreFaultClass::Other)
 }

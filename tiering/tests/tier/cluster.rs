@@ -192,7 +192,7 @@ impl TierHost for Host {
                 .collect(),
             keeps_local_copy: partition.settings.keeps_local_copy(),
             backfill_bytes_max: self.backfill_bytes_max,
-            is_offloaded: false,
+            evicts_below: 0,
             replicas,
         })
     }

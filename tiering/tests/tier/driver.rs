@@ -37,8 +37,6 @@ struct Led {
     stable: i64,
     retention: RetentionSettings,
     mode: TierMode,
-    /// As on a new leader that has not sealed anything yet.
-    is_one_active_segment: bool,
 }
 
 impl Host {
@@ -54,7 +52,6 @@ impl Host {
             log_start: 0,
             retention,
             mode: TierMode::Copy,
-            is_one_active_segment: false,
         };
         let logs = logs.into_iter().enumerate().map(|(i, log)| (tp(i as i32), led(log))).collect();
         Arc::new(Self {
@@ -82,28 +79,23 @@ impl TierHost for Host {
             .log
             .segments(0, 5)
             .into_iter()
-            .filter(|s| s.base_offset() >= led.local_start && !led.is_one_active_segment)
+            .filter(|s| s.base_offset() >= led.local_start)
             .collect();
-        let active = led.is_one_active_segment.then_some(RetainedSegment {
-            base_offset: led.local_start,
-            end_offset: led.log.end_offset,
-            size_bytes: 1,
-            max_timestamp: NOW_MS,
-        });
         Some(LedPartition {
             tp,
             leader_epoch: 0,
             log_start_offset: led.log_start,
             local_start_offset: led.local_start,
             last_stable_offset: led.stable,
-            active,
+            active: None,
+
             seals_at_ms: None,
             mode: led.mode,
             retention: led.retention,
             segments,
             keeps_local_copy: false,
             backfill_bytes_max: 0,
-            is_offloaded: false,
+            evicts_below: 0,
             replicas: Some(OtherReplicas::NONE),
         })
     }
@@ -123,9 +115,7 @@ impl TierHost for Host {
         Ok(())
     }
 
-    fn seal(&self, tp: TopicPartition) {
-        self.logs.lock().get_mut(&tp).unwrap().is_one_active_segment = false;
-    }
+    fn seal(&self, _: TopicPartition) {}
 
     async fn delete_local_below(&self, tp: TopicPartition, below: i64) -> Result<(), TierError> {
         let tiered = strandline_tiering::ManifestLog::state(self.manifest_log.as_ref(), tp)
@@ -416,23 +406,4 @@ async fn what_failed_uploads_left_is_swept_in_the_same_leadership() {
     }
     let entries = fixture.tier.segments(tp(0), 0, 1000).await.unwrap();
     assert_eq!(segments_stored(&fixture).await, entries.len());
-}
-
-#[tokio::test]
-async fn lost_objects_are_uploaded_again_from_the_active_segment() {
-    let fixture = Fixture::new(options());
-    let logs = logs(49, 1);
-    let host = Host::new(fixture.log.clone(), logs.clone(), RetentionSettings::default());
-    let mut task = TierDriver::new(fixture.tier.clone(), host.clone(), fixture.clock.clone());
-    settle(&mut task, &fixture, 20).await;
-    assert_all_tiered(&fixture, &logs);
-    let stored = segments_stored(&fixture).await;
-
-    host.logs.lock().get_mut(&tp(0)).unwrap().is_one_active_segment = true;
-    for object in fixture.store.list(None).collect::<Vec<_>>().await {
-        fixture.store.delete(&object.unwrap().location).await.unwrap();
-    }
-    fixture.tier.adopt().await.unwrap();
-    settle(&mut task, &fixture, 5).await;
-    assert_eq!(segments_stored(&fixture).await, stored);
 }

@@ -25,5 +25,6 @@ mod minio;
 mod model;
 mod mount;
 mod parallel;
+mod repair;
 mod retention;
 mod support;

@@ -23,6 +23,7 @@ use strandline_tiering::{
 
 use crate::fault::FaultStore;
 use crate::faults::{FAULTS, check_references, small};
+use crate::repair::{Replica, WITHOUT_GAPS};
 use crate::support::{
     CLUSTER, CommitFault, Fixture, MemoryLog, NOW_MS, Shape, TestBatch, TestLog, options,
     read_from, rng, tp,
@@ -60,7 +61,7 @@ impl TierHost for Host {
             segments: Vec::new(),
             keeps_local_copy: false,
             backfill_bytes_max: 0,
-            is_offloaded: false,
+            evicts_below: 0,
             replicas: Some(OtherReplicas::NONE),
         })
     }
@@ -400,14 +401,15 @@ async fn a_damaged_source_stays_as_it_is() {
 
 #[tokio::test]
 async fn a_lost_merged_object_is_uploaded_again_from_the_local_log() {
-    let log = quiet_log(&mut rng(78), 50);
+    let log = TestLog::random(&mut rng(78), 100, WITHOUT_GAPS);
     let fixture = uploaded(&log).await;
     merge(&fixture).await.unwrap();
     let key = Keys::new(CLUSTER).object(tp(0), &entries(&fixture).await[0]);
     fixture.store.delete(&key).await.unwrap();
     let again =
         Fixture::over(fixture.store, fixture.log, TierOptions { seed: Some(2), ..options() });
-    assert!(again.tier.reupload_lost(tp(0), 0, &log.segments(0, 2)).await.unwrap());
+    let repaired = again.tier.repair(tp(0), 0, &Replica(&log, 0..log.end_offset), None).await;
+    assert_eq!(repaired.unwrap().objects, 1);
     assert_reads(&again, &log, 0, 5_000).await;
 }
 

@@ -7,12 +7,12 @@
 //!
 //! `STRANDLINE_SEEDS` is the number of seeds, `STRANDLINE_SEED` replays one.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures::TryStreamExt;
+use futures::{FutureExt as _, TryStreamExt};
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
@@ -28,6 +28,7 @@ use strandline_tiering::{
 };
 
 use crate::mount::{Mount, Weather};
+use crate::repair::Replica;
 use crate::support::{CLUSTER, MemoryLog, TestLog, batch, collect, options, read_from, tp};
 
 /// Seeds unless told otherwise.
@@ -129,7 +130,7 @@ impl TierHost for Host {
             mode: TierMode::Copy,
             keeps_local_copy: false,
             backfill_bytes_max: 0,
-            is_offloaded: false,
+            evicts_below: 0,
             replicas: Some(OtherReplicas::NONE),
             retention: log.retention,
             segments: local
@@ -205,6 +206,8 @@ struct Broker {
     mount: Mount,
     tier: Arc<Tier>,
     driver: TierDriver,
+    /// Partitions that wait for a repair.
+    suspected: HashSet<TopicPartition>,
 }
 
 impl Broker {
@@ -242,7 +245,16 @@ impl Broker {
             violations: Mutex::default(),
         });
         let driver = TierDriver::new(tier.clone(), host.clone(), clock.clone());
-        Self { directory_id: id, machine, metadata, host, mount, tier, driver }
+        Self {
+            directory_id: id,
+            machine,
+            metadata,
+            host,
+            mount,
+            tier,
+            driver,
+            suspected: HashSet::new(),
+        }
     }
 
     /// The data directory as it is now; a copy has another id.
@@ -259,7 +271,20 @@ impl Broker {
     async fn pass(&mut self) {
         self.driver.pass().await;
         self.driver.wait_for_tasks().await;
+        self.suspected.extend(self.tier.suspected_partitions().now_or_never().unwrap_or_default());
         for tp in (0..PARTITIONS).map(tp) {
+            if self.suspected.contains(&tp) {
+                let log = self.log(tp);
+                let copy = Replica(&log.all, log.local_start..log.all.end_offset);
+                if self
+                    .tier
+                    .repair(tp, self.host.epoch, &copy, None)
+                    .await
+                    .is_ok_and(|it| it.left == 0)
+                {
+                    self.suspected.remove(&tp);
+                }
+            }
             // It fails while the store does, or is not this broker's.
             let _ =
                 collect(&self.tier, tp, &self.metadata.roots(tp), self.host.clock.unix_millis())

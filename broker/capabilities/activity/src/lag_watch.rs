@@ -15,9 +15,14 @@ use strandline_protocol::codec::StrBytes;
 use strandline_replica::HighWatermarks;
 use strandline_resources::{Charge, TimeSlice};
 use strandline_security::Namespace;
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{JobSpec, Phase, Supervisor};
 
 use crate::sample::{Ends, GroupSample, Positions};
+
+const JOB: JobSpec = JobSpec {
+    phase: Phase::Clients,
+    ..JobSpec::new("lag_samples", "The lag of groups is not current.")
+};
 
 /// The time between two samples while nobody asks.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -76,9 +81,10 @@ impl LagWatch {
 
     /// Takes samples until the supervisor stops it.
     pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
-        supervisor.spawn("lag_samples", Phase::Clients, async move {
+        supervisor.spawn_job(JOB, |job| async move {
             loop {
-                self.current().await;
+                job.watch(self.current()).await;
+                job.succeeded();
                 tokio::time::sleep(INTERVAL).await;
             }
         });

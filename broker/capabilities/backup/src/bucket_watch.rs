@@ -9,11 +9,17 @@ use parking_lot::Mutex;
 use strandline_bucket::{Severity, Transition};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_CHECK_INTERVAL;
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{Job, JobSpec, Supervisor};
 use strandline_tiering::footprint::Footprint;
 use strandline_tiering::store::{CurrentBucket, check_configuration};
 use strandline_tiering::{StoreLocation, Tier, TierError};
 use tokio::time::Instant;
+
+/// The tier reports a store that is unavailable much sooner.
+const JOB: JobSpec = JobSpec {
+    failure_timeout: Duration::from_hours(1),
+    ..JobSpec::new("bucket_check", "An unsafe configuration of the bucket is not noticed.")
+};
 
 /// The delay of the first check after a start or a move, and of another attempt after a failure.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
@@ -60,12 +66,14 @@ impl BucketWatch {
 
     /// Checks the bucket every `tier.check.interval`.
     pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
-        supervisor.spawn("bucket_check", Phase::Background, self.run());
+        if !self.interval.is_zero() {
+            supervisor.spawn_job(JOB, |job| self.run(job));
+        }
     }
 
-    async fn run(self: Arc<Self>) {
+    async fn run(self: Arc<Self>, job: Job) {
         let mut last: Option<(StoreLocation, Instant)> = None;
-        while !self.interval.is_zero() {
+        loop {
             tokio::time::sleep(self.interval.clamp(Duration::from_secs(1), POLL_INTERVAL)).await;
             let known = self.problems();
             let interval =
@@ -77,8 +85,7 @@ impl BucketWatch {
             {
                 continue;
             }
-            // The tier reports a store that is unavailable.
-            let Some(problems) = self.check(&location).boxed().await else { continue };
+            let Ok(problems) = job.attempt(self.check(&location).boxed()).await else { continue };
             for problem in problems.iter().filter(|problem| !known.contains(problem)) {
                 tracing::warn!("the bucket has a problem: {problem}");
             }
@@ -87,12 +94,14 @@ impl BucketWatch {
         }
     }
 
-    async fn check(&self, location: &StoreLocation) -> Option<Vec<String>> {
+    async fn check(&self, location: &StoreLocation) -> Result<Vec<String>, String> {
         let StoreLocation::Bucket(location) = location else {
-            return Some(Vec::new());
+            return Ok(Vec::new());
         };
-        let found = check_configuration(location, &self.transitions).await.ok()?;
+        let found = check_configuration(location, &self.transitions)
+            .await
+            .map_err(|error| error.to_string())?;
         let problems = found.into_iter().filter(|finding| finding.severity == Severity::Problem);
-        Some(problems.map(|finding| finding.message).collect())
+        Ok(problems.map(|finding| finding.message).collect())
     }
 }

@@ -19,7 +19,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::record_batch::batch_headers;
 use strandline_replica::Partitions;
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{JobSpec, Phase, Supervisor};
 use strandline_tiering::StoreJob;
 use strandline_tiering::TierError;
 use strandline_tiering::store::HOUSEKEEPING_REQUESTS;
@@ -34,6 +34,11 @@ use crate::point_reader::{Point, UNCERTAIN, partition_name, partitions, point_da
 use crate::records::Sample;
 use crate::restore_points::{Effort, RestorePoints};
 use crate::transactions::RestoredTransactions;
+
+const JOB: JobSpec = JobSpec {
+    attempt_timeout: Duration::from_hours(24),
+    ..JobSpec::new("drills", "A backup that cannot be restored is not noticed.")
+};
 
 /// Batches of each partition that are compared with the leader's.
 const SAMPLES_MAX: usize = 32;
@@ -84,14 +89,19 @@ impl Drills {
     /// is the controller.
     pub fn start(self: Arc<Self>, interval: Duration, supervisor: &Supervisor) {
         supervisor.spawn("drill_requests", Phase::Background, Arc::clone(&self.comparison).serve());
-        supervisor.spawn("drills", Phase::Background, async move {
+        if interval.is_zero() {
+            return;
+        }
+        supervisor.spawn_job(JOB, |job| async move {
             let metadata = &self.points.service.metadata;
-            while !interval.is_zero() {
+            loop {
+                // The result of a drill is a finding of its own.
+                job.succeeded();
                 tokio::time::sleep(interval.min(CHECK_INTERVAL_MAX)).await;
                 let last_ms = metadata.topology().last_drill().map_or(0, |drill| drill.time_ms);
                 let is_due = self.points.now_ms().abs_diff(last_ms) as u128 >= interval.as_millis();
                 if is_due && metadata.controller_id() == metadata.broker_id() {
-                    let report = self.drill(None, true, None).boxed().await;
+                    let report = job.watch(self.drill(None, true, None).boxed()).await;
                     if let Some(problem) = report.problems.first() {
                         tracing::error!(
                             "the restore drill has failed; `strandline tier drill` shows all \

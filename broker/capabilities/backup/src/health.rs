@@ -4,28 +4,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
-use strandline_metadata::Metadata;
-use strandline_tiering::Tier;
+use strandline_tiering::Lineage;
+use tokio::time::Instant;
 
 use crate::bucket_watch::BucketWatch;
+use crate::restore_points::RestorePoints;
+
+/// How long after its start a broker may take to compare itself with the store.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a damaged tail is reported.
+const DAMAGE_MEMORY: Duration = Duration::from_secs(600);
 
 /// Reports what endangers the history in the store.
 #[derive(Debug)]
 pub struct StoreHealth {
-    /// The metadata of this broker.
-    pub metadata: Metadata,
-    /// Its store.
-    pub tier: Arc<Tier>,
-    /// The checks of its bucket.
-    pub bucket: Arc<BucketWatch>,
+    points: Arc<RestorePoints>,
+    bucket: Arc<BucketWatch>,
+    started: Instant,
 }
 
-fn damaged() -> HealthFinding {
-    HealthKind::DamagedObjects.finding(
-        "objects in the store were found damaged",
-        "Their records cannot be read or restored.",
-        "Run `strandline tier verify`, which lists them, and clears this if none is left.",
-    )
+impl StoreHealth {
+    /// For a broker that is starting.
+    #[must_use]
+    pub fn new(points: Arc<RestorePoints>, bucket: Arc<BucketWatch>) -> Self {
+        Self { points, bucket, started: Instant::now() }
+    }
 }
 
 impl HealthSource for StoreHealth {
@@ -38,24 +41,45 @@ impl HealthSource for StoreHealth {
             );
             finding.about(&problem).caused_by(problem)
         });
-        // A verification of all objects, on any broker, supersedes what was found before it began.
-        let passed = self.metadata.topology().last_verification().filter(|last| last.has_passed);
-        let since_pass = passed.map(|last| (self.metadata.cluster_now_ms() - last.time_ms).max(0));
-        let is_newer = |age: &Duration| {
-            since_pass.is_none_or(|ms| age.as_millis() <= u128::from(ms.unsigned_abs()))
-        };
-        unsafe_bucket.chain(self.tier.damage_age().filter(is_newer).map(|_| damaged())).collect()
+        let is_unchecked = self.points.service.tier.lineage() == Lineage::Unchecked;
+        let unchecked = (is_unchecked && self.started.elapsed() > COMPARISON_TIMEOUT).then(|| {
+            let finding = HealthKind::Uploads.finding(
+                "the disk has not been compared with the object store since the broker started",
+                "Nothing is uploaded. If the disk is an older copy, producers get offsets that are \
+                 already in use.",
+                "Make the object store reachable. If the disk is an older copy, stop the producers \
+                 until then.",
+            );
+            finding.about("unchecked")
+        });
+        let tails = self.points.damage_age().filter(|age| *age < DAMAGE_MEMORY).map(|_| {
+            let finding = HealthKind::DamagedObjects.finding(
+                "a tail object was found damaged in the last ten minutes",
+                "Earlier restore points may lack its records. New ones have them from another upload.",
+                "Find out what has changed the object.",
+            );
+            finding.about("tails").into_notice()
+        });
+        unsafe_bucket.chain(unchecked).chain(tails).collect()
     }
 
     fn cluster_findings(&self) -> Vec<HealthFinding> {
-        let topology = self.metadata.topology();
+        let topology = self.points.service.metadata.topology();
         let ahead = topology.is_store_ahead().then(|| {
-            HealthKind::History.finding(
+            let finding = HealthKind::History.finding(
                 "the object store has a newer history than the brokers",
                 "Nothing is uploaded, and partitions that differ refuse writes.",
-                "Keep the store's history with `strandline cluster restore`, or give it up with \
-                 `strandline tier adopt`.",
-            )
+                "Keep every data directory. If a majority of the newer ones exists, start those instead.",
+            );
+            finding
+                .or_at_a_loss(
+                    "If one broker still has its newer disk, continue with that one: \
+                     `strandline cluster recover`.",
+                )
+                .or_at_a_loss(
+                    "Otherwise keep the store's history with `strandline cluster restore`, or give it \
+                     up with `strandline tier adopt`.",
+                )
         });
         let drill = topology.last_drill().filter(|drill| !drill.has_passed).map(|drill| {
             let finding = HealthKind::Drill.finding(
@@ -65,7 +89,13 @@ impl HealthSource for StoreHealth {
             );
             HealthFinding { since_ms: drill.time_ms, ..finding }
         });
-        let verification = topology.last_verification().filter(|last| !last.has_passed);
-        ahead.into_iter().chain(drill).chain(verification.map(|_| damaged())).collect()
+        let verification = topology.last_verification().filter(|last| !last.has_passed).map(|_| {
+            HealthKind::DamagedObjects.finding(
+                "the last verification has found damaged objects in the store",
+                "Those that have no other copy cannot be read or restored.",
+                "Run `strandline tier verify`, which lists them, and clears this if none is left.",
+            )
+        });
+        ahead.into_iter().chain(drill).chain(verification).collect()
     }
 }

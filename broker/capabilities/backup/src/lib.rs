@@ -47,6 +47,7 @@ mod segments_alone;
 mod store_eraser;
 mod store_service;
 mod stored_topics;
+mod tail_copies;
 mod tail_index;
 mod tail_prefetch;
 mod tail_uploads;
@@ -54,6 +55,7 @@ mod tenant_restore;
 mod tier_move;
 mod transactions;
 mod verification;
+mod verification_cursor;
 
 pub use admission::Admission;
 pub use bucket_watch::{BucketWatch, transitions};
@@ -76,10 +78,11 @@ pub use stored_topics::{
     StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName,
 };
 use strandline_metadata::EPOCHS_PER_LIFE;
+pub use tail_copies::TailCopies;
 pub use tail_uploads::TailUploads;
 pub use tenant_restore::{TenantRestoration, TenantRestoreError};
 pub use tier_move::{TierMove, TierMoveError};
-pub use verification::verify;
+pub use verification::{scrub_tails, verify};
 
 const _: () = assert!(EPOCHS_PER_LIFE == strandline_tiering::EPOCHS_PER_LIFE);
 

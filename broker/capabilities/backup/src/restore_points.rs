@@ -4,7 +4,7 @@
 //! and uploads its newest records. The point is written only after the objects with these records
 //! have been found in the store, and it names them.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,8 @@ use strandline_settings::own_settings::TIER_RESTORE_INTERVAL;
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
 use strandline_tiering::StoreJob;
 use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, TierError};
+
+use tokio::time::Instant;
 
 use crate::error::RestorePointError;
 use crate::point_objects::{Namer, PointObjects};
@@ -99,8 +101,8 @@ pub struct RestorePoints {
     /// The directories of the tails that the last attempt has read. It allows one at a time.
     tails: tokio::sync::Mutex<TailIndex>,
     tails_memory: Charge,
-    /// Tails whose records were found damaged, and that no new point may name.
-    damaged: Mutex<HashSet<Path>>,
+    /// Tails whose records were found damaged, and when. No new point may name them.
+    damaged: Mutex<HashMap<Path, Instant>>,
     pub(crate) health: HealthMonitor,
     job: Job,
 }
@@ -203,8 +205,9 @@ impl RestorePoints {
     }
 
     /// Has all brokers upload their newest records before topics are deleted, for at most `timeout`.
-    pub async fn store_before_deletion(&self, timeout: Duration) {
-        self.service.store_before_deletion(timeout).await;
+    /// Those of `topic_ids` become segments, so that their undelete keeps no tails of other topics.
+    pub async fn store_before_deletion(&self, topic_ids: Vec<Uuid>, timeout: Duration) {
+        self.service.store_before_deletion(topic_ids, timeout).await;
     }
 
     /// Creates a point now. It is written even if some partitions are incomplete, because it still
@@ -244,7 +247,7 @@ impl RestorePoints {
             let ends = self.service.ask_all(&request).await?;
             metadata.catch_up().await;
             let mut listed = newest_tails(&backup, previous.as_ref()).await?;
-            listed.retain(|tail| !self.damaged.lock().contains(&tail.key));
+            listed.retain(|tail| !self.avoids(&tail.key));
             // The tails that deleted topics keep for a day are mostly covered by segments.
             let covered = |tp: &TopicPartition| {
                 let state = snapshot.tables().partition_state(tp);
@@ -340,7 +343,16 @@ impl RestorePoints {
 
     /// Keeps new points from naming a tail, so that they have its records uploaded again.
     pub(crate) fn avoid(&self, tail: Path) {
-        self.damaged.lock().insert(tail);
+        self.damaged.lock().entry(tail).or_insert_with(Instant::now);
+    }
+
+    pub(crate) fn avoids(&self, tail: &Path) -> bool {
+        self.damaged.lock().contains_key(tail)
+    }
+
+    /// The time since a damaged tail was last found.
+    pub(crate) fn damage_age(&self) -> Option<Duration> {
+        self.damaged.lock().values().map(Instant::elapsed).min()
     }
 
     /// Lists the restore points, oldest first.

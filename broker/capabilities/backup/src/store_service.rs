@@ -8,8 +8,8 @@ use futures::FutureExt as _;
 use futures::future::{join_all, try_join_all};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_metadata::Metadata;
-use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, decode_versioned, encode_versioned};
+use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::request;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::{Tier, TierError};
@@ -28,6 +28,9 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum time that the deletion of a topic waits for the upload of its newest records.
 const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
+
+/// How much of that time is for their segments.
+const SEGMENTS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Number of partitions whose objects are checked concurrently.
 const CONCURRENT_CHECKS: usize = 16;
@@ -73,8 +76,9 @@ impl StoreService {
     /// Has all brokers upload their newest records before topics are deleted, so that an undelete
     /// recovers everything. A deletion must not depend on the store, so this waits at most for
     /// `timeout`.
-    pub(crate) async fn store_before_deletion(&self, timeout: Duration) {
-        let (topology, request) = (self.metadata.topology(), self.request());
+    pub(crate) async fn store_before_deletion(&self, deleted_topics: Vec<Uuid>, timeout: Duration) {
+        let topology = self.metadata.topology();
+        let request = StoreRequest { deleted_topics, ..self.request() };
         if !topology.supports_backup() {
             return;
         }
@@ -161,6 +165,9 @@ impl StoreService {
             self.uploads.host.tails_lost(&tp);
         }
         let ends = self.uploads.upload().await?;
+        // The tails have all records. Segments only save their being kept.
+        let segments = self.uploads.host.upload_segments(&request.deleted_topics);
+        let _ = tokio::time::timeout(SEGMENTS_TIMEOUT, segments).await;
         if !request.checks_manifests {
             return Ok(ends);
         }

@@ -168,11 +168,21 @@ impl RestoredTransactions {
         for producer in &open {
             self.end(log, producer, None, now_ms)?;
         }
+        self.leave_empty(log, end_offset, now_ms).map(|()| true)
+    }
+
+    /// Appends empty batches up to `end_offset`. Performs blocking I/O.
+    pub(crate) fn leave_empty(
+        &self,
+        log: &PartitionLog,
+        end_offset: i64,
+        now_ms: i64,
+    ) -> Result<(), RestoreError> {
         let epoch = log.latest_leader_epoch().max(self.reserved_epoch).max(0);
         for batch in empty_batches(log.log_end_offset()..end_offset, &[(epoch, 0)], now_ms)? {
             log.append(batch, epoch, AppendOrigin::Replica, None)?;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Appends the marker for the open transaction of a producer, if it has one.

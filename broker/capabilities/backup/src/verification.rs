@@ -1,7 +1,8 @@
 //! `strandline tier verify`: reads every segment, tail object and restore point, and verifies their
-//! checksums.
+//! checksums. The scrub of tail objects is a part of that.
 
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,13 +13,23 @@ use strandline_admin_api::types::{Damage, Progress};
 use strandline_metadata::DrillRecord;
 use strandline_metadata::Topic;
 use strandline_metadata::records::SetConfigs;
-use strandline_protocol::Uuid;
+use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::{TierInventory, selects_topic};
-use strandline_tiering::{BackupObject, BackupStore, ErrorKind, StoreJob, TailRange, TierError};
+use strandline_supervisor::{JobSpec, Supervisor};
+use strandline_tiering::{
+    BackupObject, BackupStore, Due, ErrorKind, ScrubSchedule, StoreJob, TailRange, TierError,
+};
+use tokio::time::Instant;
 
 use crate::error::is_damage;
 use crate::point_reader::{Point, qualified_name};
-use crate::restore_points::{Effort, RestorePoints};
+use crate::restore_points::{Effort, RestorePoints, newest_tails};
+use crate::verification_cursor::Cursor;
+
+const TAIL_SCRUB: JobSpec = JobSpec::new("tail_scrub", "Damage to tail objects is not noticed.");
+
+/// The time between two writes of the cursor.
+const CURSOR_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A verification has to work while the metadata does not.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,7 +52,8 @@ struct Verification {
     damaged: u64,
 }
 
-/// Reads every object of `topic`, or of all topics, and tells `observer` about each.
+/// Reads every object of `topic`, or of all topics, and tells `observer` about each. It
+/// continues where one that this broker did not finish has stopped.
 ///
 /// # Errors
 /// If the store fails. Damage is no error.
@@ -51,10 +63,12 @@ pub async fn verify(
     observer: Observer,
 ) -> Result<(), TierError> {
     let metadata = points.service.metadata.clone();
-    let time_ms = metadata.cluster_now_ms();
+    let (file, now_ms) = (Cursor::file(&points.settings.data_dir()), metadata.cluster_now_ms());
+    let cursor = Cursor::read(&file, topic.as_deref().unwrap_or_default(), now_ms).await;
     let mut run = Verification { points, topic, observer, objects: 0, bytes: 0, damaged: 0 };
-    StoreJob::Scrub.run(run.segments().boxed()).await?;
+    let time_ms = StoreJob::Scrub.run(run.segments(&file, cursor, now_ms).boxed()).await?;
     StoreJob::Scrub.run(run.backup().boxed()).await?;
+    let _ = tokio::fs::remove_file(&file).await;
     // So every broker's health report has the result, also after a restart.
     if run.damaged > 0 || run.topic.is_none() {
         let result = DrillRecord { time_ms, has_passed: run.damaged == 0 };
@@ -64,6 +78,16 @@ pub async fn verify(
         }
     }
     Ok(())
+}
+
+/// Has the controller verify the tails that the newest state needs. The records of a damaged one are
+/// uploaded again for a new restore point.
+pub fn scrub_tails(points: Arc<RestorePoints>, schedule: ScrubSchedule, supervisor: &Supervisor) {
+    schedule.start(TAIL_SCRUB, supervisor, move |due| {
+        let (points, observer) = (Arc::clone(&points), Box::new(|_, _| {}));
+        let run = Verification { points, topic: None, observer, objects: 0, bytes: 0, damaged: 0 };
+        StoreJob::Scrub.run(run.due_tails(due).boxed())
+    });
 }
 
 /// Reads neighbouring ranges together, and returns those that could not be read or do not match.
@@ -114,37 +138,110 @@ impl Verification {
         (self.observer)(Progress::objects(self.objects, self.bytes), damage);
     }
 
-    async fn segments(&mut self) -> Result<(), TierError> {
+    /// Returns when the verification began, which is earlier than `now_ms` if it continues one.
+    async fn segments(
+        &mut self,
+        file: &Path,
+        from: Option<Cursor>,
+        now_ms: i64,
+    ) -> Result<i64, TierError> {
         let service = Arc::clone(&self.points.service);
-        let (metadata, tier) = (service.metadata.clone(), &service.tier);
-        let inventory = TierInventory::new(metadata, Arc::clone(tier));
-        for (topic, tp) in inventory.tiered_partitions(self.topic.as_deref()) {
-            let mut pages = tier.segment_pages(tp);
-            loop {
-                let entries = match pages.next().await {
-                    Ok(Some(entries)) => entries,
-                    Err(error) if !service.metadata.topology().is_erased(&tp.topic_id) => {
-                        return Err(error);
+        let inventory = TierInventory::new(service.metadata.clone(), Arc::clone(&service.tier));
+        let partitions = inventory.tiered_partitions(self.topic.as_deref());
+        let from =
+            from.and_then(|from| Some((partitions.iter().position(|it| it.1 == from.tp)?, from)));
+        let (first, mut cursor) = from.unwrap_or_else(|| {
+            let (tp, topic) = (TopicPartition::default(), self.topic.clone().unwrap_or_default());
+            (0, Cursor { began_ms: now_ms, tp, offset: 0, objects: 0, bytes: 0, topic })
+        });
+        (self.objects, self.bytes) = (cursor.objects, cursor.bytes);
+        let mut saved = Instant::now();
+        for (topic, tp) in &partitions[first..] {
+            let offset = if cursor.tp == *tp { cursor.offset } else { 0 };
+            cursor = Cursor { tp: *tp, offset, ..cursor };
+            let verified = self.partition(topic, &mut cursor, (file, &mut saved)).boxed().await;
+            if !service.metadata.topology().is_erased(&tp.topic_id) {
+                verified?;
+            }
+        }
+        Ok(cursor.began_ms)
+    }
+
+    async fn partition(
+        &mut self,
+        topic: &Topic,
+        cursor: &mut Cursor,
+        (file, saved): (&Path, &mut Instant),
+    ) -> Result<(), TierError> {
+        let (service, tp) = (Arc::clone(&self.points.service), cursor.tp);
+        let (tier, is_erased) =
+            (&service.tier, || service.metadata.topology().is_erased(&tp.topic_id));
+        for (page, error) in
+            tier.verify_pages(tp, |_| true).await?.into_iter().filter(|_| !is_erased())
+        {
+            let damage =
+                at(Some(topic), tp.partition, (page.start_offset, page.end_offset), &error);
+            self.report(page.page_bytes.unsigned_abs().into(), vec![damage]);
+        }
+        let mut pages = tier.segment_pages(tp).starting_at(cursor.offset);
+        while let Some(entries) = pages.next_readable().await? {
+            let verify = |entry| async move { (tier.verify(tp, &entry).await, entry) }.boxed();
+            let reads: Vec<_> = entries.into_iter().map(verify).collect();
+            let mut verified = stream::iter(reads).buffered(CONCURRENT_READS);
+            while let Some((verified, entry)) = verified.next().await {
+                let damage = match verified {
+                    Err(_) if is_erased() => continue,
+                    Err(error) if error.kind() == ErrorKind::Corrupt || error.is_archived() => {
+                        vec![at(
+                            Some(topic),
+                            tp.partition,
+                            (entry.base_offset, entry.end_offset),
+                            &error,
+                        )]
                     }
-                    _ => break,
+                    verified => verified.map(|()| Vec::new())?,
                 };
-                let verify = |entry| async move { (tier.verify(tp, &entry).await, entry) }.boxed();
-                let reads: Vec<_> = entries.into_iter().map(verify).collect();
-                let mut verified = stream::iter(reads).buffered(CONCURRENT_READS);
-                while let Some((verified, entry)) = verified.next().await {
-                    let damage = match verified {
-                        Err(_) if service.metadata.topology().is_erased(&tp.topic_id) => continue,
-                        Err(error) if error.kind() == ErrorKind::Corrupt || error.is_archived() => {
-                            let offsets = (entry.base_offset, entry.end_offset);
-                            vec![at(Some(&topic), tp.partition, offsets, &error)]
-                        }
-                        verified => verified.map(|()| Vec::new())?,
-                    };
-                    self.report(entry.object_bytes.unsigned_abs(), damage);
+                self.report(entry.object_bytes.unsigned_abs(), damage);
+                // The next verification has to find the damage again.
+                if self.damaged == 0 && saved.elapsed() >= CURSOR_INTERVAL {
+                    (cursor.offset, cursor.objects, cursor.bytes) =
+                        (entry.end_offset, self.objects, self.bytes);
+                    cursor.write(file).await;
+                    *saved = Instant::now();
                 }
             }
         }
         Ok(())
+    }
+
+    async fn due_tails(mut self, due: Due) -> Result<(), String> {
+        let service = Arc::clone(&self.points.service);
+        if service.metadata.controller_id() != service.metadata.broker_id()
+            || !service.tier.is_claimed()
+        {
+            return Ok(());
+        }
+        let backup = service.tier.backup();
+        let checking = async {
+            let last = Point::last_of(&backup, &backup.catalog().await?, backup.store_id()).await?;
+            for tail in newest_tails(&backup, last.as_ref()).await? {
+                if due.has_number(tail.created_ms.unsigned_abs()) && !self.points.avoids(&tail.key)
+                {
+                    self.tail(&backup, &tail, &HashMap::new()).await?;
+                    due.pace(tail.bytes).await;
+                }
+            }
+            Ok(())
+        };
+        let checked: Result<(), TierError> = checking.await;
+        if self.damaged > 0 {
+            tracing::warn!(
+                count = self.damaged,
+                "tail objects are damaged; uploading their records again"
+            );
+            self.points.take(Effort::Routine).boxed().await.map_err(|error| error.to_string())?;
+        }
+        checked.map_err(|error| error.explain())
     }
 
     async fn backup(&mut self) -> Result<(), TierError> {

@@ -5,16 +5,24 @@ use std::collections::BTreeSet;
 use strandline_admin_api::types::{HealthFinding, HealthKind};
 use strandline_metadata::controller::{Replacement, replacements};
 use strandline_metadata::{
-    BrokerRegistration, MemberStatus, Metadata, Topology, describe_clock_difference,
+    BrokerRegistration, ClockProblem, MemberStatus, Metadata, Topology, describe_clock_difference,
 };
 
 use crate::partitions::about_partitions;
 
-pub(crate) fn broker_down(id: i32) -> HealthFinding {
+/// `is_live` if its heartbeats arrive all the same.
+pub(crate) fn broker_down(id: i32, is_live: bool) -> HealthFinding {
+    let remedy = match is_live {
+        true => "It sends heartbeats. Check that both UDP ports of its cluster.listener are open."
+            .to_owned(),
+        false => {
+            format!("Start it, or if it is permanently lost, run: strandline cluster replace {id}")
+        }
+    };
     let finding = HealthKind::BrokerDown.finding(
         format!("Broker {id} does not respond"),
         "The cluster survives fewer failures, and this report lacks what only that broker knows.",
-        format!("Start it, or if it is permanently lost, run: strandline cluster replace {id}"),
+        remedy,
     );
     HealthFinding { brokers: vec![id], ..finding.about(id) }
 }
@@ -39,9 +47,9 @@ pub(crate) fn no_majority(members: &[MemberStatus], answering: &BTreeSet<u64>) -
             silent.join(", ")
         ),
         affects,
-        "Restart them with their data directories. If they are permanently lost, see: strandline \
-         cluster recover --help",
+        "Restart them with their data directories.",
     )
+    .or_at_a_loss("If they are permanently lost, see: strandline cluster recover --help")
 }
 
 /// The dead brokers in whose place a new one has started, and nodes that are not brokers yet.
@@ -53,11 +61,12 @@ pub(crate) fn replacement(topology: &Topology, members: &[MemberStatus]) -> Vec<
     let automatic = replacements(topology);
     let in_slot = |Replacement { lost, successor, stranded }: &Replacement| {
         let start = format!("broker {successor} has taken the slot of broker {lost}, and");
-        let remedy = format!(
-            "Start the brokers that have them. If the disk of broker {lost} is lost, continue with \
-             the best other copies: strandline cluster replace {lost} --unclean"
-        );
+        let remedy = "Start the brokers that have them.".to_owned();
         let blocked = finding(lost, "have no other live in-sync replica".to_owned(), remedy);
+        let blocked = blocked.or_at_a_loss(format!(
+            "If the disk of broker {lost} is lost, continue with the best other copies: strandline \
+             cluster replace {lost} --unclean"
+        ));
         match about_partitions(blocked, topology, stranded) {
             Some(it) => HealthFinding {
                 problem: format!("{start} cannot replace it: {}", it.problem),
@@ -121,7 +130,9 @@ pub fn clock_problems(metadata: &Metadata) -> Vec<String> {
 
 /// What keeps this broker from trusting its clock.
 pub(crate) fn own_clock(metadata: &Metadata) -> Option<HealthFinding> {
-    let (problem, id) = (metadata.clock_problem()?, metadata.broker_id());
+    // The findings about the brokers that are down say what to do.
+    let problem = metadata.clock_problem().filter(|it| *it != ClockProblem::TooFewBrokers)?;
+    let id = metadata.broker_id();
     let problem = format!("on broker {id}, {problem}");
     let affects = "Nothing is deleted by time there, so disks and the bucket grow.";
     Some(HealthKind::Clock.finding(problem, affects, "Check the clocks of all brokers.").about(id))

@@ -9,6 +9,7 @@
 //! [`HealthMonitor`]. A job of the supervisor that is in trouble, and a broker that does not answer,
 //! are findings without one. A broker that cannot reach the controller makes the report itself.
 
+mod alerts;
 mod cluster;
 mod jobs;
 mod monitor;
@@ -17,6 +18,7 @@ mod replicas;
 mod report;
 mod view;
 
+pub use alerts::AlertWatch;
 pub use cluster::{clock_problems, unregistered};
 pub use monitor::{Freshness, HealthMonitor, HealthOptions};
 pub use partitions::about_partitions;

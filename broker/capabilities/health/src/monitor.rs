@@ -70,6 +70,7 @@ struct Inner {
     sources: Mutex<Vec<Arc<dyn HealthSource>>>,
     /// The newest complete restore point that this broker has made or read.
     restore_point_ms: Mutex<Option<i64>>,
+    recovery_point_ms: Mutex<Option<u64>>,
     last: Mutex<Arc<Report>>,
 }
 
@@ -77,8 +78,9 @@ impl HealthMonitor {
     /// Answers other brokers, and renews the report until the broker stops.
     #[must_use]
     pub fn start(options: HealthOptions) -> Self {
-        let (sources, restore_point_ms, last) = Default::default();
-        let monitor = Self(Arc::new(Inner { options, sources, restore_point_ms, last }));
+        let (sources, restore_point_ms, recovery_point_ms, last) = Default::default();
+        let monitor =
+            Self(Arc::new(Inner { options, sources, restore_point_ms, recovery_point_ms, last }));
         let HealthOptions { supervisor, link, .. } = &monitor.0.options;
         if let Some(link) = link.clone() {
             let this = monitor.clone();
@@ -105,6 +107,11 @@ impl HealthMonitor {
     pub fn note_restore_point(&self, created_ms: i64) {
         let mut newest = self.0.restore_point_ms.lock();
         *newest = Some(created_ms).max(*newest);
+    }
+
+    /// Records the age of the oldest record of this broker's partitions that the store lacks.
+    pub fn note_recovery_point(&self, age_ms: Option<u64>) {
+        *self.0.recovery_point_ms.lock() = age_ms;
     }
 
     /// The controller's report, or this broker's own if there is no controller that answers.
@@ -159,8 +166,13 @@ impl HealthMonitor {
                 Ok(part) => {
                     report.findings.extend(part.findings);
                     report.restore_point_ms = report.restore_point_ms.max(part.restore_point_ms);
+                    report.recovery_point_ms = report.recovery_point_ms.max(part.recovery_point_ms);
                 }
-                Err(id) => report.findings.push(cluster::broker_down(id)),
+                Err(id) => {
+                    let is_live =
+                        has_leader && topology.is_live(id, None) && !metadata.is_suspected(id);
+                    report.findings.push(cluster::broker_down(id, is_live));
+                }
             }
         }
         report.findings.extend((!has_leader).then(|| cluster::no_majority(&members, &reachable)));
@@ -193,7 +205,14 @@ impl HealthMonitor {
         let findings = findings.chain(jobs).chain(cluster::own_clock(metadata));
         let findings = findings.map(|finding| HealthFinding { brokers: vec![broker], ..finding });
         let restore_point_ms = *self.0.restore_point_ms.lock();
-        Report { broker, time_ms, findings: findings.collect(), restore_point_ms }
+        let recovery_point_ms = *self.0.recovery_point_ms.lock();
+        Report {
+            broker,
+            time_ms,
+            findings: findings.collect(),
+            restore_point_ms,
+            recovery_point_ms,
+        }
     }
 
     async fn ask(&self, broker: i32, question: Question, timeout: Duration) -> Option<Report> {
@@ -218,7 +237,9 @@ impl MetricsSource for HealthMonitor {
     fn read(&self, samples: &mut Vec<Sample>) {
         let report = self.last();
         for kind in HealthKind::VALUES {
-            let count = report.findings.iter().filter(|finding| finding.kind == *kind).count();
+            // Other notices have alerts of their own, or need none.
+            let counts = |it: &&HealthFinding| !it.is_notice || it.kind == HealthKind::TenantLimit;
+            let count = report.findings.iter().filter(counts).filter(|it| it.kind == *kind).count();
             samples.push(Sample::labelled("health_findings", kind.word(), count as f64));
         }
         for job in self.0.options.supervisor.jobs() {

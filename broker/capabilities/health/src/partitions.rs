@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_admin::availability::below_min_isr;
 use strandline_admin_api::types::{HealthFinding, HealthKind};
+use strandline_metadata::controller::crowded_partitions;
 use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
 use strandline_metrics::topic_label;
 use strandline_protocol::TopicPartition;
@@ -13,6 +14,8 @@ use strandline_settings::Settings;
 pub(crate) const NAMES_MAX: usize = 10;
 
 const START_BROKERS: &str = "Start the brokers that are down, and wait until they have caught up.";
+const WAIT_FOR_REPLICAS: &str = "All brokers are running. Wait until they have caught up. If they do not, \
+    check their disks, and that both UDP ports of cluster.listener are open.";
 
 /// Completes a finding whose problem continues "N partitions". `None` if there are none.
 #[must_use]
@@ -45,30 +48,42 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
             behind.push(tp);
         }
     }
-    let offline = leaderless.into_iter().map(|((subject, remedy), partitions)| {
+    let offline = leaderless.into_iter().map(|((subject, remedy, lossy), partitions)| {
         let affects = "They can be neither written nor read.";
-        (HealthKind::Offline.finding("have no leader", affects, remedy).about(subject), partitions)
+        let finding = HealthKind::Offline.finding("have no leader", affects, remedy);
+        (finding.or_at_a_loss(lossy).about(subject), partitions)
     });
+    let are_all_live = topology.live_brokers().count() == topology.brokers.len();
+    let catch_up = if are_all_live { WAIT_FOR_REPLICAS } else { START_BROKERS };
     let refusing = HealthKind::RefusesWrites.finding(
         "refuse writes with acks=all, because they have fewer in-sync replicas than \
          min.insync.replicas",
         "Their producers fail.",
-        START_BROKERS,
+        catch_up,
     );
     let degraded = HealthKind::UnderReplicated.finding(
         "have replicas that are not in sync",
         "They survive fewer failures than they should.",
-        START_BROKERS,
+        catch_up,
     );
-    let others =
-        [(refusing.about("min_isr"), below_min_isr(topology, settings)), (degraded, behind)];
+    let crowded = HealthKind::UnderReplicated.finding(
+        "have several replicas in one rack, although other racks have none",
+        "The loss of that rack can stop their writes.",
+        "The balancer moves them once all brokers are running, if balancer.enable is set and the other \
+         disks have room; see: strandline cluster moves",
+    );
+    let others = [
+        (refusing.about("min_isr"), below_min_isr(topology, settings)),
+        (degraded, behind),
+        (crowded.about("racks"), crowded_partitions(topology)),
+    ];
     let all = offline.chain(others);
     all.filter_map(|(finding, partitions)| about_partitions(finding, topology, &partitions))
         .collect()
 }
 
-/// What a partition without a leader waits for, and how it gets one.
-fn remedy(topology: &Topology, partition: &PartitionRegistration) -> (String, String) {
+/// What a partition without a leader waits for, how it gets one, and how it does at a loss.
+fn remedy(topology: &Topology, partition: &PartitionRegistration) -> (String, String, String) {
     let known = partition.complete_replicas().chain(partition.last_known.iter().copied());
     let has_replica = partition.replicas.iter().any(|id| topology.is_live(*id, None));
     let all = partition.replicas.iter().copied().filter(|_| !has_replica);
@@ -80,26 +95,25 @@ fn remedy(topology: &Topology, partition: &PartitionRegistration) -> (String, St
         (false, _) => {
             let commands =
                 down.iter().map(|id| format!("strandline cluster replace {id} --unclean"));
-            let remedy = format!(
-                "They wait for broker {names}: first start each one that is not lost. For one that \
-                 is, continue with the best other copy: {}",
-                commands.collect::<Vec<_>>().join("; ")
-            );
-            (format!("broker {names}"), remedy)
+            (
+                format!("broker {names}"),
+                format!("They wait for broker {names}: first start each one that is not lost."),
+                format!(
+                    "For one that is, continue with the best other copy: {}",
+                    commands.collect::<Vec<_>>().join("; ")
+                ),
+            )
         }
         (true, true) => (
             "no complete replica".to_owned(),
-            format!(
-                "No replica is known to have all their records. Start all brokers, and then continue \
-                 with the best copy: {unclean}"
-            ),
+            "No replica is known to have all their records. Start all brokers.".to_owned(),
+            format!("Then continue with the best copy: {unclean}"),
         ),
         (true, false) => (
             "recovery".to_owned(),
-            format!(
-                "They are being recovered, which needs the object store; the brokers' logs show any \
-                 obstacle. To continue without the store's newest records: {unclean}"
-            ),
+            "They are being recovered, which needs the object store; the brokers' logs show any obstacle."
+                .to_owned(),
+            format!("To continue without the store's newest records: {unclean}"),
         ),
     }
 }

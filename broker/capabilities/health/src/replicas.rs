@@ -10,7 +10,18 @@ use strandline_tiering::Tier;
 
 use crate::partitions::about_partitions;
 
-const FREE_SPACE: &str = "Delete topics or records, lower their retention, or enlarge the disk.";
+/// A finding about a disk that is full, or will be.
+pub(crate) fn lack_of_space(
+    kind: HealthKind,
+    problem: impl Into<String>,
+    affects: &str,
+) -> HealthFinding {
+    let remedy = "Uploaded records leave the disk by themselves, so fix the uploads if they fail, and \
+        check tier.local.disk.percent and tier.local.copy. Otherwise tier more topics, add a broker, or \
+        enlarge the disk.";
+    let finding = kind.finding(problem, affects, remedy);
+    finding.or_at_a_loss("Delete topics or records, or lower their retention.")
+}
 
 /// Reports what keeps this broker from accepting writes and commits, and from serving reads.
 #[derive(Debug)]
@@ -66,8 +77,7 @@ impl HealthSource for ReplicaHealth {
         }));
         if self.journal.space() >= DiskLevel::ProduceRefused {
             let full = |problem: String| {
-                let finding =
-                    HealthKind::RefusesWrites.finding(problem, "Producers fail.", FREE_SPACE);
+                let finding = lack_of_space(HealthKind::RefusesWrites, problem, "Producers fail.");
                 finding.about(format!("disk {id}"))
             };
             let led =
@@ -81,9 +91,7 @@ impl HealthSource for ReplicaHealth {
         if self.metadata.is_full() {
             let problem = "there is no disk space for more metadata";
             let affects = "Offset commits, transactions, new groups and new topics fail.";
-            found.push(
-                HealthKind::RefusesCommits.finding(problem, affects, FREE_SPACE).about("disk"),
-            );
+            found.push(lack_of_space(HealthKind::RefusesCommits, problem, affects).about("disk"));
         }
         found
     }

@@ -22,6 +22,9 @@ pub struct Report {
     pub findings: Vec<HealthFinding>,
     /// The time of the last complete restore point.
     pub restore_point_ms: Option<i64>,
+    /// The age of the oldest acknowledged record that is not in the object store.
+    #[serde(default)]
+    pub recovery_point_ms: Option<u64>,
 }
 
 /// What makes two findings the same one, on different brokers or at different times.

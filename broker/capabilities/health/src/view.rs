@@ -39,6 +39,10 @@ impl Viewer<'_> {
                 .restore_point_ms
                 .filter(|_| self.tenant.is_empty())
                 .map(age),
+            recovery_point_seconds: report
+                .recovery_point_ms
+                .filter(|_| self.tenant.is_empty())
+                .map(|ms| ms.div_ceil(1_000)),
         }
     }
 
@@ -81,11 +85,12 @@ fn can_name_topics(kind: HealthKind) -> bool {
 
 /// What a tenant learns of a finding of the operator: that it is affected, and nothing about others.
 fn for_tenant(finding: HealthFinding) -> Option<HealthFinding> {
-    let HealthFinding { kind, since_ms, partitions, affects, .. } = finding;
+    let HealthFinding { kind, since_ms, partitions, affects, is_notice, .. } = finding;
     let problem = match kind {
         HealthKind::Offline if !partitions.is_empty() => "partitions are not served",
         HealthKind::RefusesWrites if !partitions.is_empty() => "partitions refuse writes",
         HealthKind::Reads if !partitions.is_empty() => "old records cannot be read",
+        HealthKind::DamagedObjects if !partitions.is_empty() && !is_notice => "records are damaged",
         HealthKind::NoMajority | HealthKind::RefusesCommits => "the cluster refuses changes",
         _ => return None,
     };

@@ -8,13 +8,15 @@ use strandline_metadata::{TenantState, resource_type};
 use strandline_security::Tenant;
 use strandline_settings::own_settings::TENANT_LINK_ALLOWED_ADDRESSES;
 use strandline_supervisor::spawn_owned;
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{Job, JobSpec, Phase, Supervisor};
 use tokio::task::JoinHandle;
 
 use crate::definition::{BOOTSTRAP, Definition};
 use crate::links::{Inner, Links};
 use crate::producers::abort_transactions;
 use crate::worker::Worker;
+
+const CUTOVERS: JobSpec = JobSpec::new("cutovers", "Cutovers of linked topics do not end.");
 
 /// Interval between checks of the link definitions, and of topics that were made writable.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -43,16 +45,19 @@ impl Links {
     pub fn start(&self, supervisor: &Supervisor) {
         let (working, attending) = (self.clone(), self.clone());
         supervisor.spawn("links", Phase::Background, async move { working.run_workers().await });
-        supervisor.spawn("cutovers", Phase::Background, async move { attending.attend().await });
+        supervisor.spawn_job(CUTOVERS, |job| async move { attending.attend(&job).await });
     }
 
-    async fn attend(&self) {
+    async fn attend(&self, job: &Job) {
         loop {
+            let mut failure = None;
             for tenant in self.driven_tenants() {
-                if let Err(error) = self.of(&tenant).inner.attend_cutovers().await {
+                if let Err(error) = job.watch(self.of(&tenant).inner.attend_cutovers()).await {
                     tracing::debug!(%error, %tenant, "cannot update the cutovers of links");
+                    failure = Some(error.to_string());
                 }
             }
+            failure.map_or_else(|| job.succeeded(), |failure| job.failed(failure));
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

@@ -32,10 +32,14 @@ impl HealthSource for Operations {
                 format!("the restore of tenant {name} is unfinished"),
                 "Its state may be incomplete, and it cannot be resumed.",
                 format!(
-                    "Finish it with `strandline tenant restore {name} --at {}`, or undo it with --at {}.",
-                    restore.at_ms, restore.undo_at_ms
+                    "Undo it with `strandline tenant restore {name} --at {}`.",
+                    restore.undo_at_ms
                 ),
             );
+            let finding = finding.or_at_a_loss(format!(
+                "Finish it with `strandline tenant restore {name} --at {}`.",
+                restore.at_ms
+            ));
             found.extend(
                 is_idle(OperationKind::RestoreTenant, name).then(|| finding.of_tenant(name)),
             );

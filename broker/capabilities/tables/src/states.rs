@@ -25,20 +25,22 @@ const PROBLEM_BYTES_MAX: usize = 1_000;
 
 impl Tables {
     /// Gives the owned tables their names, and records when they are turned on and off.
-    pub(crate) async fn keep_states(&self) {
+    pub(crate) async fn keep_states(&self, job: &strandline_supervisor::Job) {
         let mut changes = self.parts.metadata.watch();
         loop {
             changes.mark_unchanged();
             let topology = self.parts.metadata.topology();
             let owned: Vec<_> = self.owned(&topology).collect();
+            let mut failure = None;
             for topic in &owned {
                 // After a failure, the next check tries again.
                 let adjust = |topology: &Topology, topic: &Topic, state: &mut _| {
                     self.adjust(topology, topic, state);
                     Ok(())
                 };
-                let _ = self.change_state(topic.id, adjust).await;
+                failure = job.watch(self.change_state(topic.id, adjust)).await.err().or(failure);
             }
+            failure.map_or_else(|| job.succeeded(), |failure| job.failed(failure));
             let timeout = if owned.is_empty() { Duration::MAX } else { CHECK_INTERVAL };
             if let Ok(Err(_)) = tokio::time::timeout(timeout, changes.changed()).await {
                 return;

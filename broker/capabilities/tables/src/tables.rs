@@ -15,6 +15,9 @@ use strandline_tiering::Tier;
 use strandline_tiering::store::Locator;
 use tokio::sync::watch;
 
+const STATES: JobSpec =
+    JobSpec::new("table_states", "Tables do not follow changes of their configs.");
+
 const LEFTOVERS: JobSpec =
     JobSpec::new("table_leftovers", "Files of former tables stay in the bucket.");
 
@@ -57,11 +60,7 @@ impl Tables {
     /// Runs until the supervisor stops it, which also ends the writer.
     pub fn start(&self, supervisor: &Supervisor) {
         let [keeping, writing, deleting] = [(); 3].map(|()| self.clone());
-        supervisor.spawn(
-            "table_states",
-            Phase::Background,
-            async move { keeping.keep_states().await },
-        );
+        supervisor.spawn_job(STATES, |job| async move { keeping.keep_states(&job).await });
         supervisor.spawn(
             "table_writer",
             Phase::Background,

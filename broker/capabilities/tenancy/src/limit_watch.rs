@@ -8,10 +8,13 @@ use parking_lot::Mutex;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_metadata::{Limit, TenantState, Topology};
 use strandline_metrics::{MetricsSource, Sample};
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{JobSpec, Supervisor};
 use tokio::time::Instant;
 
 use crate::tenancy::{Tenancy, Totals};
+
+const JOB: JobSpec =
+    JobSpec::new("tenant_limit_watch", "Tenants that are close to a limit are not announced.");
 
 /// The part of a limit from which it is reported.
 const CLOSE: f64 = 0.8;
@@ -47,11 +50,15 @@ impl Use {
     fn finding(&self) -> HealthFinding {
         let Self { tenant, limit, used, allowed } = self;
         let percent = (self.ratio() * 100.0).floor();
-        let finding = HealthKind::TenantLimit.finding(
-            format!("tenant {tenant} uses {percent}% of its limit `{limit}` ({used} of {allowed})"),
-            "Whatever exceeds the limit is refused.",
-            "Delete what is unused, or have the limit raised with `strandline tenant alter`.",
-        );
+        let finding = HealthKind::TenantLimit
+            .finding(
+                format!(
+                    "tenant {tenant} uses {percent}% of its limit `{limit}` ({used} of {allowed})"
+                ),
+                "Whatever exceeds the limit is refused.",
+                "Have the limit raised with `strandline tenant alter`.",
+            )
+            .or_at_a_loss("Delete what is unused.");
         HealthFinding {
             is_notice: true,
             ..finding.about(format!("{limit} close")).of_tenant(tenant)
@@ -106,10 +113,11 @@ impl LimitWatch {
     pub fn start(tenancy: Arc<Tenancy>, interval: Duration, supervisor: &Supervisor) -> Self {
         let watch = Self { tenancy, uses: Arc::default() };
         let running = watch.clone();
-        supervisor.spawn("tenant_limit_watch", Phase::Background, async move {
+        supervisor.spawn_job(JOB, |job| async move {
             loop {
                 let began = Instant::now();
-                let uses = running.measure().await;
+                let uses = job.watch(running.measure()).await;
+                job.succeeded();
                 *running.uses.lock() = uses;
                 tokio::time::sleep(interval.max(began.elapsed() * 10)).await;
             }

@@ -49,19 +49,19 @@ impl HealthSource for Tenancy {
         });
         self.refusals.has_any.store(!last.is_empty(), Ordering::Relaxed);
         let finding = |((tenant, name), (limit, _)): (&(Tenant, Limit), &(u64, Instant))| {
-            let (affects, remedy) = match name {
-                Limit::Connections => {
-                    ("Its new connections are refused.", "Close some of its clients")
-                }
-                _ => ("Its writes are refused.", "Delete records or topics, lower their retention"),
-            };
             let problem = format!("tenant {tenant} has reached its limit `{name}` of {limit}");
-            let remedy =
-                format!("{remedy}, or have the limit raised with `strandline tenant alter`.");
-            HealthKind::TenantLimit
-                .finding(problem, affects, remedy)
-                .about(name)
-                .of_tenant(tenant.name())
+            let raise = "Have the limit raised with `strandline tenant alter`";
+            let finding =
+                |affects, remedy| HealthKind::TenantLimit.finding(problem, affects, remedy);
+            let finding = match name {
+                Limit::Connections => finding(
+                    "Its new connections are refused.",
+                    format!("{raise}, or close some of its clients."),
+                ),
+                _ => finding("Its writes are refused.", format!("{raise}."))
+                    .or_at_a_loss("Delete records or topics, or lower their retention."),
+            };
+            finding.about(name).of_tenant(tenant.name())
         };
         last.iter().map(finding).collect()
     }

@@ -202,6 +202,28 @@ pub const DECLARED: &[Declared] = &[
         "topic",
         "Offsets that were deleted before an Iceberg table had read them",
     ),
+    counter("journal_scrubbed_bytes", "", "Bytes of journal files that the scrub has verified"),
+    counter(
+        "repaired_offsets",
+        "",
+        "Offsets of damaged records that were restored from other copies",
+    ),
+    gauge("partitions_damaged", "", "Partitions with damage that this broker has not repaired yet"),
+    gauge(
+        "partitions_throttled",
+        "",
+        "Partitions whose producers are throttled, because their uploads are behind and the disk is short of space",
+    ),
+    gauge(
+        "disk_growth_bytes_per_second",
+        "",
+        "Net growth, in the last ten minutes, of the records that cannot leave the disk",
+    ),
+    gauge(
+        "disk_full_seconds",
+        "",
+        "Time until producers are refused at that growth; absent without growth",
+    ),
     gauge("disk_free_bytes", "", "Free bytes on the file system of the data directory"),
     gauge("memory_limit_bytes", "pool", "Size of a pool of the memory budget"),
     gauge("memory_used_bytes", "pool", "Used bytes of a pool of the memory budget"),
@@ -245,7 +267,7 @@ pub const DECLARED: &[Declared] = &[
     gauge(
         "tier_damaged_objects",
         "",
-        "Objects in the store that are damaged or missing, and that this broker cannot upload again",
+        "Objects in the store that this broker found damaged or missing, until they are replaced",
     ),
     gauge(
         "tier_drill_age_seconds",

@@ -136,6 +136,8 @@ impl TopicMetrics {
 pub struct JournalGroups {
     seconds: Histogram,
     bytes: Histogram,
+    all: Counter,
+    slow: Counter,
 }
 
 impl JournalGroups {
@@ -143,6 +145,8 @@ impl JournalGroups {
         Self {
             seconds: Histogram::new(GROUP_BOUNDS_SECONDS),
             bytes: Histogram::new(GROUP_BOUNDS_BYTES),
+            all: Counter::default(),
+            slow: Counter::default(),
         }
     }
 
@@ -150,6 +154,14 @@ impl JournalGroups {
     pub fn written(&self, bytes: usize, took: Duration) {
         self.seconds.observe(took.as_secs_f64());
         self.bytes.observe(bytes as f64);
+        self.all.inc();
+        self.slow.inc_by(u64::from(took > Duration::from_millis(100)));
+    }
+
+    /// The number of groups, and of those that took more than 100 ms.
+    #[must_use]
+    pub fn slow_writes(&self) -> (u64, u64) {
+        (self.all.get(), self.slow.get())
     }
 }
 

@@ -279,6 +279,13 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(16 << 20),
         };
+    JOURNAL_SCRUB_INTERVAL: Duration = BrokerStatic "journal.scrub.interval",
+        "How often each journal file is read and verified against its checksums. Damage is repaired \
+         from another copy. 0 means never." {
+            default: Fallback::Text("604800000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(0),
+        };
     MEMORY: i64 = BrokerStatic "memory",
         "Maximum memory for requests, responses, caches, read-ahead, replication, coordinators \
          and producer state together. Divided into named pools; the newest records use memory that no other pool or program \
@@ -380,7 +387,8 @@ settings! {
             validator: Validator::Between(1, 1_024),
         };
     TIER_CACHE_SIZE: i64 = BrokerStatic "tier.cache.size",
-        "Local disk space for the cache of data read from the object store." {
+        "Local disk space for the cache of data read from the object store. If not set, it is also \
+         at most a tenth of the disk." {
             default: Fallback::Text("1073741824"),
             dev: Some("268435456"),
             unit: Unit::Bytes,
@@ -418,6 +426,13 @@ settings! {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
+        };
+    TIER_LOCAL_DISK_PERCENT: i32 = BrokerDynamic "tier.local.disk.percent",
+        "The share of the journal's space, in percent, above which uploaded records leave the disk, \
+         oldest first and whatever their local retention is. If uploads fall behind, producers are \
+         throttled. 100 turns both off." {
+            default: Fallback::Text("50"),
+            validator: Validator::Between(1, 100),
         };
     TIER_MERGE_MIN_AGE: Duration = BrokerStatic "tier.merge.min.age",
         "How long a small segment is in the object store before it may be merged with others." {
@@ -475,8 +490,8 @@ settings! {
             validator: Validator::AtLeast(1_000),
         };
     TIER_SCRUB_INTERVAL: Duration = BrokerStatic "tier.scrub.interval",
-        "How often each object in the store is read and verified against its checksums. Damaged \
-         objects are uploaded again if their records are still on the local disk. 0 means never." {
+        "How often each object in the store is read and verified against its checksums. Damage \
+         is repaired from another copy. 0 means never." {
             default: Fallback::Text("2592000000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),

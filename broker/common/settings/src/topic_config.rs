@@ -53,6 +53,8 @@ pub struct TopicConfig {
     pub local_retention: Option<Duration>,
     /// Bytes per partition above which uploaded segments leave the local disk.
     pub local_retention_bytes: Option<u64>,
+    /// The topic or its broker sets a local retention, in place of following the retention.
+    pub has_local_retention: bool,
     /// Size at which a segment is sealed.
     pub segment_bytes: u32,
     /// Age at which a segment is sealed.
@@ -126,6 +128,8 @@ impl TopicConfig {
             retention_bytes,
             local_retention: local_retention.map(Duration::from_millis),
             local_retention_bytes,
+            has_local_retention: values.get(&topic::LOCAL_RETENTION_MS) != -2
+                || values.get(&topic::LOCAL_RETENTION_BYTES) != -2,
             segment_bytes: u32::try_from(values.get(&topic::SEGMENT_BYTES)).unwrap_or(u32::MAX),
             segment_age: duration(values.get(&topic::SEGMENT_MS)),
             segment_jitter: duration(values.get(&topic::SEGMENT_JITTER_MS)),

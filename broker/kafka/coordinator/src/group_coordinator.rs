@@ -132,7 +132,7 @@ impl GroupCoordinator {
             closer.close_all();
         });
         supervisor.spawn("group_timers", Phase::Clients, timers::run(inner()));
-        supervisor.spawn("offset_expiration", Phase::Clients, offsets::expire(inner()));
+        supervisor.spawn_job(offsets::EXPIRATION, |job| offsets::expire(inner(), job));
         coordinator
     }
 

@@ -10,6 +10,7 @@ use strandline_metadata::records::{
 use strandline_metadata::{CommittedOffset, ProposeError, Refusal, Reply};
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_protocol::{ErrorCode, TopicPartition};
+use strandline_supervisor::{Job, JobSpec, Phase};
 
 use super::admission::{limit_error, log_if_limit};
 use super::any_group::AnyGroup;
@@ -17,6 +18,11 @@ use super::group_coordinator::{GroupCoordinator, Inner, MemberIdentity, Shard};
 use super::options::GROUP_ID_BYTES_MAX;
 use super::slot::Slot;
 use super::transaction::{Participation, TransactionalProducer, transaction_error};
+
+pub(super) const EXPIRATION: JobSpec = JobSpec {
+    phase: Phase::Clients,
+    ..JobSpec::new("offset_expiration", "The offsets of unused groups stay in the metadata.")
+};
 
 /// Groups in one entry of the metadata log.
 const GROUPS_PER_COMMAND: usize = 1_000;
@@ -274,13 +280,17 @@ impl GroupCoordinator {
     }
 
     /// Deletes offsets that are older than the retention and not needed by a member.
-    pub async fn expire_offsets(&self) {
+    ///
+    /// # Errors
+    /// The last proposal that has failed.
+    pub async fn expire_offsets(&self) -> Result<(), ProposeError> {
         let inner = self.inner();
         let retention = inner.options.offsets_retention.as_millis();
         let retention_ms = i64::try_from(retention).unwrap_or(i64::MAX);
         let Some(now) = inner.metadata.deletion_time_ms() else {
-            return;
+            return Ok(());
         };
+        let mut result = Ok(());
         for shard in self.shard_numbers() {
             let (tables, topology) = (inner.metadata.tables(), inner.metadata.topology());
             let mut due = tables.expired_groups(&topology, shard, now, retention_ms);
@@ -303,9 +313,11 @@ impl GroupCoordinator {
                 };
                 if let Err(error) = inner.metadata.propose(command).await {
                     tracing::warn!(shard, %error, "failed to expire offsets");
+                    result = Err(error);
                 }
             }
         }
+        result
     }
 }
 
@@ -314,11 +326,11 @@ fn is_settled(slot: &Slot) -> bool {
 }
 
 /// Deletes expired offsets periodically. Proposes nothing if there are none.
-pub(super) async fn expire(inner: Arc<Inner>) {
+pub(super) async fn expire(inner: Arc<Inner>, job: Job) {
     let coordinator = GroupCoordinator::from_inner(inner);
     loop {
-        tokio::time::sleep(coordinator.options().retention_check_interval).await;
-        coordinator.expire_offsets().await;
+        job.pause(coordinator.options().retention_check_interval).await;
+        let _ = job.attempt(coordinator.expire_offsets()).await;
     }
 }
 

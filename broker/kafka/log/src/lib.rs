@@ -20,7 +20,7 @@
 //! |---|---|
 //! | [`format`] | the bytes, with tables |
 //! | `store` | files, the account of space, tail cache, footers; knows no logs |
-//! | `journal` | writer, recovery, recycling, copy-forward, purge |
+//! | `journal` | writer, recovery, recycling, copy-forward, purge, scrub, patches |
 //! | `partition` | one log: append, read, truncate, segments, producers, epochs, time; `queued_log` is what the writer sees of it |
 //! | [`compaction`] | which records of a compacted topic stay, and a pass over a log |
 //! | [`disk`] | the seam to the disk, and the simulated one |
@@ -51,14 +51,14 @@ pub use disk::{Disk, OsDisk};
 pub use error::{AppendError, LogError, ReadError};
 pub use journal::recovery::{Corruption, DamagedRange, RecoveryReport, TornEnd};
 pub use journal::stats::JournalStats;
-pub use journal::{Backfill, Journal, Purge, PurgeError};
+pub use journal::{Backfill, Journal, Purge, PurgeError, Scrubbed};
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;
 pub use options::{BATCH_BYTES_MAX, FatalHook, GroupHook, JournalOptions, PartitionLogOptions};
 pub use partition::{
-    AbortedTransaction, AppendOrigin, Appended, Checkpoint, Dirtiness, LocalRead, LogObserver,
-    LogView, PartitionLog, ProducerBatch, ProducerState, ReadPlan, SealedSegment, SegmentBatches,
-    SegmentInfo, TransactionEnd,
+    AbortedTransaction, AppendOrigin, Appended, Checked, Checkpoint, Damage, Dirtiness, LocalPart,
+    LocalRead, LogObserver, LogView, PartitionLog, ProducerBatch, ProducerState, ReadPlan,
+    SealedSegment, SegmentBatches, SegmentInfo, TransactionEnd,
 };
 pub use store::space::DiskLevel;
 pub use transaction_outcomes::{

@@ -9,10 +9,13 @@ use strandline_metadata::records::{ReassignPartition, SetConfigs};
 use strandline_protocol::Uuid;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{BALANCER_ENABLE, BALANCER_MOVES_MAX};
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{Job, JobSpec, Supervisor};
 use tokio::time::Instant;
 
 use super::broker_loads::BrokerLoads;
+
+const JOB: JobSpec =
+    JobSpec::new("balancer", "Drains do not end, and lost replicas are not replaced.");
 
 /// Time between two comparisons of disks while nothing moves.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -44,10 +47,10 @@ impl Balancer {
 
     /// Runs until the supervisor stops it.
     pub fn start(self, supervisor: &Supervisor) {
-        supervisor.spawn("balancer", Phase::Background, async move { self.watch().await });
+        supervisor.spawn_job(JOB, |job| async move { self.watch(&job).await });
     }
 
-    async fn watch(&self) {
+    async fn watch(&self, job: &Job) {
         let mut changes = self.metadata.watch();
         let mut next = Instant::now() + INTERVAL;
         loop {
@@ -56,20 +59,21 @@ impl Balancer {
             // Brokers and numbers of replicas are known here; disks take a request to every broker.
             let is_due = || Instant::now() >= next || !self.plan(&Load::default()).is_empty();
             if self.metadata.controller_id() == self.node_id && is_due() {
-                let moves = self.plan(&self.load().await);
+                let moves = self.plan(&job.watch(self.load()).await);
                 // There may be more to do after these.
                 next = Instant::now() + if moves.is_empty() { INTERVAL } else { DEBOUNCE };
                 for planned in moves {
-                    self.begin(planned).await;
+                    job.watch(self.begin(planned)).await;
                 }
             }
             if self.metadata.controller_id() == self.node_id {
                 self.forget_reached_factors().await;
             }
+            job.succeeded();
             tokio::select! {
-                changed = changes.changed() => if changed.is_err() { return },
-                () = tokio::time::sleep(INTERVAL) => {}
-            }
+            changed = changes.changed() => if changed.is_err() { return },
+                           () = tokio::time::sleep(INTERVAL) => {}
+                       }
         }
     }
 

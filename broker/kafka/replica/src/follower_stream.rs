@@ -36,6 +36,7 @@ use super::records::{
 };
 use super::replication::Replication;
 use super::throttle::{PAUSE_MAX, THROTTLED_BYTES};
+use super::tier::UploadLimit;
 
 /// Records in one frame; a larger batch has a frame of its own.
 const PUSH_BYTES: usize = 1 << 20;
@@ -221,6 +222,11 @@ impl FollowerStream {
             if let pause_ms @ 1.. = partition.pause_ms {
                 let pause = Duration::from_millis(pause_ms.unsigned_abs().into());
                 session.pause_until(self.replication.now() + pause.min(PAUSE_MAX));
+            }
+            if let Ok(seal_bytes @ 1..) = u64::try_from(partition.seal_bytes) {
+                let produce_rate = u64::try_from(partition.produce_rate).ok().filter(|it| *it > 0);
+                let limit = UploadLimit { seal_bytes, produce_rate };
+                session.partition.limit_uploads(replica, limit, self.replication.now());
             }
             if partition.manifest_version >= 0 {
                 session.set_local_start(partition.local_start_offset, partition.manifest_version);

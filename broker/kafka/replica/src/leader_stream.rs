@@ -32,6 +32,7 @@ use super::records::{
     FollowedPartition, Frame, PushedPartition,
 };
 use super::replication::{REPLICATION, Replication};
+use super::tier::UploadLimit;
 
 /// Partitions in one request.
 const REQUEST_PARTITIONS: usize = 1_000;
@@ -82,13 +83,25 @@ impl LeaderStream {
     /// Tells the leader also where the log starts on this disk, and which version of the manifest was known.
     pub(super) fn report_local_start(&self, session: i32, ends: (i64, i64), manifest_version: i64) {
         let (local_start_offset, end_offset) = ends;
-        let pause_ms = 0;
+
         self.acknowledged.push(AcknowledgedPartition {
             session,
             end_offset,
-            pause_ms,
             local_start_offset,
             manifest_version,
+            ..Default::default()
+        });
+    }
+
+    /// Tells the leader that the disk is short of space. The log is durable up to `end_offset`.
+    pub(super) fn request_limit(&self, session: i32, end_offset: i64, limit: UploadLimit) {
+        let number = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
+        self.acknowledged.push(AcknowledgedPartition {
+            session,
+            end_offset,
+            seal_bytes: number(limit.seal_bytes),
+            produce_rate: limit.produce_rate.map_or(0, number),
+            ..Default::default()
         });
     }
 

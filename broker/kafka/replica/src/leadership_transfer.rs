@@ -7,6 +7,7 @@
 //! | reassignment away from the leader, or a requested preferred election | the one that the metadata names |
 //! | the preferred replica is in sync again, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
 //! | this broker's disk is full | the next in-sync replica with space: see `full_disk` |
+//! | no follower reaches this broker | the one that was last in sync: see `unreachable_leader` |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +17,8 @@ use futures::stream::{self, FuturesUnordered};
 use strandline_metadata::records::{ElectLeader, HandOver};
 use strandline_metadata::{NO_BROKER, PartitionRegistration, ProposeError, Refusal, Topology};
 use strandline_protocol::TopicPartition;
-use strandline_settings::broker_settings::{
-    AUTO_LEADER_REBALANCE_ENABLE, LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS,
-};
-use strandline_supervisor::Backoff;
+use strandline_settings::broker_settings::LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS;
+use strandline_supervisor::{Backoff, Job};
 
 use super::partition::Partition;
 use super::replication::Replication;
@@ -83,24 +82,23 @@ impl Replication {
     }
 
     /// Kafka's automatic leader rebalance.
-    pub(super) async fn elect_preferred_leaders(self: Arc<Self>) {
-        if !self.settings().get(&AUTO_LEADER_REBALANCE_ENABLE) {
-            return;
-        }
+    pub(super) async fn elect_preferred_leaders(self: Arc<Self>, job: Job) {
         let interval = self.settings().get(&LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS);
         loop {
             tokio::time::sleep(Duration::from_secs(interval)).await;
             let mut pending = self.pending_preferred_elections();
             if !pending.is_empty() {
                 let loads = self.loads().read().await;
-                pending.retain(|(_, id)| loads.get(id).is_none_or(|load| !load.is_full));
+                pending.retain(|(_, id)| loads.get(id).is_some_and(|load| !load.is_full));
             }
             let elections =
                 pending.into_iter().map(|(TopicPartition { topic_id, partition }, _)| {
                     self.metadata().propose(ElectLeader { topic_id, partition, unclean: false })
                 });
-            let outcomes: Vec<_> =
-                stream::iter(elections).buffer_unordered(CONCURRENT_TRANSFERS).collect().await;
+            let elections = stream::iter(elections).buffer_unordered(CONCURRENT_TRANSFERS);
+            let outcomes: Vec<_> = job.watch(elections.collect()).await;
+            // An election is refused if the partition has changed, and the next check sees that.
+            job.succeeded();
             let count = outcomes.iter().filter(|outcome| outcome.is_ok()).count();
             if count > 0 {
                 tracing::info!(count, "moved leadership back to preferred replicas");

@@ -62,6 +62,7 @@ mod throttle;
 pub mod tier;
 mod topic;
 mod transaction_markers;
+mod unreachable_leader;
 
 pub use applier::Applier;
 pub use audit_topic::AuditTopic;

@@ -14,9 +14,9 @@ use strandline_metadata::{Metadata, ProposeError};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::Settings;
-use strandline_settings::broker_settings::REPLICA_LAG_TIME_MAX_MS;
+use strandline_settings::broker_settings::{AUTO_LEADER_REBALANCE_ENABLE, REPLICA_LAG_TIME_MAX_MS};
 use strandline_settings::own_settings::CLUSTER_REPLICATION_CONNECTIONS;
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{JobSpec, Phase, Supervisor};
 use strandline_transport::{Link, Service};
 
 use super::broker_loads::BrokerLoads;
@@ -28,6 +28,11 @@ use super::throttle::Throttles;
 
 /// The service that followers open a stream to.
 pub(super) const REPLICATION: Service = Service(3);
+
+const PREFERRED_LEADERS: JobSpec = JobSpec {
+    phase: Phase::Replication,
+    ..JobSpec::new("preferred_leaders", "Some brokers lead more partitions than others.")
+};
 
 /// Changes of in-sync replicas at once; they share entries of the metadata.
 const PROPOSALS_MAX: usize = 1_000;
@@ -84,8 +89,14 @@ impl Replication {
         replication.spawn("replication_requests", this().serve());
         replication.spawn("isr_changes", this().change_isrs());
         replication.spawn("leadership_transfers", this().transfer_requested_leaderships());
-        replication.spawn("preferred_leaders", this().elect_preferred_leaders());
+        if replication.settings.get(&AUTO_LEADER_REBALANCE_ENABLE) {
+            replication
+                .supervisor
+                .spawn_job(PREFERRED_LEADERS, |job| this().elect_preferred_leaders(job));
+        }
         replication.spawn("full_disk_transfers", this().transfer_leaderships_while_full());
+        replication.spawn("reach_requests", this().serve_reach_requests());
+        replication.spawn("unreachable_transfers", this().hand_over_while_unreachable());
         replication
     }
 

@@ -37,14 +37,14 @@ struct Debt {
 
 impl Throttle {
     /// Counts bytes, with `rate` per second from the last ones on.
-    fn charge(&self, bytes: usize, rate: u64, now: Duration) {
+    pub(super) fn charge(&self, bytes: usize, rate: u64, now: Duration) {
         let mut debt = self.0.lock();
         debt.settle(rate, now);
         debt.bytes += bytes as f64;
     }
 
     /// How long to wait for the next bytes.
-    fn pause(&self, rate: u64, now: Duration) -> Duration {
+    pub(super) fn pause(&self, rate: u64, now: Duration) -> Duration {
         let mut debt = self.0.lock();
         debt.settle(rate, now);
         let seconds = debt.bytes / rate.max(1) as f64;

@@ -9,7 +9,7 @@ use strandline_log::LogError;
 use strandline_metering::Counters;
 use strandline_replica::compaction::Compactor;
 use strandline_replica::tier::{
-    BrokerTier, DeletedTopics, TierInventory, TierMetrics, UntieredRetention,
+    BrokerTier, DeletedTopics, DiskCache, TierInventory, TierMetrics, UntieredRetention,
 };
 use strandline_replica::{Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication};
 use strandline_resources::{PoolName, limit_tail_cache};
@@ -116,6 +116,14 @@ impl Replicas {
                 .start(supervisor);
             supervisor.spawn("load_requests", Phase::Background, self.loads.clone().serve());
         }
+        let cache = DiskCache {
+            settings: Arc::clone(settings),
+            journal: Arc::clone(&joined.journal),
+            partitions: Arc::clone(&self.partitions),
+            tier: self.tier.clone().filter(|_| !process.is_read_only),
+            clock: Arc::clone(&process.clock),
+        };
+        process.metrics.add_source(Box::new(cache.start(supervisor)));
         if process.is_read_only {
             return;
         }

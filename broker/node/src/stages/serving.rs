@@ -10,14 +10,16 @@ use strandline_broker::server::Acceptor;
 use strandline_client::{Client, ClientError, Forwarder};
 use strandline_console::{Console, ConsoleOptions, Login, Usages, User};
 use strandline_erasure::{Completion, DataDirectory, ErasureStatus, LocalEraser};
+use strandline_health::AlertWatch;
 use strandline_link::{Forwarders, Links, LinksOptions};
 use strandline_metering::{History, Reporter};
 use strandline_operations::Operations;
+use strandline_repair::{RepairOptions, Repairer};
 use strandline_replica::tier::StoreLocator;
 use strandline_resources::PoolName;
 use strandline_security::{AuditLines, Tenant};
 use strandline_settings::own_settings::{
-    METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TENANT_USERS, TIER_URL,
+    JOURNAL_SCRUB_INTERVAL, METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TENANT_USERS, TIER_URL,
 };
 use strandline_supervisor::Phase;
 use strandline_tables::{Tables, TablesOptions};
@@ -100,6 +102,8 @@ impl Serving {
         joined.health.add(Arc::new(operations.clone()));
         // After the sources that report to its pools.
         process.metrics.add_source(Box::new(MemoryMetrics(process.memory.clone())));
+        let start = (process.node_id, &*process.settings.data_dir(), clock.unix_millis());
+        AlertWatch::start(&joined.health, Arc::clone(&process.metrics), start, supervisor);
         let serving = Self {
             replicas,
             store,
@@ -156,6 +160,7 @@ fn start_broker(
         authorizer: Arc::clone(&joined.access.authorizer),
         audit: Arc::clone(&joined.access.audit),
         recovery,
+        repairer: start_repairer(process, joined, replicas, store),
         exporter,
     };
     let broker = Broker::start(parts, &process.supervisor);
@@ -168,6 +173,27 @@ fn start_broker(
         joined.health.add(Arc::new(watch));
     }
     broker
+}
+
+fn start_repairer(
+    process: &Process,
+    joined: &Joined,
+    replicas: &Replicas,
+    store: Option<&StoreServices>,
+) -> Arc<Repairer> {
+    let repairer = Arc::new(Repairer::new(RepairOptions {
+        metadata: joined.metadata.clone(),
+        journal: Arc::clone(&joined.journal),
+        partitions: Arc::clone(&replicas.partitions),
+        tier: replicas.tier.clone(),
+        bucket: store.map(|store| Arc::clone(&store.versions)),
+        link: joined.link.clone(),
+        is_read_only: process.is_read_only,
+    }));
+    repairer.start(process.scrub_schedule(&JOURNAL_SCRUB_INTERVAL), &process.supervisor);
+    process.metrics.add_source(Box::new(Arc::clone(&repairer)));
+    joined.health.add(Arc::clone(&repairer) as _);
+    repairer
 }
 
 impl Wiring<'_> {

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use strandline_backup::{
     BucketWatch, Collection, Drills, LineageCheck, RestorePoints, StoreHealth, StoreService,
-    StoredTopics, StoredTopicsOptions, TailUploads, TierMove,
+    StoredTopics, StoredTopicsOptions, TailUploads, TierMove, scrub_tails,
 };
 use strandline_log::JournalOptions;
 use strandline_replica::tier::{StoreLocator, retention_interval};
 use strandline_resources::PoolName;
 use strandline_security::TenantTurns;
+use strandline_settings::Key;
 use strandline_settings::own_settings::{
     JOURNAL_DIRECT_IO, TIER_DRILL_INTERVAL, TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL,
     TIER_TRASH_RETENTION, TIER_URL,
@@ -19,7 +20,7 @@ use strandline_settings::own_settings::{
 use strandline_settings::own_settings::{TIER_MERGE_MIN_AGE, TIER_MERGE_RATE};
 use strandline_tiering::store::CurrentBucket;
 use strandline_tiering::{MergeOptions, Merger};
-use strandline_tiering::{ScrubOptions, Scrubber, Tier, TierDriver, TierHost};
+use strandline_tiering::{ScrubOptions, ScrubSchedule, Scrubber, Tier, TierDriver, TierHost};
 
 use super::{Joined, Process, Replicas};
 
@@ -33,6 +34,7 @@ pub(crate) struct StoreServices {
     pub(crate) topic_turns: TenantTurns,
     pub(crate) drills: Arc<Drills>,
     pub(crate) bucket: Arc<BucketWatch>,
+    pub(super) versions: Arc<CurrentBucket>,
     pub(crate) lineage: Arc<LineageCheck>,
 }
 
@@ -75,11 +77,10 @@ impl StoreServices {
         let drills = Arc::new(drills);
         Arc::clone(&drills).start(settings.get(&TIER_DRILL_INTERVAL), supervisor);
         process.metrics.add_source(Box::new(Arc::clone(&drills)));
-        let bucket = Arc::new(BucketWatch::new(tier(), current, settings));
+        let bucket = Arc::new(BucketWatch::new(tier(), Arc::clone(&current), settings));
         Arc::clone(&bucket).start(supervisor);
-        let health =
-            StoreHealth { metadata: metadata(), tier: tier(), bucket: Arc::clone(&bucket) };
-        joined.health.add(Arc::new(health));
+        joined.health.add(Arc::new(StoreHealth::new(points(), Arc::clone(&bucket))));
+        scrub_tails(points(), process.scrub_schedule(&TIER_SCRUB_INTERVAL), supervisor);
 
         let retention = settings.get(&TIER_TRASH_RETENTION);
         let options = StoredTopicsOptions { dir: dir.join("stored-topics"), journal, retention };
@@ -91,6 +92,7 @@ impl StoreServices {
             restore_points,
             drills,
             bucket,
+            versions: current,
             lineage,
         })
     }
@@ -114,9 +116,16 @@ fn keep_segments(
         bucket: Some(Arc::clone(&bucket)),
     };
     Merger::new(Arc::clone(tier), Arc::clone(&host), Arc::clone(clock), options).start(supervisor);
-    let options = ScrubOptions { interval: settings.get(&TIER_SCRUB_INTERVAL), cold_age, bucket };
+    let options = ScrubOptions { cold_age, bucket };
     Scrubber::new(Arc::clone(tier), Arc::clone(&host), Arc::clone(clock), options)
-        .start(supervisor);
+        .start(process.scrub_schedule(&TIER_SCRUB_INTERVAL), supervisor);
     let driver = TierDriver::new(Arc::clone(tier), host, Arc::clone(clock));
     driver.with_waker(replicas.partitions.tier_waker().clone()).start(supervisor);
+}
+
+impl Process {
+    pub(super) fn scrub_schedule(&self, interval: &Key<Duration>) -> ScrubSchedule {
+        let (interval, dir) = (self.settings.get(interval), self.settings.data_dir().join("scrub"));
+        ScrubSchedule { interval, dir, clock: Arc::clone(&self.clock) }
+    }
 }

@@ -386,19 +386,22 @@ pub(super) enum TopicCommand {
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
-    /// Find and discard the damaged offsets of a partition, so that consumers can continue after
-    /// them
+    /// Verify a partition, and discard the damaged offsets that have no other copy
     ///
-    /// All other records are kept.
+    /// Damaged records that a replica or the object store still has are restored, even without
+    /// --execute. All other records are kept.
     Repair {
         /// Topic name
         name: String,
         /// Partition number
         #[arg(long)]
         partition: i32,
-        /// Apply the change; without this option it is only shown
+        /// Discard the offsets; without this option they are only shown
         #[arg(long)]
         execute: bool,
+        /// Discard them even if a replica or the object store cannot be asked for a copy
+        #[arg(long)]
+        force: bool,
     },
 }
 

@@ -107,10 +107,9 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
     });
     table(format, &["TOPIC", "PARTITION", "START", "END", "DAMAGE"], &rows.collect::<Vec<_>>())?;
     bail!(
-        "{} of {objects} objects are damaged. The broker uploads them again if it leads the \
-         partition and still has the records; otherwise try `strandline tier recover`, or \
-         discard them with `strandline topic repair`. Before that, try `strandline topic clone --at` \
-         with an earlier time, when they may have been in other objects. Archived objects only need to be restored",
+        "{} of {objects} objects are damaged. The brokers restore those that have another copy by \
+         themselves, so verify again in a moment. For the others, try `strandline tier recover`, or \
+         see what `strandline topic repair` would discard. Archived objects only need to be restored",
         found.damaged
     );
 }

@@ -98,8 +98,8 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
             };
             report_each(format, selected(client, &names).await?, delete).await
         }
-        TopicCommand::Repair { name, partition, execute } => {
-            repair::run(client, (&name, partition), execute, format).await
+        TopicCommand::Repair { name, partition, execute, force } => {
+            repair::run(client, (&name, partition), (execute, force), format).await
         }
     }
 }

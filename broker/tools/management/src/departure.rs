@@ -26,6 +26,9 @@ pub const EVERY_TOPIC: &str = "*/*";
 /// Time between two progress checks, and between two attempts.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// An obstacle is reported after this long. The balancer takes a second to begin a move.
+const OBSTACLE_DELAY: Duration = Duration::from_secs(3);
+
 /// A hint is reported after this long without progress.
 const STALL_HINT_DELAY: Duration = Duration::from_secs(30);
 
@@ -132,8 +135,8 @@ impl Departing<'_> {
     /// Reports how many replicas remain, and what blocks their move, until none remain. If
     /// `orphans` is set, replicas that have no leader to copy from may remain.
     async fn follow(&self, orphans: bool) -> Result<()> {
-        let (mut shown, mut since) = (0, Instant::now());
-        let (mut obstacle, mut total) = (None, 0);
+        let (mut shown, mut since, mut blocked_since) = (0, Instant::now(), Instant::now());
+        let (mut obstacle, mut is_noted, mut total) = (None, false, 0);
         loop {
             let left = self.left().await?;
             total = total.max(left.replicas as u64);
@@ -147,9 +150,12 @@ impl Departing<'_> {
             if left != shown {
                 self.reporter.note(format!("replicas left on broker {}: {left}", self.node));
             }
+            // A move that ends between the requests of one poll looks like one that cannot begin.
             if obstacle != in_the_way {
-                in_the_way.iter().for_each(|text| self.reporter.note(text));
-                obstacle = in_the_way;
+                (obstacle, is_noted, blocked_since) = (in_the_way, false, Instant::now());
+            } else if !is_noted && blocked_since.elapsed() >= OBSTACLE_DELAY {
+                obstacle.iter().for_each(|text| self.reporter.note(text));
+                is_noted = true;
             }
             if left != shown {
                 (shown, since) = (left, Instant::now());

@@ -16,6 +16,7 @@ pub struct StoreRequest {
     pub lost: Vec<LostTail>,
     pub checks_manifests: bool,
     pub awaits_operations: bool,
+    pub deleted_topics: Vec<Uuid>,
 }
 
 impl StoreRequest {
@@ -29,6 +30,7 @@ impl StoreRequest {
                     0 => s.lost = r.array(f, "lost", |r| Ok(LostTail::read(r, v)?))?,
                     1 => s.checks_manifests = r.bool()?,
                     2 => s.awaits_operations = r.bool()?,
+                    3 => s.deleted_topics = r.array(f, "deleted_topics", |r| Ok(r.uuid()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -42,10 +44,11 @@ impl StoreRequest {
         let s = self;
         w.i64(s.metadata_index);
         if f {
-            w.unsigned_varint(u32::from(!s.lost.is_empty()) + u32::from(s.checks_manifests) + u32::from(s.awaits_operations));
+            w.unsigned_varint(u32::from(!s.lost.is_empty()) + u32::from(s.checks_manifests) + u32::from(s.awaits_operations) + u32::from(!s.deleted_topics.is_empty()));
             if !s.lost.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.lost, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.checks_manifests { w.tagged_field(1, |w| { w.bool(s.checks_manifests); Ok(()) })?; }
             if s.awaits_operations { w.tagged_field(2, |w| { w.bool(s.awaits_operations); Ok(()) })?; }
+            if !s.deleted_topics.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.deleted_topics, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -59,6 +62,7 @@ impl StoreRequest {
         s.lost = (0..g.count()).map(|_| LostTail::sample(g, v)).collect();
         s.checks_manifests = g.bool();
         s.awaits_operations = g.bool();
+        s.deleted_topics = (0..g.count()).map(|_| g.uuid()).collect();
         let _ = (g, v);
         s
     }

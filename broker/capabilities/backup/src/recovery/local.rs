@@ -9,10 +9,11 @@ use strandline_log::PartitionLog;
 use strandline_metadata::records::RecoverPartition;
 use strandline_metadata::{EPOCHS_PER_LIFE, NO_BROKER, PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
+use strandline_protocol::codec::StrBytes;
 use strandline_replica::{Partition, RecoveringLog};
 use strandline_tiering::{Tier, TierError};
 
-use super::plan::Recovered;
+use super::plan::{self, Recovered};
 use super::stored::StoredLog;
 use super::{PartitionRecovery, failed, topic_partition};
 use crate::error::RestoreError;
@@ -185,7 +186,14 @@ impl PartitionRecovery {
         // A link copies the missing records again.
         let used_end =
             partition.topic().config().active_link().is_none().then_some(asked.committed_end);
-        let recovered = completion.extend(stored, used_end).await?;
+        let mut recovered = completion.extend(stored, used_end).await?;
+        if used_end.is_some() {
+            let positions =
+                self.options.metadata.tables().group_positions(&partition.topic_partition());
+            completion.skip_consumed(&positions, &mut recovered).await?;
+        }
+        recovered.has_transactions =
+            partition.log().producers().iter().any(|it| it.last_marker_offset >= 0);
         let revoked = completion.transactions.revoked_commits();
         drop(lent);
         step(epoch, -1).await?;
@@ -289,6 +297,23 @@ impl Completion<'_> {
         let left = self.open_transactions();
         recovered.aborted.extend(open.into_iter().filter(|first| !left.contains(first)));
         Ok(recovered)
+    }
+
+    /// Leaves the offsets empty that groups have committed beyond the recovered records, so that they
+    /// skip no new ones.
+    async fn skip_consumed(
+        &self,
+        positions: &[(StrBytes, i64)],
+        recovered: &mut Recovered,
+    ) -> Result<(), RestoreError> {
+        let (end, now_ms) = (self.log.log_end_offset(), self.now_ms);
+        let (next, beyond) = plan::consumed_end(end, positions);
+        recovered.groups_beyond = beyond;
+        if next > end {
+            self.write(move |log, all| all.leave_empty(log, next, now_ms)).await?;
+            recovered.consumed = Some(recovered.end..next);
+        }
+        Ok(())
     }
 
     /// Their first offsets.

@@ -6,8 +6,14 @@ use std::ops::Range;
 
 use strandline_metadata::{NO_BROKER, Topology};
 use strandline_protocol::TopicPartition;
+use strandline_protocol::codec::StrBytes;
 
 use crate::records::ReplicaLog;
+
+/// The largest gap that committed offsets can add to a log. Clients can commit any number.
+const CONSUMED_GAP_MAX: i64 = 1_000_000_000;
+/// Groups that a report names.
+const GROUPS_MAX: usize = 10;
 
 /// What a recovery does if a live replica or the store does not answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +39,12 @@ pub(super) struct Recovered {
     pub(super) revoked: usize,
     /// Why the store was left out.
     pub(super) store_failure: Option<String>,
+    /// The offsets after the end that groups had read, and that stay empty.
+    pub(super) consumed: Option<Range<i64>>,
+    /// The groups whose offsets are too far after the end for that.
+    pub(super) groups_beyond: Vec<String>,
+    /// Whether transactions have written to it.
+    pub(super) has_transactions: bool,
 }
 
 /// The partitions that `broker_id` has to recover without an operator, as their first live replica.
@@ -73,6 +85,15 @@ pub(super) fn choose(logs: &[(i32, &ReplicaLog)], policy: Policy) -> Result<i32,
     }
 }
 
+/// Where a log that ends at `end` has to continue for groups at these `positions`, and the groups that
+/// are ignored.
+pub(super) fn consumed_end(end: i64, positions: &[(StrBytes, i64)]) -> (i64, Vec<String>) {
+    let (near, beyond): (Vec<_>, Vec<_>) =
+        positions.iter().partition(|(_, offset)| *offset <= end.saturating_add(CONSUMED_GAP_MAX));
+    let next = near.iter().map(|(_, offset)| *offset).fold(end, i64::max);
+    (next, beyond.iter().map(|(group, _)| group.to_string()).collect())
+}
+
 /// Adds to what the new `leader` has reported which replicas were not compared.
 pub(super) fn report(leader: i32, recovered: &str, silent: &[i32]) -> String {
     let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
@@ -88,7 +109,7 @@ pub(super) fn report(leader: i32, recovered: &str, silent: &[i32]) -> String {
 
 impl Display for Recovered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { own_end, end, lost, aborted, revoked, store_failure } = self;
+        let Self { own_end, end, lost, aborted, revoked, store_failure, groups_beyond, .. } = self;
         write!(f, "it ends at offset {end}")?;
         match end - own_end - lost.iter().map(|range| range.end - range.start).sum::<i64>() {
             ..=0 => f.write_str(", with the records of its own log")?,
@@ -96,6 +117,28 @@ impl Display for Recovered {
         }
         for range in lost {
             write!(f, "; offsets {} to {} are lost", range.start, range.end - 1)?;
+        }
+        if let Some(Range { start, end }) = self.consumed {
+            write!(
+                f,
+                "; groups had read offsets {start} to {}, which are lost and stay empty",
+                end - 1
+            )?;
+        }
+        if !groups_beyond.is_empty() {
+            write!(
+                f,
+                "; {} groups have committed offsets more than {CONSUMED_GAP_MAX} after its end, and have \
+                 to be reset: {:?}",
+                groups_beyond.len(),
+                &groups_beyond[..groups_beyond.len().min(GROUPS_MAX)]
+            )?;
+        }
+        if self.has_transactions {
+            f.write_str(
+                "; if it lacks later records, their transactions are split, and stay committed in other \
+                 partitions",
+            )?;
         }
         if let Some(first) = aborted.iter().min() {
             write!(

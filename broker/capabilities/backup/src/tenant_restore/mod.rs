@@ -131,7 +131,7 @@ impl TenantRestoration<'_> {
         let Taken { created_ms, incomplete, .. } = points.take(Effort::Verified).boxed().await?;
         let plan = self.plan(&point, &self.newest_point().boxed().await?, &incomplete)?;
         let written = self.write_topics(&point, &catalog, &plan).boxed().await?;
-        points.store_before_deletion(UPLOAD_TIMEOUT).await;
+        points.store_before_deletion(Vec::new(), UPLOAD_TIMEOUT).await;
         self.check_unchanged(&plan, &written)?;
         let RestoreTenant { tenant, at_ms, .. } = self.request;
         let unfinished = self.mark_unfinished(created_ms).await?;

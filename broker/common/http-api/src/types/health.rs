@@ -13,7 +13,7 @@ choices! {
         NoMajority = "no_majority",
         /// Partitions are not served.
         Offline = "offline",
-        /// Partitions refuse writes, or a disk is full or hangs.
+        /// Partitions refuse writes, a disk is full or hangs, or a certificate has expired.
         RefusesWrites = "refuses_writes",
         /// Offset commits are refused.
         RefusesCommits = "refuses_commits",
@@ -25,13 +25,13 @@ choices! {
         Uploads = "uploads",
         /// Restore points are not made, or are incomplete.
         RestorePoints = "restore_points",
-        /// Objects in the store are damaged.
+        /// Stored records are damaged, in the object store or on a disk.
         DamagedObjects = "damaged_objects",
         /// The last restore drill has failed.
         Drill = "drill",
         /// A broker is down, or does not respond.
         BrokerDown = "broker_down",
-        /// Partitions have replicas that are not in sync.
+        /// Partitions have replicas that are not in sync, or that share a rack.
         UnderReplicated = "under_replicated",
         /// A dead broker has yet to be replaced, or a new node has yet to become a broker.
         Replacement = "replacement",
@@ -75,7 +75,8 @@ objects! {
         is_healthy: bool,
         /// What is wrong, the most urgent first.
         findings: Vec<HealthFinding>,
-        /// Tenants that are close to a limit. They do not make the cluster unhealthy.
+        /// Announcements, such as a tenant that is close to a limit, or a disk that fills. They do
+        /// not make the cluster unhealthy.
         notices: Vec<HealthFinding> = default,
         /// The broker that has made the report: the controller, unless it cannot be reached.
         reported_by: i32,
@@ -84,6 +85,9 @@ objects! {
         /// The age of the last complete restore point; null if none is known, and for tenants. A
         /// cluster in which nothing changes makes no new ones.
         restore_point_age_seconds: Option<u64>,
+        /// The age of the oldest acknowledged record that is not in the object store yet; null
+        /// without a store, and for tenants.
+        recovery_point_seconds: Option<u64> = default,
     }
 
     /// Something that is wrong.
@@ -104,8 +108,10 @@ objects! {
         cause: Option<String>,
         /// What it affects, for people.
         affects: String,
-        /// What to do, for people.
+        /// What to do, for people: all of `remedies` as one text.
         remedy: String,
+        /// What to do, in the order in which to try it. Those that can lose data come last.
+        remedies: Vec<Remedy> = default,
         /// The brokers that have it, unless it is one of the whole cluster.
         brokers: Vec<i32>,
         /// The tenant that it belongs to.
@@ -116,6 +122,14 @@ objects! {
         partition_count: usize,
         /// Up to ten of them, as `TOPIC-NUMBER`.
         partitions: Vec<String>,
+    }
+
+    /// One way to resolve a finding.
+    struct Remedy {
+        /// What to do, for people.
+        text: String,
+        /// Whether it can delete or give up acknowledged records.
+        can_lose_data: bool,
     }
 }
 
@@ -135,25 +149,44 @@ pub trait HealthSource: fmt::Debug + Send + Sync + 'static {
 
 impl HealthKind {
     /// A finding of this kind. `problem` is a clause that names no topic; the others are sentences.
+    /// `remedy` must not lose data: see [`HealthFinding::or_at_a_loss`].
     pub fn finding(
         self,
         problem: impl Into<String>,
         affects: impl Into<String>,
         remedy: impl Into<String>,
     ) -> HealthFinding {
-        let is_critical = (self as u8) <= (Self::Drill as u8);
+        let (is_critical, text) = ((self as u8) <= (Self::Drill as u8), remedy.into());
         HealthFinding {
             kind: self,
             severity: if is_critical { Severity::Critical } else { Severity::Warning },
             problem: problem.into(),
             affects: affects.into(),
-            remedy: remedy.into(),
+            remedy: text.clone(),
+            remedies: vec![Remedy { text, can_lose_data: false }],
             ..HealthFinding::default()
         }
     }
 }
 
 impl HealthFinding {
+    /// Adds a remedy that can lose data, after all others.
+    #[must_use]
+    pub fn or_at_a_loss(mut self, remedy: impl Into<String>) -> Self {
+        let is_first = self.remedies.iter().all(|known| !known.can_lose_data);
+        let (text, warning) =
+            (remedy.into(), if is_first { "What follows can lose data. " } else { "" });
+        self.remedy = format!("{} {warning}{text}", self.remedy);
+        self.remedies.push(Remedy { text, can_lose_data: true });
+        self
+    }
+
+    /// Makes it an announcement, which leaves the cluster healthy.
+    #[must_use]
+    pub fn into_notice(self) -> Self {
+        Self { is_notice: true, severity: Severity::Warning, ..self }
+    }
+
     #[must_use]
     pub fn about(self, subject: impl fmt::Display) -> Self {
         Self { subject: subject.to_string(), ..self }

@@ -17,6 +17,10 @@ objects! {
         uptime_ms: u64,
         /// Free space in its data directory.
         disk_free_bytes: Option<u64>,
+        /// The net growth, in the last ten minutes, of the records that cannot leave the disk.
+        disk_growth_bytes_per_second: Option<f64> = default,
+        /// The time until producers are refused at that growth; null without growth.
+        disk_full_seconds: Option<f64> = default,
         /// Records on its disk.
         journal_live_bytes: Option<u64>,
         /// Deleted records whose space is not freed yet.

@@ -100,14 +100,17 @@ objects! {
         at_ms: Option<i64>,
     }
 
-    /// Finds the offsets of a partition that cannot be read, and discards them.
+    /// Verifies a partition, restores damaged records from other copies, and discards the offsets
+    /// that have no copy.
     struct RepairPartition {
         /// The topic.
         name: String,
         /// The partition.
         partition: i32,
-        /// Only find them.
+        /// Discard nothing.
         dry_run: bool,
+        /// Discard offsets even if a replica or the object store cannot be asked for them.
+        force: bool = default,
     }
 
     /// A topic.
@@ -190,10 +193,14 @@ objects! {
 
     /// The result of a repair.
     struct Repair {
-        /// The offsets that could not be read.
+        /// The offsets that could not be read, and for which no copy was found.
         damaged: Vec<OffsetRange>,
-        /// Replicas that were not checked, and may still have these records.
+        /// Replicas that are down, and may still have these records.
         followers: Vec<i32>,
+        /// The number of offsets that were restored from other copies.
+        repaired_offsets: u64 = default,
+        /// Why a copy could not be asked for the damaged offsets, or is not usable yet.
+        obstacles: Vec<String> = default,
         /// Whether the offsets were discarded.
         is_discarded: bool,
     }

@@ -77,16 +77,12 @@ impl TransactionCoordinator {
             phase,
             background_tasks::resume_owned_shards(this()),
         );
-        supervisor.spawn(
-            "transaction_timeouts",
-            phase,
-            background_tasks::abort_timed_out_transactions(this()),
-        );
-        supervisor.spawn(
-            "transactional_id_expiration",
-            phase,
-            background_tasks::expire_transactional_ids(this()),
-        );
+        supervisor.spawn_job(background_tasks::TIMEOUTS, |job| {
+            background_tasks::abort_timed_out_transactions(this(), job)
+        });
+        supervisor.spawn_job(background_tasks::EXPIRATION, |job| {
+            background_tasks::expire_transactional_ids(this(), job)
+        });
         coordinator
     }
 

@@ -114,7 +114,10 @@ impl Backfill {
 }
 
 /// (I23) A failed write or flush is never tried again.
-fn stop_after<T>(log: &PartitionLog, result: Result<T, LogError>) -> Result<T, LogError> {
+pub(super) fn stop_after<T>(
+    log: &PartitionLog,
+    result: Result<T, LogError>,
+) -> Result<T, LogError> {
     if let Err(error) = &result
         && !matches!(error, LogError::Stopped | LogError::NoSpace)
     {

@@ -303,6 +303,11 @@ fn copy_run(
         tracing::error!(%error, tp = %item.tp,
             "cannot copy the live data of a journal file forward");
         victim.pin.0.damaged.store(true, Ordering::Relaxed);
+        for live in
+            extents.iter().filter_map(|e| e.cut(item.run.base_offset, item.run.end_offset()))
+        {
+            housekeeper.core.found_damage(item.tp, live.base_offset);
+        }
         return false;
     }
     for extent in &extents {

@@ -11,6 +11,7 @@ use super::logs::Logs;
 use super::purge::Purge;
 use super::recovery::{self, RecoveryReport};
 use super::restore::{new_core, restore};
+use super::scrub::{Scrubbed, scrub};
 use super::stats::JournalStats;
 #[cfg(test)]
 use super::workers::ManualWorkers;
@@ -20,7 +21,7 @@ use crate::error::{LogError, io};
 use crate::format::JournalId;
 use crate::options::{JournalOptions, PartitionLogOptions};
 use crate::partition::PartitionLog;
-use crate::partition::journal_core::JournalCore;
+use crate::partition::journal_core::{DamageHook, JournalCore};
 use crate::store::space::DiskLevel;
 
 /// The journal: one per node. Cloned as `Arc<Journal>`; dropping it closes it.
@@ -170,6 +171,30 @@ impl Journal {
         *self.logs.purge.lock() = Some(purge.clone());
         self.core.store.work.notify();
         purge
+    }
+
+    /// Calls `hook` with a partition and an offset whenever a read finds damage there, and at once
+    /// for what recovery has found. It must not wait, or use the journal. Only the first hook counts.
+    pub fn on_damage(&self, hook: impl Fn(TopicPartition, i64) + Send + Sync + 'static) {
+        let _ = self.core.damage_hook.set(DamageHook(Box::new(hook)));
+        self.logs().iter().for_each(|log| log.report_gaps());
+    }
+
+    /// The numbers of the sealed files, in ascending order.
+    #[must_use]
+    pub fn sealed_files(&self) -> Vec<u64> {
+        let files = self.core.store.files.all().into_iter();
+        files.filter(|file| file.sealed.load(Ordering::Acquire)).map(|file| file.number).collect()
+    }
+
+    /// Verifies the footer and the live batches of a sealed file. Damaged batches are reported to
+    /// the hook of [`Self::on_damage`]. Blocks.
+    ///
+    /// # Errors
+    ///
+    /// If a footer cannot be written, which stops the journal.
+    pub fn scrub(&self, file: u64) -> Result<Scrubbed, LogError> {
+        scrub(&self.core, &self.logs, file)
     }
 
     /// The log of a partition, if there is one.

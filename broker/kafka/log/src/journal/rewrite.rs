@@ -234,7 +234,7 @@ impl Rewrite {
     }
 
     /// Aborted transactions with their marker in the file.
-    fn aborted(&mut self) -> Vec<AbortedTransaction> {
+    pub(super) fn aborted(&mut self) -> Vec<AbortedTransaction> {
         let tp = self.log.topic_partition();
         self.open.as_mut().map(|open| open.builder.touch(tp).aborted.clone()).unwrap_or_default()
     }

@@ -56,6 +56,10 @@ pub struct JournalStats {
     pub oldest_file: Option<u64>,
     /// Bytes that entries may still take, the reserve included.
     pub free_bytes: u64,
+    /// Bytes that producers may still write before they are refused.
+    pub room_bytes: u64,
+    /// How large [`Self::file_bytes`] may become before copy-forward runs at any cost.
+    pub capacity_bytes: u64,
     /// In files that wait for use.
     pub unused_bytes: u64,
     /// Kept for copies and for entries that free space.
@@ -98,6 +102,8 @@ impl JournalStats {
             oldest_pinned_file: sums.oldest_pinned,
             oldest_file: sums.oldest,
             free_bytes: account.left(),
+            room_bytes: account.room(),
+            capacity_bytes: account.capacity(sums.file_bytes),
             unused_bytes: account.unused,
             reserve_bytes: account.reserve(),
             level: store.space.level(),

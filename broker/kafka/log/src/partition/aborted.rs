@@ -48,7 +48,10 @@ impl PartitionLog {
         let mut found = recent;
         for (extent, pin) in &files {
             let touches = |t: &AbortedTransaction| t.first_offset < end && t.last_offset >= start;
-            found.extend(self.aborted_in(extent, pin)?.into_iter().filter(touches));
+            let report = |_: &_| self.core.found_damage(self.topic_partition, extent.base_offset);
+            found.extend(
+                self.aborted_in(extent, pin).inspect_err(report)?.into_iter().filter(touches),
+            );
         }
         found.sort_by_key(|t| t.last_offset);
         found.dedup_by_key(|t| t.last_offset);

@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use strandline_protocol::TopicPartition;
+
 use super::overlap::Overlap;
 use super::producer_limit::ProducerLimit;
 use super::writer_queue::WriterQueue;
@@ -19,6 +21,15 @@ const STALL_MAX: Duration = Duration::from_secs(30);
 pub(crate) trait Worker: Debug + Send + Sync {
     /// Does one piece of work; false if there is none.
     fn work(&self) -> bool;
+}
+
+/// See [`crate::Journal::on_damage`].
+pub(crate) struct DamageHook(pub(crate) Box<dyn Fn(TopicPartition, i64) + Send + Sync>);
+
+impl Debug for DamageHook {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("DamageHook")
+    }
 }
 
 /// The files, the writer's queue, and the state of the journal as a whole.
@@ -47,6 +58,7 @@ pub(crate) struct JournalCore {
     /// A group became durable, or the journal stopped.
     pub(crate) durable: Signal,
     pub(crate) worker: OnceLock<Weak<dyn Worker>>,
+    pub(crate) damage_hook: OnceLock<DamageHook>,
 }
 
 impl JournalCore {
@@ -67,6 +79,7 @@ impl JournalCore {
             is_writing_cold: AtomicBool::new(false),
             durable: Signal::default(),
             worker: OnceLock::new(),
+            damage_hook: OnceLock::new(),
         }
     }
 
@@ -78,6 +91,13 @@ impl JournalCore {
         self.queue.wake();
         let reason = format!("{error}: {}", source.unwrap_or_default());
         self.store.options.fatal.call(&reason);
+    }
+
+    /// Reports that a log cannot be read at `offset`, or later in the same file.
+    pub(crate) fn found_damage(&self, tp: TopicPartition, offset: i64) {
+        if let Some(hook) = self.damage_hook.get() {
+            (hook.0)(tp, offset);
+        }
     }
 
     pub(crate) fn is_stopped(&self) -> bool {

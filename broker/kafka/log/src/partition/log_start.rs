@@ -7,7 +7,28 @@ use super::producers::Idle;
 use super::truncate::cut_extents;
 use crate::error::LogError;
 
+/// The batches of a log in one sealed file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LocalPart {
+    /// The number of the file. Later files have higher numbers.
+    pub file: u64,
+    /// One past the last offset.
+    pub end_offset: i64,
+    /// The size of the batches.
+    pub bytes: u64,
+}
+
 impl PartitionLog {
+    /// What [`Self::drop_local_below`] would free in sealed files, by offset.
+    #[must_use]
+    pub fn parts_below(&self, offset: i64) -> Vec<LocalPart> {
+        let inner = self.inner.lock();
+        let below = inner.extents.iter().filter_map(|it| it.cut(inner.starts_queued.1, offset));
+        below
+            .map(|it| LocalPart { file: it.file, end_offset: it.end_offset, bytes: it.bytes })
+            .collect()
+    }
+
     /// Moves the log start to `offset`, durably (DeleteRecords, retention). Local data below
     /// it is dropped. Blocks.
     ///
@@ -128,6 +149,14 @@ impl PartitionLog {
         inner.open_runs.retain(|run| run.end_offset() > start);
         let kept = inner.segments.partition_point(|s| s.base_offset <= start);
         let _ = inner.segments.drain(..kept.saturating_sub(1));
+        // An eviction can cut a segment. One that the log start cuts counts whole, as in Kafka.
+        if start > inner.log_start
+            && inner.segments.first().is_some_and(|it| it.base_offset < start)
+        {
+            let end = inner.segments.get(1).map_or(i64::MAX, |next| next.base_offset);
+            inner.segments[0].bytes =
+                inner.segments[0].bytes.min(inner.bytes_in(start, end).max(1));
+        }
         if inner.segments.len() == 1
             && start >= inner.log_end
             && let Some(active) = inner.segments.first_mut()

@@ -23,6 +23,7 @@
 mod aborted;
 mod append;
 mod checkpoint;
+mod damage;
 mod end_transaction;
 pub(crate) mod epochs;
 pub(crate) mod extents;
@@ -58,9 +59,11 @@ mod writer_queue;
 
 pub use self::append::{AppendOrigin, Appended};
 pub use self::checkpoint::Checkpoint;
+pub use self::damage::{Checked, Damage};
 pub use self::end_transaction::TransactionEnd;
 pub(crate) use self::log::Restored;
 pub use self::log::{LogObserver, PartitionLog};
+pub use self::log_start::LocalPart;
 pub use self::producers::{AbortedTransaction, ProducerBatch, ProducerState};
 pub use self::read::LocalRead;
 pub use self::read_plan::ReadPlan;

@@ -106,7 +106,10 @@ impl PartitionLog {
     /// The files that the wanted offsets are in. The caller holds the lock of `inner`.
     fn plan(&self, inner: &Inner, collector: Collector) -> Result<LocalRead, ReadError> {
         let Some(first) = extents::find(&inner.extents, collector.offset) else {
-            return Err(inner.gap_at(collector.offset));
+            let start = collector.offset;
+            self.core.found_damage(self.topic_partition, start);
+            let reason = "no file holds these offsets".to_owned();
+            return Err(ReadError::Damaged { start, end: inner.gap_end(start), file: 0, reason });
         };
         let mut pieces = Vec::new();
         let (mut bytes, mut next) = (0, collector.offset);
@@ -158,15 +161,10 @@ impl Inner {
         runs.copied().collect()
     }
 
-    /// The hole that an offset is in.
-    fn gap_at(&self, offset: i64) -> ReadError {
-        let after = self.extents.iter().map(|e| e.base_offset).find(|base| *base > offset);
-        let open = self.open_runs.first().map(|r| r.base_offset);
-        ReadError::Damaged {
-            start: offset,
-            end: after.or(open).unwrap_or(self.log_end),
-            file: 0,
-            reason: "no file holds these offsets".to_owned(),
-        }
+    /// Where files have the log again after an offset that is in no sealed file.
+    pub(super) fn gap_end(&self, offset: i64) -> i64 {
+        let after = self.extents.partition_point(|extent| extent.base_offset <= offset);
+        let sealed = self.extents.get(after).map(|extent| extent.base_offset);
+        sealed.or_else(|| self.open_runs.first().map(|run| run.base_offset)).unwrap_or(self.log_end)
     }
 }

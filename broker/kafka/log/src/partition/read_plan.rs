@@ -157,6 +157,7 @@ impl ReadPlan {
             if let Err(error) = self.read_piece(extent, pin) {
                 let damaged = matches!(error, ReadError::Damaged { .. });
                 Counters::add(&self.core.store.counters.damaged_reads, u64::from(damaged));
+                self.core.found_damage(self.topic_partition, self.collector.offset);
                 if self.collector.records.is_empty() {
                     return Err(error);
                 }

@@ -77,7 +77,7 @@ impl PartitionLog {
     pub(crate) fn compaction_scope(&self, end: i64) -> CompactionScope {
         let inner = self.inner.lock();
         CompactionScope {
-            clean_end: inner.clean_end.max(inner.local_start),
+            clean_end: inner.clean_end(),
             end: inner.run_at(end).map_or(end, |run| run.base_offset),
             borders: inner.segments.iter().map(|s| s.base_offset).collect(),
             generation: inner.generation,
@@ -85,7 +85,8 @@ impl PartitionLog {
     }
 
     /// Bytes of batches in a range, about.
-    pub(crate) fn bytes_between(&self, start: i64, end: i64) -> u64 {
+    #[must_use]
+    pub fn bytes_between(&self, start: i64, end: i64) -> u64 {
         self.inner.lock().bytes_in(start, end)
     }
 
@@ -152,11 +153,11 @@ impl PartitionLog {
         }
     }
 
-    /// Puts `blank`, a file without records, in the place of a damaged range. The caller holds the generation.
-    pub(crate) fn replace_damaged(&self, blank: Extent) {
+    /// Puts `patch` in the place of a damaged range. The caller holds the generation.
+    pub(crate) fn replace_damaged(&self, patch: Extent, aborted: &[AbortedTransaction]) {
         let mut inner = self.inner.lock();
-        if let Some(blank) = self.replace_extents(&mut inner, blank) {
-            inner.aborted.replace(blank.base_offset, blank.end_offset, &[]);
+        if let Some(patch) = self.replace_extents(&mut inner, patch) {
+            inner.aborted.replace(patch.base_offset, patch.end_offset, aborted);
         }
     }
 
@@ -200,13 +201,17 @@ impl PartitionLog {
 }
 
 impl Inner {
+    pub(super) fn clean_end(&self) -> i64 {
+        self.clean_end.max(self.local_start)
+    }
+
     /// The run of the open file that an offset lies in, not at its borders.
     fn run_at(&self, offset: i64) -> Option<&Run> {
         self.open_runs.iter().find(|run| run.base_offset < offset && offset < run.end_offset())
     }
 
     /// Bytes of batches in a range; an estimate where it cuts what is in one file.
-    fn bytes_in(&self, start: i64, end: i64) -> u64 {
+    pub(super) fn bytes_in(&self, start: i64, end: i64) -> u64 {
         let sealed = self.extents.iter().filter_map(|e| e.cut(start, end)).map(|e| e.bytes);
         let open = self.open_runs.iter();
         let open = open.filter(|run| (start..end).contains(&run.base_offset));

@@ -55,7 +55,9 @@ impl PartitionLog {
         let pieces = self.pieces(end);
         let ProducerSnapshot { mut table, .. } = pieces.start;
         for (extent, pin) in &pieces.sealed {
-            self.replay_file(extent, pin, end, &mut table)?;
+            self.replay_file(extent, pin, end, &mut table).inspect_err(|_| {
+                self.core.found_damage(self.topic_partition, extent.base_offset)
+            })?;
         }
         for payload in &pieces.open {
             fold(&mut table, payload, (pieces.open_start, end), |_| {});
@@ -110,7 +112,9 @@ impl PartitionLog {
         let reader =
             RunReader { store: &self.core.store, pin, index: &index, tp: self.topic_partition };
         let mut part = ProducerTable::default();
-        for run in runs.iter().take_while(|run| run.base_offset < end) {
+        // Earlier runs are dead, and may be so because they are damaged.
+        let live = runs.iter().skip_while(|run| run.end_offset() <= extent.base_offset);
+        for run in live.take_while(|run| run.base_offset < end) {
             reader.read(&[run], |_, payload| {
                 fold(&mut part, &payload, (extent.base_offset, end), |_| {});
                 Ok(())

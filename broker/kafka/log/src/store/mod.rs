@@ -57,6 +57,8 @@ pub(crate) struct Store {
     groups_seen: Mutex<(u64, Duration)>,
     /// Held while a file is taken for batches or compaction: both count what is left.
     taking: Mutex<()>,
+    /// Held while the footer of a sealed file is written again.
+    moving_footer: Mutex<()>,
     /// There may be work for housekeeping.
     pub(crate) work: Signal,
     /// Housekeeping is to end.
@@ -84,6 +86,7 @@ impl Store {
             refusals: Refusals::default(),
             groups_seen: Mutex::default(),
             taking: Mutex::new(()),
+            moving_footer: Mutex::new(()),
             work: Signal::default(),
             closing: AtomicBool::new(false),
             disk,

@@ -9,10 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::Store;
 use super::files::{FreeSlot, JournalFile, NewFile, SLOT_UNFINISHED, slot_path};
+use super::footer_cache::read_footer;
 use super::space::FilePurpose;
 use crate::disk::{AlignedBuffer, Disk, DiskFile, write_all_at};
 use crate::error::{LogError, io};
@@ -465,6 +467,7 @@ impl Store {
     /// Rewrites the footer directly after the groups of a sealed file, and truncates the file
     /// there. The previous footer is valid until then.
     pub(crate) fn shorten(&self, file: &JournalFile) -> Result<bool, LogError> {
+        let _one = self.moving_footer.lock();
         let (used, size) = (file.used.load(Ordering::Relaxed), file.size());
         if size.saturating_sub(used) < size / TAIL_PART {
             return Ok(false);
@@ -478,19 +481,45 @@ impl Store {
         if end + round_up(footer_len, self.block) > size {
             return Ok(false);
         }
-        let place = (used, end, self.block);
-        let Some(sealed) = footer::place(body, (self.journal_id, file.number), place) else {
+        let Some(handle) = self.write_footer_at(file, body, end)? else {
             return Ok(false);
         };
-        let path = &file.path;
-        let handle = self.open_buffered(path)?;
-        write_all_at(&*handle, sealed.bytes.as_ref(), sealed.position)
-            .map_err(io("write the footer of", path))?;
-        handle.sync_data().map_err(io("flush", path))?;
         file.size.store(end, Ordering::Release);
-        handle.shorten(end).map_err(io("shorten", path))?;
-        handle.sync_data().map_err(io("flush", path))?;
+        handle.shorten(end).map_err(io("shorten", &file.path))?;
+        handle.sync_data().map_err(io("flush", &file.path))?;
         Ok(true)
+    }
+
+    /// Writes the footer of a sealed file again if it is damaged on the disk, but still in memory.
+    pub(crate) fn restore_footer(&self, file: &JournalFile) -> Result<bool, LogError> {
+        let _one = self.moving_footer.lock();
+        let (Some(index), Ok(handle)) =
+            (self.footers.cached(file.number), file.reader(&*self.disk))
+        else {
+            return Ok(false);
+        };
+        if matches!(read_footer(&*handle, self.journal_id, file.number, file.size()), Ok(Some(_))) {
+            return Ok(false);
+        }
+        Ok(self.write_footer_at(file, encode_record(index.footer()), file.size())?.is_some())
+    }
+
+    /// Durably writes a footer that ends at `end`; `None` if it does not fit there.
+    fn write_footer_at(
+        &self,
+        file: &JournalFile,
+        body: Bytes,
+        end: u64,
+    ) -> Result<Option<Arc<dyn DiskFile>>, LogError> {
+        let place = (file.used.load(Ordering::Relaxed), end, self.block);
+        let Some(sealed) = footer::place(body, (self.journal_id, file.number), place) else {
+            return Ok(None);
+        };
+        let handle = self.open_buffered(&file.path)?;
+        write_all_at(&*handle, sealed.bytes.as_ref(), sealed.position)
+            .map_err(io("write the footer of", &file.path))?;
+        handle.sync_data().map_err(io("flush", &file.path))?;
+        Ok(Some(handle))
     }
 }
 

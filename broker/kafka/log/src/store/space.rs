@@ -135,6 +135,16 @@ impl Account {
         }
     }
 
+    /// The bytes that producers may still write before they are refused.
+    pub(crate) fn room(&self) -> u64 {
+        self.left().saturating_sub(self.reserve() + PRODUCE_FILES * self.file_size)
+    }
+
+    /// How large the files in use may become before space is short. They have `file_bytes` now.
+    pub(crate) fn capacity(&self, file_bytes: u64) -> u64 {
+        (file_bytes + self.free()).saturating_sub(self.reserve() + SHORT_FILES * self.file_size)
+    }
+
     /// Whether housekeeping is to make room, whatever it costs.
     pub(crate) fn is_short(&self) -> bool {
         self.left() < self.reserve() + SHORT_FILES * self.file_size

@@ -9,10 +9,11 @@ use strandline_log::disk::sim::SimDisk;
 use strandline_log::format::footer::TRAILER_LEN;
 use strandline_log::inspect::{Inspector, recover_file_bytes};
 use strandline_log::{
-    AppendOrigin, Corruption, Disk, Journal, LocalRead, PartitionLog, PartitionLogOptions,
+    AppendOrigin, Checked, Corruption, Disk, Journal, LocalRead, PartitionLog, PartitionLogOptions,
     ReadError,
 };
 use strandline_protocol::clock::ManualClock;
+use strandline_protocol::record_batch::RecordBatch;
 
 use crate::support::*;
 
@@ -408,4 +409,58 @@ fn a_file_of_a_later_level_is_refused_in_one_line_that_names_both() {
         format!("`{}`: the file is at level 2, this build supports levels 1 to 1", path.display());
     assert_eq!(refused, wanted);
     assert_eq!(disk.contents(&path).unwrap(), bytes, "nothing is changed");
+}
+
+/// Scrubs the sealed files, and patches what that finds from `other`. Returns the repairs.
+fn scrub_and_patch(journal: &Journal, other: &Journal) -> usize {
+    let found = Arc::new(parking_lot::Mutex::new(Vec::new()));
+    let reported = Arc::clone(&found);
+    journal.on_damage(move |tp, offset| reported.lock().push((tp, offset)));
+    let scrubbed = journal.sealed_files().into_iter().map(|file| journal.scrub(file).unwrap());
+    let mut repairs = scrubbed.filter(|it| it.has_rewritten_footer).count();
+    let found = std::mem::take(&mut *found.lock());
+    for (tp, offset) in found {
+        let (log, other) = (journal.log(&tp).unwrap(), other.log(&tp).unwrap());
+        let Checked::Damaged(damage) = log.check(offset) else { continue };
+        let read = |offset| {
+            let records = match other.read(offset, 1, i64::MAX, true).unwrap() {
+                LocalRead::Ready(records) => records,
+                LocalRead::Disk(plan) => plan.run().unwrap(),
+            };
+            RecordBatch::parse(&records.to_bytes()).unwrap()
+        };
+        log.patch(&damage, &damage.offsets.clone().map(read).collect::<Vec<_>>()).unwrap();
+        repairs += 1;
+    }
+    repairs
+}
+
+#[test]
+fn a_scrub_finds_a_flipped_bit_and_a_patch_restores_every_batch() {
+    let (disk, wanted) = small_journal();
+    let (other, _) = open(&disk.fork(), sim_options());
+    let path = files(&disk)
+        .into_iter()
+        .find(|path| end_in(&disk.contents(path).unwrap(), 1).is_some())
+        .unwrap();
+    let length = disk.contents(&path).unwrap().len();
+    let mut repairs = 0;
+    for at in (0..length).step_by(sample(97)).chain([length - 1, length - TRAILER_LEN - 1]) {
+        let copy = disk.fork();
+        let (journal, _) = open(&copy, sim_options());
+        let mut bytes = copy.contents(&path).unwrap();
+        bytes[at] ^= 1;
+        copy.replace(&path, bytes);
+        repairs += scrub_and_patch(&journal, &other);
+        for (partition, wanted) in &wanted {
+            assert_eq!(
+                &read_all(&journal.log(&tp(*partition)).unwrap(), 0).unwrap(),
+                wanted,
+                "byte {at}"
+            );
+        }
+        copy.crash();
+        assert_eq!(lost(&copy, &wanted, "after the patch"), 0, "byte {at}");
+    }
+    assert!(repairs > 2, "{repairs}");
 }

@@ -13,8 +13,9 @@ use crate::model::Message;
 use crate::registry;
 
 /// Schemas of lasting records, and the file that their code goes to.
-const RECORDS: [(&str, &str); 6] = [
+const RECORDS: [(&str, &str); 7] = [
     ("broker/capabilities/backup/schema", "broker/capabilities/backup/src/records/generated.rs"),
+    ("broker/capabilities/repair/schema", "broker/capabilities/repair/src/records/generated.rs"),
     ("broker/kafka/log/schema", "broker/kafka/log/src/format/generated.rs"),
     ("broker/kafka/replica/schema", "broker/kafka/replica/src/records/generated.rs"),
     ("metadata/schema", "metadata/src/records/generated.rs"),

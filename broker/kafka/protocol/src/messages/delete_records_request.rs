@@ -88,6 +88,8 @@ pub struct DeleteRecordsPartition {
     pub offset: i64,
     pub lost_from: i64,
     pub lost_to: i64,
+    pub check_from: i64,
+    pub is_forced: bool,
 }
 
 impl Default for DeleteRecordsPartition {
@@ -97,6 +99,8 @@ impl Default for DeleteRecordsPartition {
             offset: Default::default(),
             lost_from: -1,
             lost_to: -1,
+            check_from: -1,
+            is_forced: Default::default(),
         }
     }
 }
@@ -112,6 +116,8 @@ impl DeleteRecordsPartition {
                 match tag {
                     10001 if v >= 2 => s.lost_from = r.i64()?,
                     10002 if v >= 2 => s.lost_to = r.i64()?,
+                    10003 if v >= 2 => s.check_from = r.i64()?,
+                    10004 if v >= 2 => s.is_forced = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -126,9 +132,11 @@ impl DeleteRecordsPartition {
         w.i32(s.partition_index);
         w.i64(s.offset);
         if f {
-            w.unsigned_varint(u32::from(v >= 2 && s.lost_from != -1) + u32::from(v >= 2 && s.lost_to != -1));
+            w.unsigned_varint(u32::from(v >= 2 && s.lost_from != -1) + u32::from(v >= 2 && s.lost_to != -1) + u32::from(v >= 2 && s.check_from != -1) + u32::from(v >= 2 && s.is_forced));
             if v >= 2 && s.lost_from != -1 { w.tagged_field(10001, |w| { w.i64(s.lost_from); Ok(()) })?; }
             if v >= 2 && s.lost_to != -1 { w.tagged_field(10002, |w| { w.i64(s.lost_to); Ok(()) })?; }
+            if v >= 2 && s.check_from != -1 { w.tagged_field(10003, |w| { w.i64(s.check_from); Ok(()) })?; }
+            if v >= 2 && s.is_forced { w.tagged_field(10004, |w| { w.bool(s.is_forced); Ok(()) })?; }
         }
         Ok(())
     }
@@ -142,6 +150,8 @@ impl DeleteRecordsPartition {
         s.offset = g.i64();
         if v >= 2 { s.lost_from = g.i64(); }
         if v >= 2 { s.lost_to = g.i64(); }
+        if v >= 2 { s.check_from = g.i64(); }
+        if v >= 2 { s.is_forced = g.bool(); }
         let _ = (g, v);
         s
     }

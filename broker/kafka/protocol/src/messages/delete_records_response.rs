@@ -82,11 +82,29 @@ impl DeleteRecordsTopicResult {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct DeleteRecordsPartitionResult {
     pub partition_index: i32,
     pub low_watermark: i64,
     pub error_code: i16,
+    pub checked_to: i64,
+    pub repaired_offsets: i64,
+    pub unreadable: Vec<UnreadableRange>,
+    pub error_message: StrBytes,
+}
+
+impl Default for DeleteRecordsPartitionResult {
+    fn default() -> Self {
+        Self {
+            partition_index: Default::default(),
+            low_watermark: Default::default(),
+            error_code: Default::default(),
+            checked_to: -1,
+            repaired_offsets: Default::default(),
+            unreadable: Default::default(),
+            error_message: Default::default(),
+        }
+    }
 }
 
 impl DeleteRecordsPartitionResult {
@@ -96,7 +114,18 @@ impl DeleteRecordsPartitionResult {
         s.partition_index = r.i32()?;
         s.low_watermark = r.i64()?;
         s.error_code = r.i16()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 if v >= 2 => s.checked_to = r.i64()?,
+                    10002 if v >= 2 => s.repaired_offsets = r.i64()?,
+                    10003 if v >= 2 => s.unreadable = r.array(f, "unreadable", |r| Ok(UnreadableRange::read(r, v)?))?,
+                    10004 if v >= 2 => s.error_message = r.string(f, "error_message")?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -106,7 +135,13 @@ impl DeleteRecordsPartitionResult {
         w.i32(s.partition_index);
         w.i64(s.low_watermark);
         w.i16(s.error_code);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(v >= 2 && s.checked_to != -1) + u32::from(v >= 2 && s.repaired_offsets != 0) + u32::from(v >= 2 && !s.unreadable.is_empty()) + u32::from(v >= 2 && !s.error_message.is_empty()));
+            if v >= 2 && s.checked_to != -1 { w.tagged_field(10001, |w| { w.i64(s.checked_to); Ok(()) })?; }
+            if v >= 2 && s.repaired_offsets != 0 { w.tagged_field(10002, |w| { w.i64(s.repaired_offsets); Ok(()) })?; }
+            if v >= 2 && !s.unreadable.is_empty() { w.tagged_field(10003, |w| { w.array(f, &s.unreadable, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+            if v >= 2 && !s.error_message.is_empty() { w.tagged_field(10004, |w| { w.string(f, &s.error_message)?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -118,6 +153,59 @@ impl DeleteRecordsPartitionResult {
         s.partition_index = g.i32();
         s.low_watermark = g.i64();
         s.error_code = g.i16();
+        if v >= 2 { s.checked_to = g.i64(); }
+        if v >= 2 { s.repaired_offsets = g.i64(); }
+        if v >= 2 { s.unreadable = (0..g.count()).map(|_| UnreadableRange::sample(g, v)).collect(); }
+        if v >= 2 { s.error_message = g.string(); }
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct UnreadableRange {
+    pub start_offset: i64,
+    pub end_offset: i64,
+    pub obstacle: StrBytes,
+    pub has_copy: bool,
+}
+
+impl UnreadableRange {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = v >= 2;
+        let mut s = Self::default();
+        if v >= 2 { s.start_offset = r.i64()?; }
+        if v >= 2 { s.end_offset = r.i64()?; }
+        if v >= 2 { s.obstacle = r.string(f, "obstacle")?; }
+        if v >= 2 { s.has_copy = r.bool()?; }
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = v >= 2;
+        let s = self;
+        if v >= 2 { w.i64(s.start_offset); }
+        if !(v >= 2) && s.start_offset != 0 { return Err(CodecError::NotInVersion { message: "UnreadableRange", field: "start_offset", version: v }); }
+        if v >= 2 { w.i64(s.end_offset); }
+        if !(v >= 2) && s.end_offset != 0 { return Err(CodecError::NotInVersion { message: "UnreadableRange", field: "end_offset", version: v }); }
+        if v >= 2 { w.string(f, &s.obstacle)?; }
+        if !(v >= 2) && !s.obstacle.is_empty() { return Err(CodecError::NotInVersion { message: "UnreadableRange", field: "obstacle", version: v }); }
+        if v >= 2 { w.bool(s.has_copy); }
+        if !(v >= 2) && s.has_copy { return Err(CodecError::NotInVersion { message: "UnreadableRange", field: "has_copy", version: v }); }
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl UnreadableRange {
+    pub(crate) fn sample(g: &mut dyn crate::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        if v >= 2 { s.start_offset = g.i64(); }
+        if v >= 2 { s.end_offset = g.i64(); }
+        if v >= 2 { s.obstacle = g.string(); }
+        if v >= 2 { s.has_copy = g.bool(); }
         let _ = (g, v);
         s
     }

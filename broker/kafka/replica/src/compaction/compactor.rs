@@ -152,7 +152,9 @@ impl Compactor {
                 Place::Store => self.stored_dirtiness(&partition),
             };
             if let Some(dirt) = dirt {
-                let is_due = is_due(&config, &dirt, now_ms);
+                let is_wanted =
+                    dirt.dirty_bytes > 0 && dirt.clean_end_offset < partition.wanted_clean_end();
+                let is_due = is_wanted || is_due(&config, &dirt, now_ms);
                 candidates.push(((tp, place), dirt, is_due));
             }
         }

@@ -1,5 +1,6 @@
 //! One partition of this broker.
 
+mod disk_space;
 mod following;
 mod recovering;
 
@@ -18,6 +19,7 @@ use strandline_metrics::Measure;
 use strandline_protocol::record_batch::BatchHeader;
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 
+use self::disk_space::DiskSpace;
 pub use self::recovering::RecoveringLog;
 use super::epoch_history::{EpochHistory, Resumption};
 use super::follower::Follower;
@@ -105,6 +107,11 @@ pub struct Partition {
     stored_ahead_end: AtomicI64,
     /// It was restored with fewer replicas than `min.insync.replicas`, and waits for more.
     lacks_replicas: AtomicBool,
+    /// Some damaged records have no known copy.
+    has_lost_records: AtomicBool,
+    /// Another copy of the log needs this one to be compacted up to this offset.
+    wanted_clean_end: AtomicI64,
+    disk_space: DiskSpace,
 }
 
 /// Why records of a leader were not taken.
@@ -140,6 +147,9 @@ impl Partition {
             appends_stopped_epoch: AtomicI32::new(NOT_LEADING),
             stored_ahead_end: AtomicI64::new(0),
             lacks_replicas: AtomicBool::new(false),
+            has_lost_records: AtomicBool::new(false),
+            wanted_clean_end: AtomicI64::new(0),
+            disk_space: DiskSpace::default(),
         });
         let observer: Weak<Self> = Arc::downgrade(&partition);
         partition.log.set_observer(observer);
@@ -225,6 +235,28 @@ impl Partition {
     pub fn is_behind_store(&self) -> bool {
         let end_offset = self.stored_ahead_end.load(Ordering::Relaxed);
         end_offset > 0 && self.log.log_end_offset() < end_offset
+    }
+
+    /// Whether readers that meet damage get an error that they do not retry.
+    pub fn has_lost_records(&self) -> bool {
+        self.has_lost_records.load(Ordering::Relaxed)
+    }
+
+    pub fn set_has_lost_records(&self, has_lost_records: bool) {
+        self.has_lost_records.store(has_lost_records, Ordering::Relaxed);
+    }
+
+    /// Has the log, and the store if this broker leads, compacted up to `offset`, however clean
+    /// they are.
+    pub fn request_compaction(&self, offset: i64) {
+        self.wanted_clean_end.fetch_max(offset, Ordering::Relaxed);
+        if self.log.segments().last().is_some_and(|active| active.base_offset < offset) {
+            self.log.roll();
+        }
+    }
+
+    pub(super) fn wanted_clean_end(&self) -> i64 {
+        self.wanted_clean_end.load(Ordering::Relaxed)
     }
 
     fn with_leader(&self, holds: impl FnOnce(&Leader) -> bool) -> bool {

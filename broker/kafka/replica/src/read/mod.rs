@@ -48,6 +48,9 @@ pub trait Readable: Sync {
     fn batch_bytes_max(&self) -> usize;
     /// Whether a link still copies it from another cluster.
     fn is_linked(&self) -> bool;
+    /// See [`Partition::has_lost_records`].
+    fn has_lost_records(&self) -> bool;
+
     fn topic_label(&self) -> Cow<'_, str>;
 }
 
@@ -111,6 +114,10 @@ impl Readable for Partition {
 
     fn is_linked(&self) -> bool {
         self.topic().config().active_link().is_some()
+    }
+
+    fn has_lost_records(&self) -> bool {
+        self.has_lost_records()
     }
 
     fn topic_label(&self) -> Cow<'_, str> {

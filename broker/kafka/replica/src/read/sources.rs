@@ -25,8 +25,7 @@ impl<'a> Reader<'a> {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
             (_, Some(tier)) if offset < tier.tiered_end_offset(tp) => return Ok(tier),
-            // Damage is permanent until `topic repair` removes it. A disk error may be transient.
-            (ReadError::Damaged { .. }, _) => ErrorCode::CorruptMessage,
+            (ReadError::Damaged { .. }, _) => damage_error(partition),
             _ => ErrorCode::KafkaStorageError,
         };
         let topic = &*partition.topic_label();
@@ -42,14 +41,14 @@ impl<'a> Reader<'a> {
         wanted: Wanted,
     ) -> impl Future<Output = Result<Records, ErrorCode>> + Send + use<> {
         let (tier, log) = (Arc::clone(tier), Arc::clone(partition.log()));
-        let share = self.read_ahead.cloned();
+        let (share, damaged) = (self.read_ahead.cloned(), damage_error(partition));
         async move {
             let tp = log.topic_partition();
             let error = match tier.read_within(share, tp, wanted).await {
                 Ok(records) => return Ok(records),
                 Err(error) => error,
             };
-            let code = store_error(&error);
+            let code = store_error(&error, damaged);
             if code != ErrorCode::OffsetOutOfRange {
                 tier.report(Some(tp), &error);
             } else if log.log_start_offset().max(log.local_log_start_offset()) <= wanted.offset {
@@ -61,10 +60,18 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn store_error(error: &TierError) -> ErrorCode {
+/// Clients retry while the repair searches for a copy. Without one, only `topic repair` helps.
+fn damage_error(partition: &dyn Readable) -> ErrorCode {
+    if partition.has_lost_records() {
+        ErrorCode::CorruptMessage
+    } else {
+        ErrorCode::KafkaStorageError
+    }
+}
+
+fn store_error(error: &TierError, damaged: ErrorCode) -> ErrorCode {
     match error {
-        // Retries do not help, `topic repair` does.
-        TierError::Corrupt { .. } | TierError::ObjectMissing { .. } => ErrorCode::CorruptMessage,
+        TierError::Corrupt { .. } | TierError::ObjectMissing { .. } => damaged,
         error if error.kind() == ErrorKind::Invalid => ErrorCode::OffsetOutOfRange,
         _ => ErrorCode::KafkaStorageError,
     }

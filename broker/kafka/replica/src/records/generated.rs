@@ -226,6 +226,122 @@ impl LoadAnswer {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct ReachRequest {
+    pub brokers: Vec<i32>,
+}
+
+impl ReachRequest {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.brokers = r.array(f, "brokers", |r| Ok(r.i32()?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.array(f, &s.brokers, |w, x| { w.i32(*x); Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ReachRequest {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.brokers = (0..g.count()).map(|_| g.i32()).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ReachRequest {
+    const NAME: &'static str = "ReachRequest";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ReachRequest {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 187;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ReachAnswer {
+    pub reached: Vec<i32>,
+}
+
+impl ReachAnswer {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.reached = r.array(f, "reached", |r| Ok(r.i32()?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.array(f, &s.reached, |w, x| { w.i32(*x); Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ReachAnswer {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.reached = (0..g.count()).map(|_| g.i32()).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ReachAnswer {
+    const NAME: &'static str = "ReachAnswer";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ReachAnswer {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 188;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct EndsRequest {
     pub partitions: Vec<EndOf>,
 }
@@ -789,6 +905,8 @@ pub struct AcknowledgedPartition {
     pub pause_ms: i32,
     pub local_start_offset: i64,
     pub manifest_version: i64,
+    pub seal_bytes: i64,
+    pub produce_rate: i64,
 }
 
 impl Default for AcknowledgedPartition {
@@ -799,6 +917,8 @@ impl Default for AcknowledgedPartition {
             pause_ms: Default::default(),
             local_start_offset: -1,
             manifest_version: -1,
+            seal_bytes: Default::default(),
+            produce_rate: Default::default(),
         }
     }
 }
@@ -815,6 +935,8 @@ impl AcknowledgedPartition {
                     0 => s.pause_ms = r.i32()?,
                     1 => s.local_start_offset = r.i64()?,
                     2 => s.manifest_version = r.i64()?,
+                    3 => s.seal_bytes = r.i64()?,
+                    4 => s.produce_rate = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -829,10 +951,12 @@ impl AcknowledgedPartition {
         w.i32(s.session);
         w.i64(s.end_offset);
         if f {
-            w.unsigned_varint(u32::from(s.pause_ms != 0) + u32::from(s.local_start_offset != -1) + u32::from(s.manifest_version != -1));
+            w.unsigned_varint(u32::from(s.pause_ms != 0) + u32::from(s.local_start_offset != -1) + u32::from(s.manifest_version != -1) + u32::from(s.seal_bytes != 0) + u32::from(s.produce_rate != 0));
             if s.pause_ms != 0 { w.tagged_field(0, |w| { w.i32(s.pause_ms); Ok(()) })?; }
             if s.local_start_offset != -1 { w.tagged_field(1, |w| { w.i64(s.local_start_offset); Ok(()) })?; }
             if s.manifest_version != -1 { w.tagged_field(2, |w| { w.i64(s.manifest_version); Ok(()) })?; }
+            if s.seal_bytes != 0 { w.tagged_field(3, |w| { w.i64(s.seal_bytes); Ok(()) })?; }
+            if s.produce_rate != 0 { w.tagged_field(4, |w| { w.i64(s.produce_rate); Ok(()) })?; }
         }
         Ok(())
     }
@@ -847,6 +971,8 @@ impl AcknowledgedPartition {
         s.pause_ms = g.i32();
         s.local_start_offset = g.i64();
         s.manifest_version = g.i64();
+        s.seal_bytes = g.i64();
+        s.produce_rate = g.i64();
         let _ = (g, v);
         s
     }

@@ -8,11 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_metadata::records::ForgetTopic;
-use strandline_metadata::{DeletedTopic, Metadata};
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_metadata::{Metadata, ProposeError};
+use strandline_supervisor::{JobSpec, Supervisor};
 use strandline_tiering::Tier;
 
 use super::host::BrokerTier;
+
+const JOB: JobSpec =
+    JobSpec::new("deleted_topics", "The metadata keeps the records of deleted topics.");
 
 /// Interval between checks for deleted topics that are due for cleanup.
 const INTERVAL: Duration = Duration::from_secs(600);
@@ -42,24 +45,24 @@ impl DeletedTopics {
 
     /// Runs until the supervisor stops it.
     pub fn start(self, supervisor: &Supervisor) {
-        supervisor.spawn("deleted_topics", Phase::Background, async move {
+        supervisor.spawn_job(JOB, |job| async move {
             loop {
-                tokio::time::sleep(INTERVAL).await;
-                self.pass().await;
+                job.pause(INTERVAL).await;
+                let _ = job.attempt(self.pass()).await;
             }
         });
     }
 
     /// Checks all records of deleted topics once.
-    async fn pass(&self) {
+    async fn pass(&self) -> Result<(), ProposeError> {
         let Some(now) = self.host.time_ms() else {
-            return;
+            return Ok(());
         };
         let topology = self.metadata.topology();
         // A broker that is down needs the notes when it comes back: its logs of these topics are deleted then (I21).
         let all_live = topology.live_brokers().count() == topology.brokers.len();
         if self.metadata.controller_id() != self.node_id || !all_live {
-            return;
+            return Ok(());
         }
         let trash = self.tier.as_ref().map(|tier| tier.options().trash_retention);
         let notes = self.metadata.tables().deleted_topics();
@@ -78,17 +81,10 @@ impl DeletedTopics {
             // Without a store it is unknown how long the topic can be undeleted.
             let possible = self.tier.is_some() || !tiered;
             if age >= keep && possible && !here.contains(&topic.topic_id) {
-                self.forget(topic).await;
+                self.metadata.propose(ForgetTopic { topic_id: topic.topic_id }).await?;
+                tracing::debug!(topic = &*topic.name, "finished cleaning up a deleted topic");
             }
         }
-    }
-
-    async fn forget(&self, topic: &DeletedTopic) {
-        let forget = ForgetTopic { topic_id: topic.topic_id };
-        match self.metadata.propose(forget).await {
-            Ok(_) => tracing::debug!(topic = &*topic.name, "finished cleaning up a deleted topic"),
-            Err(error) => tracing::warn!(topic = &*topic.name, %error,
-                "cannot remove a deleted topic from the metadata"),
-        }
+        Ok(())
     }
 }

@@ -20,6 +20,8 @@ use super::local_restore::LocalRestore;
 use super::stored_tails::StoredTails;
 use crate::{Partition, Partitions, table_hold};
 
+const UPLOAD_POLL_INTERVAL: std::time::Duration = std::time::Duration::from_millis(10);
+
 /// [`TierHost`] over this broker's partitions.
 #[derive(Debug, Clone)]
 pub struct BrokerTier {
@@ -50,6 +52,29 @@ impl BrokerTier {
     /// Waits until this broker's partitions have the roles that its metadata gives them now.
     pub async fn roles_applied(&self) {
         self.partitions.applied(self.metadata.topology().index).await;
+    }
+
+    /// Seals the partitions of these topics that this broker uploads, and waits until their stable
+    /// records are in segments. It never ends while the store fails.
+    pub async fn upload_segments(&self, topic_ids: &[Uuid]) {
+        let mut left: Vec<_> =
+            topic_ids.iter().flat_map(|id| self.partitions.of_topic(id)).collect();
+        left.retain(|it| {
+            self.mode(it) == Some(TierMode::Copy)
+                && it.last_stable_offset() >= it.log().log_end_offset()
+        });
+        let seal = |partition: Arc<Partition>| {
+            let end_offset = partition.last_stable_offset();
+            partition.log().roll();
+            self.partitions.tier_waker().wake(partition.topic_partition());
+            (partition, end_offset)
+        };
+        for (partition, end_offset) in left.into_iter().map(seal).collect::<Vec<_>>() {
+            let state = || self.metadata.tables().partition_state(&partition.topic_partition());
+            while state().tiered_end_offset.max(state().log_start_offset) < end_offset {
+                tokio::time::sleep(UPLOAD_POLL_INTERVAL).await;
+            }
+        }
     }
 
     /// Bytes that this broker's journal has written.
@@ -169,6 +194,7 @@ impl BrokerTier {
             retention.local_retention_bytes = Some(0);
         }
         let tp = partition.topic_partition();
+        let is_offloaded = Arc::strong_count(&partition.topic().offloads) > 1;
         // A follower's log adopts a new start late, and the leader uploads nothing below it.
         let log_start_offset = log.log_start_offset().max(self.committed_log_start(&tp));
         Some(LedPartition {
@@ -187,7 +213,7 @@ impl BrokerTier {
             keeps_local_copy: config.tier_local_copy
                 || config.cleanup_compact && mode == TierMode::Leave,
             backfill_bytes_max: Backfill::bytes_max(log),
-            is_offloaded: Arc::strong_count(&partition.topic().offloads) > 1,
+            evicts_below: if is_offloaded { i64::MAX } else { partition.evicts_below() },
             replicas: Self::others(partition, log_start_offset),
             retention,
             segments: segments

@@ -2,9 +2,11 @@
 //! `strandline-tiering` over the metadata group and the partitions, and applies retention to topics
 //! without a tier.
 //!
-//! The entry points are [`open`] and [`UntieredRetention`].
+//! The entry points are [`open`], [`DiskCache`] and [`UntieredRetention`].
 
 mod deleted;
+mod disk_cache;
+mod eviction;
 mod host;
 mod inventory;
 mod local_restore;
@@ -17,6 +19,8 @@ mod stored_tails;
 mod untiered_retention;
 
 pub use deleted::DeletedTopics;
+pub use disk_cache::{DiskCache, DiskCacheMetrics};
+pub(crate) use eviction::UploadLimit;
 pub use host::BrokerTier;
 pub use inventory::{ListedObject, ObjectCursor, StoredTopic, TierInventory, selects_topic};
 pub use locator::StoreLocator;

@@ -9,12 +9,13 @@ use strandline_metadata::Metadata;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 use strandline_resources::upload_memory;
-use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_COMPRESSION;
 use strandline_settings::own_settings::{
     TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION,
     TIER_UPLOAD_MEMORY, TIER_URL,
 };
+use strandline_settings::{ConfigSource, Settings};
+use strandline_tiering::cache::remove_if_larger;
 use strandline_tiering::store::{Locator as _, MovingStore, ReadOnlyStore};
 use strandline_tiering::{
     Bucket, ChunkCacheOptions, ManifestLog, StoreFaultClass, StoreLocation, StoreOptions, Tier,
@@ -28,6 +29,9 @@ use super::untiered_retention::retention_interval;
 
 /// As many as a replay of small objects uses at once.
 const IDLE_CONNECTIONS_MIN: usize = 192;
+
+/// The chunk cache takes no less on the disk.
+const CACHE_BYTES_MIN: u64 = 64 << 20;
 
 /// How long startup waits to learn which cluster owns the prefix. An unavailable or slow store does
 /// not keep a broker from starting: the prefix is then claimed before the first upload.
@@ -101,13 +105,9 @@ pub async fn open(
     let create = settings.get(&TIER_CREATE_BUCKET);
     let bucket = matches!(location, StoreLocation::Bucket(_))
         .then(|| Bucket::new(location, options, create));
-    let disk = usize::try_from(settings.get(&TIER_CACHE_SIZE)).unwrap_or(0);
+
     let options = TierOptions {
-        chunk_cache: ChunkCacheOptions {
-            memory_bytes: chunk_memory,
-            dir: (disk > 0).then(|| settings.data_dir().join("chunk-cache")),
-            disk_bytes: disk,
-        },
+        chunk_cache: chunk_cache(settings, chunk_memory).await,
         bucket,
         writer: directory_id(&settings.data_dir()),
         start: metadata.incarnation(),
@@ -138,6 +138,26 @@ pub async fn open(
         Ok(Err(error @ TierError::PrefixOwned { .. })) => Err(failed(error)),
         _ => Ok(Some(tier)),
     }
+}
+
+/// Frees the space of a cache that was larger.
+async fn chunk_cache(settings: &Settings, memory_bytes: usize) -> ChunkCacheOptions {
+    let mut bytes = settings.get(&TIER_CACHE_SIZE).unsigned_abs();
+    if settings.effective(&TIER_CACHE_SIZE).1 == ConfigSource::Default
+        && let Ok(space) = rustix::fs::statvfs(settings.data_dir())
+    {
+        let share = space.f_blocks.saturating_mul(space.f_frsize) / 10;
+        bytes = if share < CACHE_BYTES_MIN { 0 } else { bytes.min(share) };
+    }
+    let (dir, disk_bytes) =
+        (settings.data_dir().join("chunk-cache"), usize::try_from(bytes).unwrap_or(0));
+    let former = dir.clone();
+    if let Ok(Err(error)) =
+        tokio::task::spawn_blocking(move || remove_if_larger(&former, disk_bytes)).await
+    {
+        tracing::warn!(dir = %dir.display(), %error, "cannot free the space of the former chunk cache");
+    }
+    ChunkCacheOptions { memory_bytes, dir: (disk_bytes > 0).then_some(dir), disk_bytes }
 }
 
 fn upload_bytes(settings: &Settings) -> usize {

@@ -8,16 +8,16 @@ use bytes::{Bytes, BytesMut};
 use object_store::ObjectStoreExt as _;
 use rand::Rng as _;
 use rand::seq::IndexedRandom as _;
-use strandline_log::compaction::{Compaction, CompactionOptions, Progress};
+use strandline_log::compaction::{Compaction, CompactionOptions, Progress, empty_batches};
 use strandline_log::{AppendOrigin, PartitionLog, TransactionEnd};
 use strandline_protocol::codec::Records;
 use strandline_protocol::compression::Codec;
-use strandline_protocol::record_batch::{RecordBatchBuilder, patch_max_timestamp};
+use strandline_protocol::record_batch::{RecordBatch, RecordBatchBuilder, patch_max_timestamp};
 use strandline_replica::batch_validation::{Rules, validate};
 use strandline_settings::{Profile, Settings, TopicConfig};
 use strandline_tiering::{
-    CompactionHost, Keys, MergeOutcome, RetentionSettings, TierCompactionOptions,
-    segments_to_expire,
+    CompactionHost, Copies, Found, Keys, MergeOutcome, Missing, ProducersAtEnd, RetentionSettings,
+    TierCompactionOptions, segments_to_expire,
 };
 
 use crate::reference::Record;
@@ -348,9 +348,25 @@ impl World {
         self.trace(index, format_args!("{lost:?} is lost"));
         self.store.delete(&Keys::new(CLUSTER).object(tp(index), entry)).await.unwrap();
         self.tier = open_tier(&self.store, &self.manifests, &self.clock, self.random.random());
-        let repaired =
-            self.tier.repair(tp(index), self.leader_epoch, &lost, &[], local_start).await;
-        self.reach("repaired", repaired.unwrap());
+        let repaired = self.tier.repair(tp(index), self.leader_epoch, &EmptyBatches, None).await;
+        self.reach("repaired", repaired.unwrap().objects > 0);
         self.references[index].discarded.push(lost);
+    }
+}
+
+/// Stands in for everything that is lost, so that readers and compaction meet transactions without
+/// markers, as released versions have left them.
+struct EmptyBatches;
+
+#[async_trait]
+impl Copies for EmptyBatches {
+    async fn find(&self, missing: &Missing) -> Found {
+        let batches =
+            empty_batches(missing.offsets.clone(), &missing.epochs, missing.max_timestamp);
+        Found::Batches(batches.unwrap().iter().map(|it| RecordBatch::parse(it).unwrap()).collect())
+    }
+
+    async fn producers(&self, _: i64) -> Option<ProducersAtEnd> {
+        None
     }
 }

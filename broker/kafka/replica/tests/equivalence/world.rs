@@ -195,6 +195,10 @@ impl Readable for Replica {
         false
     }
 
+    fn has_lost_records(&self) -> bool {
+        false
+    }
+
     fn topic_label(&self) -> Cow<'_, str> {
         "topic".into()
     }

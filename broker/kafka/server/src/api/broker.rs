@@ -15,6 +15,7 @@ use strandline_metrics::Metrics;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_registry::Registry;
+use strandline_repair::Repairer;
 use strandline_replica::TransactionMarkers;
 use strandline_replica::read::MarkersAhead;
 use strandline_replica::{HighWatermarks, Partition, Partitions};
@@ -56,6 +57,7 @@ pub struct BrokerParts {
     /// `None` without an object store that this broker writes to.
     pub restore_points: Option<Arc<RestorePoints>>,
     pub recovery: Arc<PartitionRecovery>,
+    pub repairer: Arc<Repairer>,
     pub users: Users,
     pub authorizer: Arc<dyn Authorizer>,
     pub audit: Arc<Audit>,
@@ -83,6 +85,7 @@ pub struct Broker {
     pub(crate) tier: Option<Arc<Tier>>,
     pub(crate) restore_points: Option<Arc<RestorePoints>>,
     pub(crate) recovery: Arc<PartitionRecovery>,
+    pub(crate) repairer: Arc<Repairer>,
     /// `tier.read.only`.
     pub(crate) is_read_only: bool,
     pub(crate) fetch_sessions: FetchSessions,
@@ -179,6 +182,7 @@ impl Broker {
             tier: parts.tier,
             restore_points: parts.restore_points,
             recovery: parts.recovery,
+            repairer: parts.repairer,
             users: parts.users,
             authorizer: parts.authorizer,
             audit: parts.audit,

@@ -1,15 +1,14 @@
 //! Kafka API: DeleteRecords. Moves log starts; the data below them is removed later.
 //!
-//! `strandline topic repair` specifies lost offsets in Strandline's own fields. They are replaced
-//! by empty batches, and the log start offset does not change.
+//! `strandline topic repair` uses fields of our own: see `repair`.
 //!
 //! The new log start is committed to the metadata, then applied to the journal, then acknowledged. A
 //! restart in between applies it again.
 
-use std::ops::Range;
+mod repair;
+
 use std::sync::Arc;
 
-use strandline_log::compaction::CompactionError;
 use strandline_metadata::Refusal;
 use strandline_metadata::records::SetLogStart;
 use strandline_protocol::codec::Uuid;
@@ -21,7 +20,6 @@ use strandline_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse}
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::Partition;
 use strandline_security::{Operation, Resource};
-use strandline_tiering::SegmentSource;
 
 use super::api_error::timeout;
 use super::topic_ref::TopicRef;
@@ -39,24 +37,34 @@ pub async fn handle(
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let named = TopicRef::Name(topic.name.clone());
-        let found = named.resolve(broker, context, Operation::Delete);
-        let topic_id = found.map(|topic| topic.id);
+        let is_check = |asked: &DeleteRecordsPartition| asked.check_from >= 0;
+        let only_checks = !topic.partitions.is_empty() && topic.partitions.iter().all(is_check);
+        let operation = if only_checks { Operation::Read } else { Operation::Delete };
+        let topic_id = named.resolve(broker, context, operation).map(|topic| topic.id);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in &topic.partitions {
-            let deleted = match topic_id {
-                Ok(topic_id) => {
-                    let deleting = delete(broker, topic_id, asked);
-                    let deleted = tokio::time::timeout(timeout, deleting).await;
-                    let deleted = deleted.unwrap_or(Err(ErrorCode::RequestTimedOut));
-                    let resource = Resource::topic(&topic.name);
-                    deleted.inspect(|_| authorization::changed(broker, context, resource, ""))
+            let handling = async {
+                if is_check(asked) || asked.lost_from >= 0 {
+                    return Box::pin(repair::handle(broker, topic_id?, asked)).await;
                 }
-                Err(error) => Err(error),
+                let low_watermark = delete(broker, topic_id?, asked).await?;
+                Ok(DeleteRecordsPartitionResult { low_watermark, ..Default::default() })
             };
+            let handled = tokio::time::timeout(timeout, handling).await;
+            let result =
+                handled.unwrap_or(Err(ErrorCode::RequestTimedOut)).unwrap_or_else(|error| {
+                    DeleteRecordsPartitionResult {
+                        low_watermark: -1,
+                        error_code: error.code(),
+                        ..Default::default()
+                    }
+                });
+            if result.error_code == 0 && !is_check(asked) {
+                authorization::changed(broker, context, Resource::topic(&topic.name), "");
+            }
             partitions.push(DeleteRecordsPartitionResult {
                 partition_index: asked.partition_index,
-                low_watermark: deleted.unwrap_or(-1),
-                error_code: deleted.err().unwrap_or(ErrorCode::None).code(),
+                ..result
             });
         }
         topics.push(DeleteRecordsTopicResult { name: topic.name, partitions });
@@ -71,9 +79,7 @@ async fn delete(
 ) -> Result<i64, ErrorCode> {
     let tp = TopicPartition { topic_id, partition: asked.partition_index };
     let partition = broker.leading(&tp)?;
-    if asked.lost_from >= 0 {
-        return discard(broker, &partition, asked.lost_from..asked.lost_to).await;
-    }
+
     if !partition.topic().config().cleanup_delete {
         return Err(ErrorCode::PolicyViolation);
     }
@@ -91,58 +97,6 @@ async fn delete(
     }
     set_log_start(broker, &partition, offset).await?;
     Ok(partition.log().log_start_offset())
-}
-
-/// Discards the unreadable parts of a range, in the object store and locally.
-async fn discard(
-    broker: &Arc<Broker>,
-    partition: &Arc<Partition>,
-    lost: Range<i64>,
-) -> Result<i64, ErrorCode> {
-    let leader_epoch = partition.leader_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
-    let (tp, log) = (partition.topic_partition(), partition.log());
-    let (start, local) = (log.log_start_offset(), log.local_log_start_offset());
-    if lost.end > partition.high_watermark() || lost.start < start {
-        return Err(ErrorCode::OffsetOutOfRange);
-    }
-    if lost.start < local
-        && let Some(tier) = &broker.tier
-    {
-        // The rest of the last damaged object is taken from sealed segments.
-        let active = log.segments().into_iter().rfind(|segment| segment.active);
-        if active.is_some_and(|active| active.base_offset < tier.tiered_end_offset(tp)) {
-            log.roll();
-        }
-        let sealed = log.sealed_segments().into_iter();
-        let sealed: Vec<_> = sealed.map(|it| Arc::new(it) as Arc<dyn SegmentSource>).collect();
-        let there = lost.start..lost.end.min(local);
-        let discarded = tier.repair(tp, leader_epoch, &there, &sealed, local).await;
-        discarded.map_err(|error| {
-            tier.report(Some(tp), &error);
-            ErrorCode::KafkaStorageError
-        })?;
-    }
-    let here = lost.start.max(local)..lost.end;
-    if !here.is_empty() {
-        let log = Arc::clone(log);
-        let discarded = broker.blocking.run(move || log.discard_damaged(&here)).await;
-        match discarded {
-            Some(Ok(())) => {}
-            // Another file of that kind is being written.
-            Some(Err(CompactionError::Interrupted | CompactionError::NoSpace)) => {
-                return Err(ErrorCode::RequestTimedOut);
-            }
-            Some(Err(error)) => {
-                let topic = &*partition.topic().label();
-                tracing::error!(topic, partition = %tp, %error, "cannot discard a damaged range");
-                return Err(ErrorCode::KafkaStorageError);
-            }
-            None => return Err(ErrorCode::KafkaStorageError),
-        }
-    }
-    let topic = &*partition.topic().label();
-    tracing::warn!(topic, partition = %tp, ?lost, "discarded a range of lost records");
-    Ok(start)
 }
 
 /// Commits a log start and applies it.

@@ -88,10 +88,11 @@ pub async fn handle(
     });
     let timeout = request.timeout_ms;
     let is_tiered = |topic: &Arc<Topic>| broker.settings.topic(&topic.configs).tiered;
-    if let Some(points) = &broker.restore_points
-        && resolved.iter().any(|(_, outcome)| outcome.as_ref().is_ok_and(is_tiered))
-    {
-        Box::pin(points.store_before_deletion(super::api_error::timeout(timeout) / 2)).await;
+    let topics = resolved.iter().filter_map(|(_, outcome)| outcome.as_ref().ok());
+    let tiered: Vec<_> = topics.filter(|topic| is_tiered(topic)).map(|topic| topic.id).collect();
+    if let Some(points) = broker.restore_points.as_ref().filter(|_| !tiered.is_empty()) {
+        Box::pin(points.store_before_deletion(tiered, super::api_error::timeout(timeout) / 2))
+            .await;
     }
     let jobs = resolved.into_iter().map(|(asked, outcome)| async move {
         let outcome = match outcome {

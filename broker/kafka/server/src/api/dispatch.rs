@@ -206,10 +206,11 @@ async fn begin_produce(
     let limited = broker.quotas.charge(PRODUCER_BYTE_RATE, context.quota_client());
     let received = limited.filter(|_| !context.is_broker).map(|charge| (charge, incoming.bytes));
     let mut appending = pin!(produce::append(broker, context, request));
-    let (produced, computed) = response.measure(appending.as_mut()).await;
+    let (mut produced, computed) = response.measure(appending.as_mut()).await;
+    let throttled = produced.take_throttled();
     if silent {
         response.observe();
-        let mute = response.charge(computed, received);
+        let mute = response.charge(computed, received).max(throttled.pause(broker));
         // No response can carry the error; after a close the client refreshes its metadata.
         return StartedRequest::Done(match produced.first_error() {
             None => Reply::Nothing { mute },
@@ -222,7 +223,7 @@ async fn begin_produce(
     StartedRequest::Pending(Box::pin(async move {
         let mut produced = produced.answer().await;
         // Charged here, so that requests that wait at the same time do not add up their pauses.
-        let pause = response.charge(computed, received);
+        let pause = response.charge(computed, received).max(throttled.pause(&response.broker));
         let reply = response.encode(&mut produced, pause);
         response.observe();
         drop(incoming);

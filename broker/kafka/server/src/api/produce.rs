@@ -45,6 +45,20 @@ pub struct Produced {
     wait: Arc<DelayedProduce>,
     timeout: Duration,
     _metered: MeteredBatches,
+    throttled: Throttled,
+}
+
+/// The partitions of a request whose uploads are behind, with the bytes that it has added to them.
+#[derive(Debug, Default)]
+pub struct Throttled(Vec<(Arc<Partition>, usize)>);
+
+impl Throttled {
+    /// Counts the bytes, and returns how long the producer has to pause.
+    pub fn pause(self, broker: &Broker) -> Duration {
+        let pauses =
+            self.0.iter().map(|(it, bytes)| it.throttle_producer(*bytes, broker.clock.monotonic()));
+        pauses.max().unwrap_or_default()
+    }
 }
 
 /// The shortest timeout for followers, whatever the client sets: its batch is written anyway, and an error
@@ -83,6 +97,7 @@ pub async fn append(
         has_waited: false,
         first_admission: None,
         metered: MeteredBatches::default(),
+        throttled: Throttled::default(),
     };
     let mut responses = Vec::with_capacity(request.topic_data.len());
     for topic in request.topic_data {
@@ -98,7 +113,7 @@ pub async fn append(
             rack: node.rack,
         }),
     };
-    Produced { response, _metered: append.metered, wait, timeout }
+    Produced { response, _metered: append.metered, throttled: append.throttled, wait, timeout }
 }
 
 fn acks(acks: i16) -> Option<Acks> {
@@ -142,6 +157,7 @@ struct Append<'a> {
     /// When the tenant's account was asked about the first batch.
     first_admission: Option<Instant>,
     metered: MeteredBatches,
+    throttled: Throttled,
 }
 
 impl<'a> Append<'a> {
@@ -240,6 +256,9 @@ impl<'a> Append<'a> {
         self.metered.add((&partition, &appended), (self.wait, self.slot), bytes);
         if !appended.duplicate {
             partition.topic().metrics.appended(bytes, valid.records.into());
+        }
+        if partition.is_throttled() {
+            self.throttled.0.push((Arc::clone(&partition), valid.batch.len()));
         }
         Ok(PartitionProduceResponse {
             index: tp.partition,
@@ -362,6 +381,10 @@ fn error_message(code: ErrorCode) -> &'static str {
 }
 
 impl Produced {
+    pub fn take_throttled(&mut self) -> Throttled {
+        std::mem::take(&mut self.throttled)
+    }
+
     /// The first error of any partition.
     pub fn first_error(&self) -> Option<ErrorCode> {
         let partitions = self.response.responses.iter();

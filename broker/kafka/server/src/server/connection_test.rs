@@ -7,6 +7,7 @@ use strandline_log::{Journal, JournalOptions, OsDisk};
 use strandline_metadata::{Metadata, MetadataOptions};
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::{Clock, SystemClock};
+use strandline_repair::{RepairOptions, Repairer};
 use strandline_replica::Partitions;
 use strandline_resources::{MemoryBudget, random_id};
 use strandline_security::{AllowAll, Audit, Users};
@@ -42,6 +43,15 @@ async fn broker(dir: &Path) -> Arc<Broker> {
         link: None,
         clock: Arc::clone(&clock),
     }));
+    let repairer = Arc::new(Repairer::new(RepairOptions {
+        metadata: metadata.clone(),
+        journal: Arc::clone(&journal),
+        partitions: Arc::clone(&partitions),
+        tier: None,
+        bucket: None,
+        link: None,
+        is_read_only: false,
+    }));
     let parts = BrokerParts {
         metrics: Arc::new(Metrics::new(0)),
         memory: MemoryBudget::new(settings.memory()),
@@ -58,6 +68,7 @@ async fn broker(dir: &Path) -> Arc<Broker> {
         journal,
         partitions,
         recovery,
+        repairer,
     };
     Broker::start(parts, &Supervisor::default())
 }

@@ -36,6 +36,8 @@ pub(super) async fn get(cx: &Session, request: GetStatus) -> Result<BrokerStatus
         broker: process.node_id,
         uptime_ms: u64::try_from(uptime.as_millis()).unwrap_or(u64::MAX),
         disk_free_bytes: whole("disk_free_bytes"),
+        disk_growth_bytes_per_second: number("disk_growth_bytes_per_second"),
+        disk_full_seconds: number("disk_full_seconds"),
         journal_live_bytes: whole("journal_live_bytes"),
         journal_dead_bytes: whole("journal_dead_bytes"),
         journal_unused_bytes: whole("journal_unused_bytes"),

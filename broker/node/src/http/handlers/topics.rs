@@ -7,8 +7,8 @@ use strandline_admin::{repair, topics};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{
     AddPartitions, AlterTopicConfigs, CheckTopic, Config, CreateTopic, CreatedTopic, DeleteTopic,
-    GetTopic, ListPartitions, ListTopicConfigs, ListTopics, OffsetRange, Operation, OperationKind,
-    Partition, PartitionOffsets, Repair, RepairPartition, Topic,
+    GetTopic, ListPartitions, ListTopicConfigs, ListTopics, Operation, OperationKind, Partition,
+    PartitionOffsets, RepairPartition, Topic,
 };
 use strandline_admin_api::{Page, Paged as _, Result};
 use strandline_client::Client;
@@ -145,21 +145,13 @@ pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> R
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {
     let (client, subject) = (cx.kafka().await?, format!("{}-{}", request.name, request.partition));
     let start = Start::new(&request, OperationKind::Repair, subject);
-    let RepairPartition { name, partition, dry_run } = request;
-    let log = repair::log(&client, &name, partition).await.map_err(failed)?;
+    let RepairPartition { name, partition, dry_run, force } = request;
+    repair::log(&client, &name, partition).await.map_err(failed)?;
     let work = |reporter: Reporter| async move {
-        let damaged = repair::find(&client, &name, partition, &log).await.map_err(failed)?;
-        let mut repair = Repair {
-            followers: repair::followers(&client, &name, partition).await.map_err(failed)?,
-            damaged: damaged
-                .iter()
-                .map(|of| OffsetRange { start: of.start, end: of.end })
-                .collect(),
-            is_discarded: false,
-        };
+        let mut repair = repair::check(&client, &name, partition, force).await.map_err(failed)?;
         reporter.update(|operation| operation.repair = Some(repair.clone()));
         if !dry_run {
-            repair::discard_all(&client, &name, partition, &damaged).await.map_err(failed)?;
+            repair::discard(&client, &name, partition, &repair, force).await.map_err(failed)?;
             repair.is_discarded = true;
             reporter.update(|operation| operation.repair = Some(repair));
         }

@@ -13,8 +13,11 @@ use super::store::{FOUNDED, MINIO};
 use crate::output::{confirm, note};
 
 /// Every file in the data directory of a broker. `*` stands for any part of a name.
-const FILES: [&str; 28] = [
+const FILES: [&str; 31] = [
     "founding",
+    "last-starts",
+    "scrub/*scrub",
+    "scrub/verification",
     "journal/journal.lock",
     "journal/journal-*.log",
     "journal/journal-*.new",

@@ -129,6 +129,19 @@ impl fmt::Display for ClusterStatus {
         }
         if let Some(health) = &self.health {
             writeln!(f)?;
+            match health.recovery_point_seconds {
+                Some(0) => {
+                    writeln!(f, "recovery    the object store has all acknowledged records")?
+                }
+                Some(age) => {
+                    let age = crate::units::duration(age as f64);
+                    writeln!(
+                        f,
+                        "recovery    the object store has all records but those of the last {age}"
+                    )?;
+                }
+                None => {}
+            }
             health::write(f, health)?;
         } else {
             let faults = [&self.offline, &self.refusing_writes, &self.replacements, &self.clocks];

@@ -127,6 +127,8 @@ fn json(status: &BrokerStatus) -> Value {
         "tables": status.table_problems,
         "warnings": status.warnings.as_deref().unwrap_or_default(),
         "disk_free_bytes": number(status.disk_free_bytes),
+        "disk_growth_bytes_per_second": status.disk_growth_bytes_per_second,
+        "disk_full_seconds": status.disk_full_seconds,
         "journal_live_bytes": number(status.journal_live_bytes),
         "journal_dead_bytes": number(status.journal_dead_bytes),
         "journal_files": number(status.journal_files),
@@ -158,9 +160,9 @@ fn disk_use(status: &BrokerStatus) -> String {
         let names: Vec<&str> = largest.iter().map(|it| it.topic.as_str()).collect();
         let _ = write!(
             lines,
-            "\n  full      producers are refused. To make room, delete topics or records, lower \
-             retention.ms or retention.bytes ({}), or enlarge the disk. The space of \
-             deleted records is freed automatically",
+            "\n  full      producers are refused. Uploaded records leave by themselves, so fix the \
+             uploads, tier more topics, or enlarge the disk. At the cost of records: delete topics or \
+             records, or lower retention.ms or retention.bytes ({})",
             names.join(", ")
         );
     }
@@ -178,15 +180,15 @@ fn tier(status: &BrokerStatus) -> String {
     )
 }
 
-/// The time until the disk is full at the mean write rate since the start.
+/// The time until the disk is full at its recent net growth.
 fn until_full(status: &BrokerStatus) -> String {
-    let seconds = (status.uptime_ms as f64 / 1e3).max(1.0);
-    let rate = status.journal_written_bytes.unwrap_or(0) as f64 / seconds;
-    if rate < 1.0 {
-        return "no writes".to_owned();
+    match (status.disk_growth_bytes_per_second, status.disk_full_seconds) {
+        (Some(rate), Some(seconds)) => {
+            format!("full in {} at {}/s", duration(seconds), humane(rate))
+        }
+        (Some(_), None) => "not filling".to_owned(),
+        (None, _) => "growth not measured yet".to_owned(),
     }
-    let free = status.disk_free_bytes.unwrap_or(0) as f64;
-    format!("full in {} at {}/s", duration(free / rate), humane(rate))
 }
 
 pub(super) fn humane(value: f64) -> String {

@@ -1,0 +1,78 @@
+//! The fields of DeleteRecords for `strandline topic repair`. The log start never changes.
+//!
+//! | request | what the leader does |
+//! |---|---|
+//! | `CheckFrom` | verifies the partition from there, up to `CheckedTo`. At the end, which is `i64::MAX`, it repairs what it can, and lists the rest as `Unreadable`. |
+//! | `LostFrom`, `LostTo` | repairs, and discards the offsets in that range that have no copy |
+
+use std::sync::Arc;
+
+use strandline_protocol::codec::Uuid;
+use strandline_protocol::messages::delete_records_request::DeleteRecordsPartition;
+use strandline_protocol::messages::delete_records_response::{
+    DeleteRecordsPartitionResult, UnreadableRange,
+};
+use strandline_protocol::{ErrorCode, TopicPartition};
+use strandline_repair::{Discard, Gap};
+
+use crate::api::Broker;
+
+pub(super) async fn handle(
+    broker: &Arc<Broker>,
+    topic_id: Uuid,
+    asked: &DeleteRecordsPartition,
+) -> Result<DeleteRecordsPartitionResult, ErrorCode> {
+    let tp = TopicPartition { topic_id, partition: asked.partition_index };
+    let partition = broker.leading(&tp)?;
+    let low_watermark = partition.log().log_start_offset();
+    let result = DeleteRecordsPartitionResult { low_watermark, ..Default::default() };
+    let failed = |code: ErrorCode, reason: String| DeleteRecordsPartitionResult {
+        error_code: code.code(),
+        error_message: reason.into(),
+        ..result.clone()
+    };
+    let offsets = asked.lost_from..asked.lost_to;
+    let discard = (asked.check_from < 0)
+        .then(|| Discard { offsets: offsets.clone(), is_forced: asked.is_forced });
+    if discard.is_none() {
+        match broker.repairer.check(&partition, asked.check_from, asked.is_forced).await {
+            Ok(Some(checked_to)) => {
+                return Ok(DeleteRecordsPartitionResult { checked_to, ..result });
+            }
+            Ok(None) => {}
+            Err(reason) => return Ok(failed(ErrorCode::KafkaStorageError, reason)),
+        }
+    } else if offsets.end > partition.log().durable_end_offset() {
+        return Err(ErrorCode::OffsetOutOfRange);
+    }
+    let outcome = broker.repairer.repair(tp, discard.clone()).await;
+    // A follower leaves the store alone, and would report no damage there.
+    broker.leading(&tp)?;
+    let is_asked = |gap: &&Gap| {
+        discard.is_some() && gap.offsets.start < offsets.end && offsets.start < gap.offsets.end
+    };
+    if let Some(kept) = outcome.gaps.iter().find(is_asked) {
+        let reason = kept
+            .obstacle
+            .clone()
+            .unwrap_or_else(|| "their object has other damage; check again".to_owned());
+        return Ok(failed(ErrorCode::PolicyViolation, reason));
+    }
+    // Without the store, offsets that are lost on the disk can still be listed, and discarded by force.
+    let has_result = outcome.has_replaced || discard.is_none() && !outcome.gaps.is_empty();
+    if let Some(reason) = outcome.failure.filter(|_| !(asked.is_forced && has_result)) {
+        return Ok(failed(ErrorCode::KafkaStorageError, reason));
+    }
+    let unreadable = outcome.gaps.into_iter().map(|gap| UnreadableRange {
+        start_offset: gap.offsets.start,
+        end_offset: gap.offsets.end,
+        obstacle: gap.obstacle.unwrap_or_default().into(),
+        has_copy: gap.has_copy,
+    });
+    Ok(DeleteRecordsPartitionResult {
+        checked_to: i64::MAX,
+        repaired_offsets: i64::try_from(outcome.repaired_offsets).unwrap_or(i64::MAX),
+        unreadable: unreadable.collect(),
+        ..result
+    })
+}

@@ -1,0 +1,174 @@
+//! Whatever is damaged in the store, a repair keeps every batch that has a copy, and asks the other
+//! copies only for what the store has lost.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures::TryStreamExt as _;
+use object_store::ObjectStoreExt as _;
+use object_store::memory::InMemory;
+use object_store::path::Path;
+use strandline_protocol::record_batch::RecordBatch;
+use strandline_tiering::{
+    BLOCK_BYTES, Copies, Found, Keys, Missing, ProducersAtEnd, Repaired, TierOptions,
+};
+
+use crate::support::{CLUSTER, Fixture, Shape, TestLog, options, read_from, rng, tp};
+
+pub(crate) const WITHOUT_GAPS: Shape = Shape { batch_bytes: 300, records_max: 5, gaps: 0 };
+
+/// A replica that has these offsets of a log.
+pub(crate) struct Replica<'a>(pub(crate) &'a TestLog, pub(crate) Range<i64>);
+
+#[async_trait]
+impl Copies for Replica<'_> {
+    async fn find(&self, missing: &Missing) -> Found {
+        let (Self(log, held), Range { start, end }) = (self, &missing.offsets);
+        if !held.contains(start) {
+            return Found::Gap(if *start < held.start { held.start } else { *end });
+        }
+        let found =
+            log.batches.iter().filter(|it| (*start..held.end.min(*end)).contains(&it.last_offset));
+        Found::Batches(found.map(|it| RecordBatch::parse(&it.bytes).unwrap()).collect())
+    }
+
+    async fn producers(&self, _: i64) -> Option<ProducersAtEnd> {
+        None
+    }
+}
+
+fn paged() -> TierOptions {
+    TierOptions { tail_entries_max: 2, page_entries_max: 3, ..options() }
+}
+
+async fn uploaded(log: &TestLog, batches_per_segment: usize) -> Fixture {
+    let fixture = Fixture::new(paged());
+    fixture.upload_all(tp(0), 0, log.segments(0, batches_per_segment)).await;
+    fixture
+}
+
+/// A broker without caches, on a copy of the store and of the metadata.
+async fn restarted(fixture: &Fixture) -> Fixture {
+    let store = Arc::new(InMemory::new());
+    for key in keys(fixture, "").await {
+        let bytes = fixture.store.get(&key).await.unwrap().bytes().await.unwrap();
+        store.put(&key, bytes.into()).await.unwrap();
+    }
+    Fixture::over(
+        store,
+        fixture.log.copy(),
+        TierOptions { seed: Some(keys(fixture, "").await.len() as u64 + 1), ..paged() },
+    )
+}
+
+async fn keys(fixture: &Fixture, suffix: &str) -> Vec<Path> {
+    let keys: Vec<_> =
+        fixture.store.list(None).map_ok(|meta| meta.location).try_collect().await.unwrap();
+    keys.into_iter().filter(|key| key.as_ref().ends_with(suffix)).collect()
+}
+
+async fn flip(fixture: &Fixture, key: &Path, position: impl Fn(usize) -> usize) {
+    let mut bytes = fixture.store.get(key).await.unwrap().bytes().await.unwrap().to_vec();
+    let position = position(bytes.len());
+    bytes[position] ^= 4;
+    fixture.store.put(key, bytes.into()).await.unwrap();
+}
+
+/// Scrubs, and repairs from a replica that has the `held` offsets.
+async fn repair(fixture: &Fixture, log: &TestLog, held: Range<i64>) -> Repaired {
+    let mut pages = fixture.tier.segment_pages(tp(0));
+    while let Some(entries) = pages.next_readable().await.unwrap() {
+        fixture.tier.suspect(tp(0), entries.iter().map(|entry| entry.object_id));
+    }
+    fixture.tier.repair(tp(0), 0, &Replica(log, held), None).await.unwrap()
+}
+
+async fn assert_whole(fixture: &Fixture, log: &TestLog) {
+    assert!(!fixture.tier.is_suspected(tp(0)));
+    let read = read_from(&restarted(fixture).await.tier, tp(0), 0, log.end_offset, 1 << 20).await;
+    assert!(read.unwrap() == log.expected(0, log.end_offset));
+}
+
+#[tokio::test]
+async fn lost_pages_are_rebuilt_from_the_footers_of_their_objects() {
+    let log = TestLog::random(&mut rng(1), 60, WITHOUT_GAPS);
+    let intact = uploaded(&log, 3).await;
+    let pages = keys(&intact, ".page").await;
+    let mut replaced = 0;
+    for lost in pages.chunks(1).chain([&pages[..]]) {
+        let fixture = restarted(&intact).await;
+        for key in lost {
+            fixture.store.delete(key).await.unwrap();
+        }
+        let repaired = repair(&fixture, &log, 0..0).await;
+        assert_eq!((repaired.offsets, repaired.left), (0, 0), "{lost:?}");
+        replaced += repaired.objects;
+        assert_whole(&fixture, &log).await;
+    }
+    assert!(replaced > 5, "{replaced}");
+}
+
+#[tokio::test]
+async fn a_lost_page_and_one_of_its_objects_need_a_replica_only_for_that_object() {
+    let log = TestLog::random(&mut rng(2), 60, WITHOUT_GAPS);
+    let intact = uploaded(&log, 3).await;
+    let entry = intact.tier.segments(tp(0), 0, 5).await.unwrap().remove(4);
+    let fixture = restarted(&intact).await;
+    for key in
+        keys(&fixture, ".page").await.into_iter().chain([Keys::new(CLUSTER).object(tp(0), &entry)])
+    {
+        fixture.store.delete(&key).await.unwrap();
+    }
+    assert_eq!(repair(&fixture, &log, 0..0).await, Repaired { objects: 0, offsets: 0, left: 1 });
+    assert_eq!(repair(&fixture, &log, entry.base_offset..entry.end_offset).await.left, 0);
+    assert_whole(&fixture, &log).await;
+}
+
+#[tokio::test]
+async fn a_flipped_bit_costs_only_the_batches_of_its_block() {
+    let log =
+        TestLog::random(&mut rng(3), 400, Shape { batch_bytes: BLOCK_BYTES / 16, ..WITHOUT_GAPS });
+    let intact = uploaded(&log, 400).await;
+    for tenth in [0, 3, 6, 9] {
+        let fixture = restarted(&intact).await;
+        flip(&fixture, &keys(&fixture, ".segment").await[0], |length| 100 + length / 10 * tenth)
+            .await;
+        let before = keys(&fixture, "").await;
+        assert_eq!(repair(&fixture, &log, 0..0).await.left, 1);
+        assert_eq!(keys(&fixture, "").await, before, "nothing is written without a copy");
+        let copied = repair(&fixture, &log, 0..log.end_offset).await.offsets;
+        assert!(
+            copied > 0 && copied < log.end_offset.unsigned_abs() / 5,
+            "{copied} of {}",
+            log.end_offset
+        );
+        assert_whole(&fixture, &log).await;
+    }
+}
+
+#[tokio::test]
+async fn damage_at_any_byte_of_an_object_is_repaired_from_a_replica() {
+    let log = TestLog::random(&mut rng(4), 9, WITHOUT_GAPS);
+    let intact = uploaded(&log, 3).await;
+    let key = keys(&intact, ".segment").await.remove(1);
+    for byte in (0..intact.store.head(&key).await.unwrap().size as usize).step_by(7) {
+        let fixture = restarted(&intact).await;
+        flip(&fixture, &key, |_| byte).await;
+        assert_eq!(repair(&fixture, &log, 0..log.end_offset).await.left, 0, "byte {byte}");
+        assert_whole(&fixture, &log).await;
+    }
+}
+
+#[tokio::test]
+async fn records_below_the_log_start_need_no_copy() {
+    let log = TestLog::random(&mut rng(5), 10, WITHOUT_GAPS);
+    let fixture = restarted(&uploaded(&log, 10).await).await;
+    let start = log.batches[6].base_offset;
+    fixture.log.set_log_start(tp(0), start);
+    fixture.store.delete(&keys(&fixture, ".segment").await[0]).await.unwrap();
+    let repaired = repair(&fixture, &log, 0..log.end_offset).await;
+    assert_eq!(repaired, Repaired { objects: 1, offsets: log.end_offset.abs_diff(start), left: 0 });
+    let read = read_from(&fixture.tier, tp(0), start, log.end_offset, 1 << 20).await.unwrap();
+    assert!(read == log.expected(start, log.end_offset));
+}
