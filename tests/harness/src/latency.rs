@@ -1,4 +1,4 @@
-//! A TCP proxy that makes a server on loopback answer as late as a distant one.
+//! A TCP proxy that makes a server on loopback answer as late and as slowly as a distant one.
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -22,18 +22,28 @@ struct Delay {
     ms: AtomicU64,
     /// The number of round trips in a row, and when the last one ends.
     round_trips: Mutex<(u64, Option<Instant>)>,
+/// The bytes per second of all connections together; 0 for no limit.
+rate: AtomicU64,
+/// When the bytes so far have passed at that rate.
+busy_until: Mutex<Option<Instant>>,
 }
 
 impl Delay {
-    fn wait(&self) {
+    fn wait(&self, bytes: usize) {
         let (delay, now) = (Duration::from_millis(self.ms.load(Ordering::Relaxed)), Instant::now());
         let mut round_trips = self.round_trips.lock().unwrap_or_else(PoisonError::into_inner);
         if round_trips.1.is_none_or(|end| end <= now) {
             *round_trips = (round_trips.0 + 1, Some(now + delay));
         }
         drop(round_trips);
-        std::thread::sleep(delay);
-    }
+        std::thread::sleep(delay + self.transfer_time(bytes, now)); }
+
+fn transfer_time(&self, bytes: usize, now: Instant) -> Duration {
+let rate @ 1.. = self.rate.load(Ordering::Relaxed) else { return Duration::ZERO };
+let mut busy_until = self.busy_until.lock().unwrap_or_else(PoisonError::into_inner);
+let start = busy_until.map_or(now, |until| until.max(now));
+*busy_until.insert(start + Duration::from_secs_f64(bytes as f64 / rate as f64)) - now
+}
 }
 
 impl LatencyProxy {
@@ -65,7 +75,10 @@ impl LatencyProxy {
         self.delay.ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    /// The round trips in a row so far. Requests that begin while another one is delayed count with it.
+    /// Limits the bytes per second that all clients together send; 0 for no limit.
+pub fn set_rate(&self, rate: u64) { self.delay.rate.store(rate, Ordering::Relaxed); }
+
+/// The round trips in a row so far. Requests that begin while another one is delayed count with it.
     #[must_use]
     pub fn round_trips(&self) -> u64 {
         self.delay.round_trips.lock().unwrap_or_else(PoisonError::into_inner).0
@@ -84,7 +97,7 @@ fn forward(mut from: &TcpStream, mut to: &TcpStream, delay: &Delay) -> io::Resul
     to.set_nodelay(true)?;
     let mut buffer = vec![0; 1 << 20];
     while let Ok(length @ 1..) = from.read(&mut buffer) {
-        delay.wait();
+        delay.wait(length);
         to.write_all(&buffer[..length])?;
     }
     to.shutdown(Shutdown::Write)

@@ -37,14 +37,22 @@ impl Network {
     /// # Errors
     /// When the packet filter cannot be installed or refuses the rules.
     pub fn of(cluster: &Cluster) -> Result<Self> {
+let ports = NODES.into_iter().map(|node| Ok((node, cluster.cluster_port(node)?)));
+Self::between(ports.collect::<Result<_>>()?)
+}
+
+/// The same for brokers with these ids and ports of `cluster.listener`.
+///
+/// # Errors
+/// As [`Self::of`].
+pub fn between(ports: BTreeMap<i32, u16>) -> Result<Self> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         Need::Root.provide()?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let ports = NODES.into_iter().map(|node| Ok((node, cluster.cluster_port(node)?)));
         let network = Self {
             nft: tools::nft()?,
             table: format!("strandline_tests_{}_{number}", std::process::id()),
-            ports: ports.collect::<Result<_>>()?,
+            ports,
         };
         network.nft(&["add", "table", "inet", &network.table])?;
         // On the way in: a sender whose packets are dropped on the way out is told.
@@ -69,7 +77,15 @@ impl Network {
         })
     }
 
-    /// Answers all datagrams to a broker as if its process had ended, as a firewall with `reject` does.
+    /// Drops what is sent to the replication port of a broker, as a firewall that forgets it does.
+///
+/// # Errors
+/// When the rule is refused.
+pub fn block_replication(&self, node: i32) -> Result<()> {
+self.add_rule(&format!("udp dport {} drop", self.port(node)? + 1))
+}
+
+/// Answers all datagrams to a broker as if its process had ended, as a firewall with `reject` does.
     ///
     /// # Errors
     /// When the rule is refused.

@@ -10,6 +10,7 @@ use rand::Rng;
 use strandline_harness::batch::batch;
 use strandline_harness::broker::{Broker, BrokerOptions, refuses};
 use strandline_harness::command::Cmd;
+use strandline_harness::wait::wait_until;
 use strandline_harness::wire::{Wire, batches};
 use strandline_harness::workspace::cargo;
 
@@ -235,11 +236,10 @@ fn repair(run: &Run) -> Result<()> {
     broker.stop()?;
     let (base, there) = written.iter().nth(100).context("200 batches")?;
     flip_bit(&data, there)?;
-    let mut broker = BrokerOptions::new(&data).allow_warnings().allow("the journal").start()?;
-    let mut wire = Wire::connect(broker.bootstrap())?;
-    let end = wire.list_offset(TOPIC, 0, -1)?;
-    let damaged = wire.fetch(TOPIC, 0, *base, 1 << 20)?;
-    ensure!(damaged.error == CORRUPT_MESSAGE, "reading what is damaged: error {}", damaged.error);
+    let mut broker = BrokerOptions::new(&data).allow_warnings().allow("the journal").allow("no other copy").start()?;
+let mut wire = Wire::connect(broker.bootstrap())?; let end = wire.list_offset(TOPIC, 0, -1)?;
+// The error is retriable until the repair has found no copy.
+wait_until("the damage is reported to consumers", TIMEOUT, || Ok(wire.fetch(TOPIC, 0, *base, 1 << 20)?.error == CORRUPT_MESSAGE))?;
     let repair = || -> Result<Cmd> {
         Ok(Broker::command_line()?
             .args(["topic", "-b", broker.bootstrap(), "repair", TOPIC])

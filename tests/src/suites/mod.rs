@@ -23,6 +23,7 @@ mod faults;
 mod fixtures;
 mod fuzz;
 mod growth;
+mod healing;
 mod health;
 mod history;
 mod hostile;
@@ -106,6 +107,8 @@ pub(crate) const SUITES: &[Suite] = &[
     model::SUITE,
     compaction::SUITE,
     reads::SUITE,
+healing::SUITE,
+healing::DISKS_SUITE,
     large_batches::SUITE,
     chaos::SUITE,
     chaos::PAUSES_SUITE,

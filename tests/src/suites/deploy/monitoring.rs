@@ -20,7 +20,8 @@ fn promtool() -> Result<PathBuf> {
     Ok(tools::prometheus()?.with_file_name("promtool"))
 }
 
-/// The rules are valid, each fires when it should and not on a healthy cluster, and each is in the runbook.
+/// The rules are valid, each fires when it should and not on a healthy cluster, and each has
+/// an entry in the runbook and a kind of finding.
 pub(super) fn check_rules() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let rules = operations("alerts.yml")?;
@@ -34,9 +35,13 @@ pub(super) fn check_rules() -> Result<()> {
     let runbook = operations("runbook.md")?;
     let entries: BTreeSet<&str> =
         runbook.lines().filter_map(|line| line.strip_prefix("## ")).collect();
-    let alerts: BTreeSet<&str> =
-        rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
-    ensure!(entries == alerts, "runbook: {entries:?}, rules: {alerts:?}");
+    let (health, mut alerts) = (operations("health.md")?, BTreeSet::new());
+for line in rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
+let (alert, kind) = line.split_once(" # finding: ").with_context(|| format!("{line} has no finding"))?;
+ensure!(health.contains(&format!("| `{kind}` |")), "there is no finding of the kind {kind}");
+alerts.insert(alert);
+}
+ensure!(entries == alerts, "runbook: {entries:?}, rules: {alerts:?}");
     Ok(())
 }
 

@@ -1,17 +1,16 @@
 //! Damages a segment or a tail object for a moment. If `tier verify` or `tier drill` finds nothing
 //! wrong, a restore must be complete.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt as _;
-use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+
+use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
 use super::empty::files;
 use super::restore_copy::check_copy;
 use super::{Done, Needs, Operation, Role};
+use crate::suites::healing::flip;
 use crate::suites::model::world::{World, pick};
 
 pub(super) const OPERATION: Operation =
@@ -22,16 +21,16 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let kind = if random.random_bool(0.5) { "segment" } else { "tail" };
     let mut objects = files(&world.cluster.store)?;
     objects.retain(|path| path.extension().is_some_and(|extension| extension == kind));
-    let open = |path: &PathBuf| File::options().read(true).write(true).open(path).ok();
-    let Some((file, path)) = pick(random, objects).and_then(|path| Some((open(&path)?, path)))
-    else {
+    let Some((length, path)) = pick(random, objects).and_then(|path| Some((path.metadata().ok()?.len(), path)))
+else {
         return Ok(Done::NotApplicable);
     };
     world.expects_errors = true;
     world.note(format_args!("damage {}", path.display()));
     // Records come first in an object. Its last bytes describe them.
-    let at = file.metadata()?.len() / 4;
-    flip(&file, at)?;
+    let at = length / 4;
+// The object may be deleted at any time.
+if flip(&path, at).is_err() { return Ok(Done::NotApplicable); }
     let mut is_claimed_intact = false;
     for words in ["tier verify", "tier drill"] {
         let is_success = world.cluster.admin(words)?.finish()?.is_success();
@@ -41,12 +40,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if is_claimed_intact {
         check_copy(world, None, |_, _| Ok(false)).context("the store was said to be intact")?;
     }
-    flip(&file, at)?;
-    Ok(Done::Yes)
+    if let Err(error) = flip(&path, at) { ensure!(!path.exists(), error); }
+Ok(Done::Yes)
 }
 
-fn flip(file: &File, at: u64) -> Result<()> {
-    let mut byte = [0];
-    file.read_exact_at(&mut byte, at)?;
-    Ok(file.write_all_at(&[!byte[0]], at)?)
-}

@@ -68,7 +68,7 @@ fn check_disk(node: &Node) -> Result<()> {
 }
 
 /// All files below a directory, in order. Those that are deleted meanwhile may be left out.
-pub(super) fn files(dir: &Path) -> Result<Vec<PathBuf>> {
+pub(crate) fn files(dir: &Path) -> Result<Vec<PathBuf>> {
     let entries = match std::fs::read_dir(dir) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,

@@ -11,7 +11,7 @@ pub(super) const OPERATION: Operation =
     Operation { name: "evict", role: Role::Optional, needs: Needs::Store, after: None, run };
 
 /// ListOffsets: the first offset on the local disk.
-const EARLIEST_LOCAL: i64 = -4;
+pub(super) const EARLIEST_LOCAL: i64 = -4;
 
 const REMOTE: [(&str, &str); 3] =
     [("local.retention.ms", "1"), ("tier.local.copy", "false"), ("tier.seal.max.age", "1000")];

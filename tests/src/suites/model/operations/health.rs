@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use super::produce::write_some;
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::split;
+use crate::suites::healing::check_remedies;
+use crate::suites::model::reference::{Mismatch, split};
 use crate::suites::model::world::{Node, World, persist};
 
 pub(super) const OPERATION: Operation =
@@ -98,8 +99,12 @@ fn lose_brokers(world: &mut World, random: &mut SmallRng) -> Result<()> {
 }
 
 fn findings(world: &World) -> Result<Vec<(i32, Value)>> {
-    let read = |node: &Node| Ok((node.id, node.api_of("")?.get("/v1/health")?["findings"].take()));
-    world.cluster.live().map(read).collect()
+    let read = |node: &Node| {
+let mut health = node.api_of("")?.get("/v1/health")?;
+check_remedies(&health).map_err(|error| Mismatch::wrong("dangerous advice", error.to_string()))?;
+Ok((node.id, health["findings"].take()))
+};
+world.cluster.live().map(read).collect()
 }
 
 fn expect(world: &World, kinds: &[&str]) -> Result<()> {

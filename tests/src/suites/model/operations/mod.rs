@@ -7,6 +7,7 @@
 mod add_partition;
 mod api;
 mod apply;
+mod blocked_port;
 mod clone;
 mod commit;
 mod compact;
@@ -50,8 +51,10 @@ mod restore;
 mod restore_copy;
 mod restore_tenant;
 mod rolling_restart;
+mod rot;
 mod schema;
 mod slow_store;
+mod small_disks;
 mod snapshot;
 mod store_lost;
 mod store_outage;
@@ -66,6 +69,7 @@ mod wrong_clock;
 use anyhow::Result;
 use rand::rngs::SmallRng;
 
+pub(crate) use self::empty::files;
 use super::world::World;
 
 pub(super) const OPERATIONS: &[Operation] = &[
@@ -116,6 +120,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
     store_lost::OPERATION,
     recover_bucket::OPERATION,
     damage::OPERATION,
+rot::OPERATION,
+small_disks::OPERATION,
+blocked_port::OPERATION,
     wrong_clock::OPERATION,
     older_disks::OPERATION,
     lose_disk::OPERATION,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
+use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::minio::Minio;
 use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
@@ -88,6 +89,13 @@ impl Ports {
     pub(crate) fn admin(self) -> String {
         format!("127.0.0.1:{}", self.admin)
     }
+
+pub(crate) fn cluster_port(self) -> u16 { self.cluster }
+
+/// The sum of a metric of the broker.
+pub(crate) fn metric(self, name: &str) -> Result<f64> {
+Ok(metric_sum(&get_ok(&self.admin(), "/metrics")?, name, &[]))
+}
 
     pub(crate) fn cluster(self) -> String {
         format!("127.0.0.1:{}", self.cluster)

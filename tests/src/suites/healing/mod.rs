@@ -1,0 +1,64 @@
+//! `healing` and `disks`: a cluster repairs damage, and keeps its disks free, without an operator.
+
+mod advice;
+mod damage;
+mod disks;
+mod site;
+mod upkeep;
+
+use std::path::Path;
+
+use anyhow::Result;
+use strandline_harness::parallel;
+
+pub(super) use self::site::{check_remedies, flip};
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "healing",
+    about: "each kind of damage is repaired from another copy; blocked ports, zones and recoveries",
+    when: When::Changed,
+    class: Class::Waiting,
+    budget_seconds: 240,
+    needs: &[Need::Root, Need::Nftables, Need::Minio],
+    inputs: &[],
+    run,
+};
+
+pub(crate) const DISKS_SUITE: Suite = Suite {
+    name: "disks",
+    about: "three brokers take twenty times their disks; a slow store throttles producers",
+    needs: &[Need::Root, Need::Minio],
+    budget_seconds: 420,
+    run: disks::run,
+    ..SUITE
+};
+
+type Check = fn(&Path) -> Result<()>;
+
+const CHECKS: &[(&str, Check)] = &[
+    ("journal data", damage::journal_data),
+    ("journal footer and tail", damage::journal_footer_and_tail),
+    ("objects and pages", damage::objects_and_pages),
+    ("discard", damage::discard),
+    ("blocked port", advice::blocked_port),
+    ("crowded zone", advice::crowded_zone),
+    ("groups after a recovery", advice::groups_after_a_recovery),
+    ("two snapshots", advice::two_snapshots),
+    ("silent store", advice::silent_store),
+    ("cache size", upkeep::cache_size),
+    ("deleted topics", upkeep::deleted_topics),
+    ("interrupted verification", upkeep::interrupted_verification),
+];
+
+/// Checks that run side by side. They mostly wait.
+const THREADS: usize = 4;
+
+fn run(run: &mut Run) -> Result<()> {
+    let dir = run.dir().to_owned();
+    let outcomes = parallel::map(CHECKS, THREADS, |(name, check)| check(&dir.join(name.replace(' ', "-"))));
+    for ((name, _), outcome) in CHECKS.iter().zip(outcomes) {
+        run.check(name, outcome);
+    }
+    Ok(())
+}
