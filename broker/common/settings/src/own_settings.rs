@@ -432,7 +432,7 @@ settings! {
          oldest first and whatever their local retention is. If uploads fall behind, producers are \
          throttled. 100 turns both off." {
             default: Fallback::Text("50"),
-            validator: Validator::Between(1, 100),
+            validator: Validator::Between(0, 100),
         };
     TIER_MERGE_MIN_AGE: Duration = BrokerStatic "tier.merge.min.age",
         "How long a small segment is in the object store before it may be merged with others." {
