@@ -22,10 +22,10 @@ struct Delay {
     ms: AtomicU64,
     /// The number of round trips in a row, and when the last one ends.
     round_trips: Mutex<(u64, Option<Instant>)>,
-/// The bytes per second of all connections together; 0 for no limit.
-rate: AtomicU64,
-/// When the bytes so far have passed at that rate.
-busy_until: Mutex<Option<Instant>>,
+    /// The bytes per second of all connections together; 0 for no limit.
+    rate: AtomicU64,
+    /// When the bytes so far have passed at that rate.
+    busy_until: Mutex<Option<Instant>>,
 }
 
 impl Delay {
@@ -36,14 +36,15 @@ impl Delay {
             *round_trips = (round_trips.0 + 1, Some(now + delay));
         }
         drop(round_trips);
-        std::thread::sleep(delay + self.transfer_time(bytes, now)); }
+        std::thread::sleep(delay + self.transfer_time(bytes, now));
+    }
 
-fn transfer_time(&self, bytes: usize, now: Instant) -> Duration {
-let rate @ 1.. = self.rate.load(Ordering::Relaxed) else { return Duration::ZERO };
-let mut busy_until = self.busy_until.lock().unwrap_or_else(PoisonError::into_inner);
-let start = busy_until.map_or(now, |until| until.max(now));
-*busy_until.insert(start + Duration::from_secs_f64(bytes as f64 / rate as f64)) - now
-}
+    fn transfer_time(&self, bytes: usize, now: Instant) -> Duration {
+        let rate @ 1.. = self.rate.load(Ordering::Relaxed) else { return Duration::ZERO };
+        let mut busy_until = self.busy_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let start = busy_until.map_or(now, |until| until.max(now));
+        *busy_until.insert(start + Duration::from_secs_f64(bytes as f64 / rate as f64)) - now
+    }
 }
 
 impl LatencyProxy {
@@ -76,9 +77,11 @@ impl LatencyProxy {
     }
 
     /// Limits the bytes per second that all clients together send; 0 for no limit.
-pub fn set_rate(&self, rate: u64) { self.delay.rate.store(rate, Ordering::Relaxed); }
+    pub fn set_rate(&self, rate: u64) {
+        self.delay.rate.store(rate, Ordering::Relaxed);
+    }
 
-/// The round trips in a row so far. Requests that begin while another one is delayed count with it.
+    /// The round trips in a row so far. Requests that begin while another one is delayed count with it.
     #[must_use]
     pub fn round_trips(&self) -> u64 {
         self.delay.round_trips.lock().unwrap_or_else(PoisonError::into_inner).0

@@ -37,15 +37,15 @@ impl Network {
     /// # Errors
     /// When the packet filter cannot be installed or refuses the rules.
     pub fn of(cluster: &Cluster) -> Result<Self> {
-let ports = NODES.into_iter().map(|node| Ok((node, cluster.cluster_port(node)?)));
-Self::between(ports.collect::<Result<_>>()?)
-}
+        let ports = NODES.into_iter().map(|node| Ok((node, cluster.cluster_port(node)?)));
+        Self::between(ports.collect::<Result<_>>()?)
+    }
 
-/// The same for brokers with these ids and ports of `cluster.listener`.
-///
-/// # Errors
-/// As [`Self::of`].
-pub fn between(ports: BTreeMap<i32, u16>) -> Result<Self> {
+    /// The same for brokers with these ids and ports of `cluster.listener`.
+    ///
+    /// # Errors
+    /// As [`Self::of`].
+    pub fn between(ports: BTreeMap<i32, u16>) -> Result<Self> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         Need::Root.provide()?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
@@ -78,14 +78,14 @@ pub fn between(ports: BTreeMap<i32, u16>) -> Result<Self> {
     }
 
     /// Drops what is sent to the replication port of a broker, as a firewall that forgets it does.
-///
-/// # Errors
-/// When the rule is refused.
-pub fn block_replication(&self, node: i32) -> Result<()> {
-self.add_rule(&format!("udp dport {} drop", self.port(node)? + 1))
-}
+    ///
+    /// # Errors
+    /// When the rule is refused.
+    pub fn block_replication(&self, node: i32) -> Result<()> {
+        self.add_rule(&format!("udp dport {} drop", self.port(node)? + 1))
+    }
 
-/// Answers all datagrams to a broker as if its process had ended, as a firewall with `reject` does.
+    /// Answers all datagrams to a broker as if its process had ended, as a firewall with `reject` does.
     ///
     /// # Errors
     /// When the rule is refused.

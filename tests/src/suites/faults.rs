@@ -236,10 +236,17 @@ fn repair(run: &Run) -> Result<()> {
     broker.stop()?;
     let (base, there) = written.iter().nth(100).context("200 batches")?;
     flip_bit(&data, there)?;
-    let mut broker = BrokerOptions::new(&data).allow_warnings().allow("the journal").allow("no other copy").start()?;
-let mut wire = Wire::connect(broker.bootstrap())?; let end = wire.list_offset(TOPIC, 0, -1)?;
-// The error is retriable until the repair has found no copy.
-wait_until("the damage is reported to consumers", TIMEOUT, || Ok(wire.fetch(TOPIC, 0, *base, 1 << 20)?.error == CORRUPT_MESSAGE))?;
+    let mut broker = BrokerOptions::new(&data)
+        .allow_warnings()
+        .allow("the journal")
+        .allow("no other copy")
+        .start()?;
+    let mut wire = Wire::connect(broker.bootstrap())?;
+    let end = wire.list_offset(TOPIC, 0, -1)?;
+    // The error is retriable until the repair has found no copy.
+    wait_until("the damage is reported to consumers", TIMEOUT, || {
+        Ok(wire.fetch(TOPIC, 0, *base, 1 << 20)?.error == CORRUPT_MESSAGE)
+    })?;
     let repair = || -> Result<Cmd> {
         Ok(Broker::command_line()?
             .args(["topic", "-b", broker.bootstrap(), "repair", TOPIC])

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::StreamExt;
+use object_store::ObjectStore;
 use object_store::memory::InMemory;
-use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use strandline_protocol::TopicPartition;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::store::instrument::Operation;
 use strandline_tiering::{
-    Candidate, Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetainedSegment,
-    RetentionSettings, TierDriver, TierError, TierHost, TierMode, TierOptions, UploadPlan,
+    Candidate, Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetentionSettings,
+    TierDriver, TierError, TierHost, TierMode, TierOptions, UploadPlan,
 };
 
 use crate::fault::{Fault, FaultStore};

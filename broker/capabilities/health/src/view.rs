@@ -118,7 +118,13 @@ mod tests {
             table("a-b"),
             HealthKind::TenantLimit.finding("full", "", "").of_tenant("acme2"),
         ];
-        Report { findings, restore_point_ms: Some(1_000), time_ms: 8_000, broker: 1 }
+        Report {
+            findings,
+            recovery_point_ms: None,
+            restore_point_ms: Some(1_000),
+            time_ms: 8_000,
+            broker: 1,
+        }
     }
 
     fn view(tenant: &str, sees_all_topics: bool) -> Health {

@@ -484,7 +484,7 @@ async fn a_commit_of_an_old_version_brings_its_own_retention() {
             };
             let done = wire.commit(request, version).await;
             assert_eq!(done, [[ErrorCode::None]]);
-            groups.expire_offsets().await;
+            groups.expire_offsets().await.unwrap();
             let committed = groups.committed_offsets("g").unwrap();
             assert_eq!(committed.len(), left, "{retention_time_ms} ms");
         }

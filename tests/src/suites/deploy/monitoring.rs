@@ -36,12 +36,16 @@ pub(super) fn check_rules() -> Result<()> {
     let entries: BTreeSet<&str> =
         runbook.lines().filter_map(|line| line.strip_prefix("## ")).collect();
     let (health, mut alerts) = (operations("health.md")?, BTreeSet::new());
-for line in rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
-let (alert, kind) = line.split_once(" # finding: ").with_context(|| format!("{line} has no finding"))?;
-ensure!(health.contains(&format!("| `{kind}` |")), "there is no finding of the kind {kind}");
-alerts.insert(alert);
-}
-ensure!(entries == alerts, "runbook: {entries:?}, rules: {alerts:?}");
+    for line in rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
+        let (alert, kind) =
+            line.split_once(" # finding: ").with_context(|| format!("{line} has no finding"))?;
+        ensure!(
+            health.contains(&format!("| `{kind}` |")),
+            "there is no finding of the kind {kind}"
+        );
+        alerts.insert(alert);
+    }
+    ensure!(entries == alerts, "runbook: {entries:?}, rules: {alerts:?}");
     Ok(())
 }
 

@@ -20,7 +20,8 @@ use super::site::{FOREVER, Site, TIMEOUT, TOPIC, wait_for_health, wait_for_repor
 use crate::suites::admin::Api;
 use crate::transaction::Transaction;
 
-const RARE_POINTS: [(&str, &str); 2] = [("tier.tail.interval", "10m"), ("tier.restore.interval", "10m")];
+const RARE_POINTS: [(&str, &str); 2] =
+    [("tier.tail.interval", "10m"), ("tier.restore.interval", "10m")];
 
 /// Writes a batch, and waits for a leader that takes it.
 fn write_when_possible(site: &Site, topic: &str) -> Result<i64> {
@@ -68,12 +69,18 @@ pub(super) fn crowded_zone(dir: &Path) -> Result<()> {
     site.wait_until_healthy()?;
     site.cluster.stop_one(3)?;
     site.cluster.wait_for_live(3)?;
-    site.api()?.expect(201, "POST /v1/topics", &json!({ "name": TOPIC, "partitions": 3, "replication_factor": 3 }))?;
+    site.api()?.expect(
+        201,
+        "POST /v1/topics",
+        &json!({ "name": TOPIC, "partitions": 3, "replication_factor": 3 }),
+    )?;
     site.wait_for_report("racks")?;
     site.cluster.start_again(3)?;
     wait_until("every zone has one replica", TIMEOUT, || {
         let placements = site.wire()?.placements(TOPIC)?;
-        Ok(placements.iter().all(|it| it.replicas.len() == 3 && [2, 3].iter().all(|id| it.replicas.contains(id))))
+        Ok(placements
+            .iter()
+            .all(|it| it.replicas.len() == 3 && [2, 3].iter().all(|id| it.replicas.contains(id))))
     })?;
     site.wait_until_healthy()?;
     site.cluster.stop()
@@ -96,7 +103,9 @@ pub(super) fn groups_after_a_recovery(dir: &Path) -> Result<()> {
     }
     site.cluster.kill(3)?;
     site.cluster.wait_for_live(2)?;
-    let health = wait_for_health(&site.api()?, |health| health["findings"].to_string().contains("--unclean"))?;
+    let health = wait_for_health(&site.api()?, |health| {
+        health["findings"].to_string().contains("--unclean")
+    })?;
     ensure!(!health.to_string().contains("clock"), "{health}");
     let report = site.client("cluster replace 3 --unclean")?.finish()?.succeeded()?.all();
     ensure!(report.contains("wild") && report.contains("transactions are split"), "{report}");
@@ -129,15 +138,20 @@ pub(super) fn two_snapshots(dir: &Path) -> Result<()> {
         std::fs::rename(copy(node), site.cluster.directory(node))?;
     }
     site.cluster.start_together(&[2, 3])?;
-    let has_advice = |health: &serde_json::Value| health["findings"].to_string().contains("cluster recover");
+    let has_advice =
+        |health: &serde_json::Value| health["findings"].to_string().contains("cluster recover");
     wait_for_health(&site.api()?, has_advice)?;
     let mut intact = Process::start("the intact broker", site.cluster.start_command(1))?;
     let status = intact.wait_end(TIMEOUT)?;
     let said = intact.lines().join("\n");
-    ensure!(!status.success() && said.contains("cluster recover") && !said.contains("panicked"), "{said}");
+    ensure!(
+        !status.success() && said.contains("cluster recover") && !said.contains("panicked"),
+        "{said}"
+    );
 
     site.cluster.cut_power()?;
-    let recover = Broker::command_line()?.args(["cluster", "recover", "--lost", "2,3", "--yes", "--config"]);
+    let recover =
+        Broker::command_line()?.args(["cluster", "recover", "--lost", "2,3", "--yes", "--config"]);
     recover.arg(site.cluster.data().join("node-1.toml")).output()?;
     site.cluster.start_again(1)?;
     site.read_all()
@@ -146,8 +160,10 @@ pub(super) fn two_snapshots(dir: &Path) -> Result<()> {
 /// The broker cannot know whether its disk is an older copy.
 pub(super) fn silent_store(dir: &Path) -> Result<()> {
     let mut minio = Minio::start(&dir.join("minio"))?;
-    let options = BrokerOptions::new(dir.join("broker")).tier(minio.tier("healing", "tier")).allow_warnings();
-    let options = Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value));
+    let options =
+        BrokerOptions::new(dir.join("broker")).tier(minio.tier("healing", "tier")).allow_warnings();
+    let options =
+        Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value));
     let mut broker = options.start()?;
     Wire::connect(broker.bootstrap())?.create_topic(TOPIC, 1, &[])?;
     Api::new(broker.admin()).command("tier snapshot")?.output()?;

@@ -17,6 +17,8 @@ use crate::transaction::Transaction;
 const EARLIEST_LOCAL: i64 = -4;
 const NO_TAILS: [(&str, &str); 2] = [("tier.tail.interval", "1h"), ("tier.restore.interval", "1h")];
 
+type Damage<'a> = &'a dyn Fn(&Site) -> Result<()>;
+
 /// Where the journal of a broker has the end of a batch.
 fn find_batch(site: &Site, node: i32, index: usize) -> Result<(PathBuf, u64)> {
     let end = site.written[index].1.last_chunk::<32>().context("a short batch")?;
@@ -30,7 +32,8 @@ fn find_batch(site: &Site, node: i32, index: usize) -> Result<(PathBuf, u64)> {
 
 fn wait_for_repair(site: &Site, node: i32, offsets_before: f64) -> Result<()> {
     wait_until(&format!("broker {node} has repaired its copy"), TIMEOUT, || {
-        Ok(site.metric(node, "repaired_offsets_total")? > offsets_before && site.metric(node, "partitions_damaged")? == 0.0)
+        Ok(site.metric(node, "repaired_offsets_total")? > offsets_before
+            && site.metric(node, "partitions_damaged")? == 0.0)
     })?;
     site.wait_for_report(&format!("repaired {node}")).map(drop)
 }
@@ -74,7 +77,8 @@ pub(super) fn journal_data(dir: &Path) -> Result<()> {
 
 /// No consumer reads these, so only the scrubs can find their damage.
 pub(super) fn journal_footer_and_tail(dir: &Path) -> Result<()> {
-    let mut site = Site::start(dir, &[("journal.scrub.interval", "2s"), ("tier.scrub.interval", "2s")])?;
+    let mut site =
+        Site::start(dir, &[("journal.scrub.interval", "2s"), ("tier.scrub.interval", "2s")])?;
     site.create(&[])?;
     site.write(30, 100_000)?;
     site.api()?.command("tier snapshot")?.output()?;
@@ -82,7 +86,10 @@ pub(super) fn journal_footer_and_tail(dir: &Path) -> Result<()> {
     flip(&file, file.metadata()?.len() - 10)?;
     site.wait_for_report(&format!("footer {}", NODES[1]))?;
     let tails = site.objects(".tail")?;
-    let tail = tails.iter().max_by_key(|path| path.metadata().map_or(0, |it| it.len())).context("no tail")?;
+    let tail = tails
+        .iter()
+        .max_by_key(|path| path.metadata().map_or(0, |it| it.len()))
+        .context("no tail")?;
     flip(tail, tail.metadata()?.len() / 2)?;
     site.wait_for_report("tails")?;
     site.read_all()?;
@@ -111,7 +118,7 @@ pub(super) fn objects_and_pages(dir: &Path) -> Result<()> {
     let mut segments = site.objects(".segment")?;
     segments.retain(|path| path.metadata().is_ok_and(|it| it.len() > 700_000));
     let [block, footer, lost] = &segments[..] else { anyhow::bail!("large objects: {segments:?}") };
-    let damages: [(&str, &dyn Fn(&Site) -> Result<()>); 4] = [
+    let damages: [(&str, Damage<'_>); 4] = [
         ("block", &|_| flip(block, 300_000)),
         ("footer", &|_| flip(footer, footer.metadata()?.len() - 60)),
         ("object", &|_| Ok(std::fs::remove_file(lost)?)),
@@ -159,14 +166,21 @@ pub(super) fn discard(dir: &Path) -> Result<()> {
     site.cluster.start_together(&NODES[..2])?;
 
     let words = format!("topic repair {TOPIC} --partition 0 --execute");
-    wait_until("the damage is listed", TIMEOUT, || Ok(repair(&site, "").is_ok_and(|it| it["damaged"] != json!([]))))?;
+    wait_until("the damage is listed", TIMEOUT, || {
+        Ok(repair(&site, "").is_ok_and(|it| it["damaged"] != json!([])))
+    })?;
     let refused = site.client(&words)?.finish()?;
-    ensure!(!refused.is_success() && refused.stderr.contains("--force"), "while a replica is down: {}", refused.all());
+    ensure!(
+        !refused.is_success() && refused.stderr.contains("--force"),
+        "while a replica is down: {}",
+        refused.all()
+    );
     site.wait_for_report("repairing")?;
     site.cluster.start_again(NODES[2])?;
     site.wait_for_leader()?;
     wait_until("consumers are told", TIMEOUT, || {
-        Ok(site.wire()?.fetch(TOPIC, 0, site.written[2].0, 1)?.error == ErrorCode::CorruptMessage.code())
+        Ok(site.wire()?.fetch(TOPIC, 0, site.written[2].0, 1)?.error
+            == ErrorCode::CorruptMessage.code())
     })?;
     site.wait_for_report("lost")?;
     site.client(&words)?.output()?;
@@ -179,7 +193,10 @@ pub(super) fn discard(dir: &Path) -> Result<()> {
     let last = site.written[4].0;
     let committed = offsets(Isolation::ReadCommitted)?;
     // The marker of the second transaction may have come after the last batch.
-    ensure!(committed.len() == 7 && committed[..5] == [0, 1, 2, 3, 12] && committed[5] == last, "{committed:?}");
+    ensure!(
+        committed.len() == 7 && committed[..5] == [0, 1, 2, 3, 12] && committed[5] == last,
+        "{committed:?}"
+    );
     ensure!(offsets(Isolation::ReadUncommitted)?.len() == 10);
     site.cluster.stop()
 }

@@ -37,7 +37,12 @@ const KEYS: u32 = 1_200;
 /// One producer writes to each.
 const PARTITIONS: [(&str, i32); 4] = [("events", 0), ("events", 1), ("events", 2), ("state", 0)];
 
-const SCALED: [&str; 4] = ["journal.file.size=4MiB", "journal.prealloc=8MiB", "metadata.reserve=16MiB", "journal.direct.io=false"];
+const SCALED: [&str; 4] = [
+    "journal.file.size=4MiB",
+    "journal.prealloc=8MiB",
+    "metadata.reserve=16MiB",
+    "journal.direct.io=false",
+];
 
 /// A file system in memory.
 struct Disk(PathBuf);
@@ -45,7 +50,10 @@ struct Disk(PathBuf);
 impl Disk {
     fn mount(path: PathBuf) -> Result<Self> {
         std::fs::create_dir_all(&path)?;
-        Cmd::new("mount").args(["-t", "tmpfs", "-o", &format!("size={DISK_BYTES}"), "tmpfs"]).arg(&path).output()?;
+        Cmd::new("mount")
+            .args(["-t", "tmpfs", "-o", &format!("size={DISK_BYTES}"), "tmpfs"])
+            .arg(&path)
+            .output()?;
         Ok(Self(path))
     }
 }
@@ -90,7 +98,9 @@ impl Server {
     fn start(&mut self) -> Result<()> {
         let process = Process::start("a broker", self.command("server")?)?;
         process.log_to(&self.disk.0.with_extension("log"))?;
-        self.process.insert(process).wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))
+        self.process
+            .insert(process)
+            .wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))
     }
 
     fn stop(&mut self) -> Result<()> {
@@ -115,18 +125,33 @@ struct Written(BTreeMap<u32, (i64, u64)>);
 
 impl Written {
     /// Writes its share of `bytes` at its share of [`RATE`]. Only a change of leaders is retried.
-    fn produce(&mut self, bootstrap: &str, (topic, partition): (&str, i32), bytes: u64) -> Result<()> {
-        let mut random = SmallRng::seed_from_u64(bytes + partition.unsigned_abs() as u64 + topic.len() as u64 * 10);
+    fn produce(
+        &mut self,
+        bootstrap: &str,
+        (topic, partition): (&str, i32),
+        bytes: u64,
+    ) -> Result<()> {
+        let mut random = SmallRng::seed_from_u64(
+            bytes + partition.unsigned_abs() as u64 + topic.len() as u64 * 10,
+        );
         let (mut wire, mut value) = (Wire::connect(bootstrap)?, vec![0; VALUE_BYTES]);
         let share = VALUE_BYTES as u64 * PARTITIONS.len() as u64;
-        let (mut due, pause) = (Instant::now(), Duration::from_secs_f64(share as f64 / RATE as f64));
+        let (mut due, pause) =
+            (Instant::now(), Duration::from_secs_f64(share as f64 / RATE as f64));
         for _ in 0..bytes.div_ceil(share) {
-            let key = if topic == "state" { random.random_range(0..KEYS) } else { u32::try_from(self.0.len())? };
+            let key = if topic == "state" {
+                random.random_range(0..KEYS)
+            } else {
+                u32::try_from(self.0.len())?
+            };
             random.fill_bytes(&mut value);
             let mut builder = RecordBatchBuilder::new(Codec::None);
             builder.append(TIMESTAMP, Some(&key.to_be_bytes()), Some(&value), &[])?;
             let batch: Bytes = builder.build()?;
-            self.0.insert(key, (wire.produce_anywhere(topic, partition, &batch)?, content_hash(&batch)));
+            self.0.insert(
+                key,
+                (wire.produce_anywhere(topic, partition, &batch)?, content_hash(&batch)),
+            );
             // A producer that was held up does not make up for it.
             due = (due + pause).max(Instant::now());
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
@@ -135,17 +160,27 @@ impl Written {
     }
 
     fn read(&self, bootstrap: &str, (topic, partition): (&str, i32)) -> Result<()> {
-        let (mut wire, mut wanted) = (Wire::connect(bootstrap)?, self.0.values().copied().collect::<BTreeMap<_, _>>());
+        let (mut wire, mut wanted) =
+            (Wire::connect(bootstrap)?, self.0.values().copied().collect::<BTreeMap<_, _>>());
         while let Some((offset, _)) = wanted.first_key_value() {
             let (offset, before) = (*offset, wanted.len());
             wait_until(&format!("{topic}-{partition} is read at {offset}"), TIMEOUT, || {
                 let fetched = wire.fetch(topic, partition, offset, 8 << 20)?;
-                ensure!(fetched.error == 0, "error {} at {offset} of {topic}-{partition}", fetched.error);
+                ensure!(
+                    fetched.error == 0,
+                    "error {} at {offset} of {topic}-{partition}",
+                    fetched.error
+                );
                 for batch in batches(&fetched.records) {
-                    let is_same = wanted.remove(&batch.base_offset).is_none_or(|hash| hash == content_hash(batch.bytes));
+                    let is_same = wanted
+                        .remove(&batch.base_offset)
+                        .is_none_or(|hash| hash == content_hash(batch.bytes));
                     ensure!(is_same, "offset {} of {topic}-{partition} differs", batch.base_offset);
                 }
-                ensure!(fetched.records.is_empty() || !wanted.contains_key(&offset), "{topic}-{partition} lacks {offset}");
+                ensure!(
+                    fetched.records.is_empty() || !wanted.contains_key(&offset),
+                    "{topic}-{partition} lacks {offset}"
+                );
                 Ok(wanted.len() < before)
             })?;
         }
@@ -154,13 +189,23 @@ impl Written {
 }
 
 /// Runs `meanwhile` beside the producers. Returns the bytes per second that they achieved.
-fn produce(bootstrap: &str, written: &mut [Written], bytes: u64, meanwhile: impl FnOnce() -> Result<()>) -> Result<f64> {
+fn produce(
+    bootstrap: &str,
+    written: &mut [Written],
+    bytes: u64,
+    meanwhile: impl FnOnce() -> Result<()>,
+) -> Result<f64> {
     let began = Instant::now();
     std::thread::scope(|scope| {
-        let spawn = |(written, partition): (_, _)| scope.spawn(move || Written::produce(written, bootstrap, partition, bytes));
+        let spawn = |(written, partition): (_, _)| {
+            scope.spawn(move || Written::produce(written, bootstrap, partition, bytes))
+        };
         let producers: Vec<_> = written.iter_mut().zip(PARTITIONS).map(spawn).collect();
         let result = meanwhile();
-        producers.into_iter().try_for_each(|it| it.join().ok().context("a producer has panicked")?).and(result)
+        producers
+            .into_iter()
+            .try_for_each(|it| it.join().ok().context("a producer has panicked")?)
+            .and(result)
     })?;
     Ok(bytes as f64 / began.elapsed().as_secs_f64())
 }
@@ -172,7 +217,9 @@ fn start(dir: &Path, url: impl Fn(&str) -> String) -> Result<Vec<Server>> {
     servers[0].command("cluster init")?.output()?;
     servers.iter_mut().try_for_each(Server::start)?;
     let api = Api::new(&servers[0].admin);
-    wait_until("all brokers vote", TIMEOUT, || Ok(api.command("cluster can-stop 1")?.finish()?.is_success()))?;
+    wait_until("all brokers vote", TIMEOUT, || {
+        Ok(api.command("cluster can-stop 1")?.finish()?.is_success())
+    })?;
     let mut wire = Wire::connect(&servers[0].address)?;
     wire.create_topic("events", 3, &[FOREVER])?;
     wire.create_topic("state", 1, &[FOREVER, ("cleanup.policy", "compact")])?;
@@ -184,13 +231,16 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     let mut minio = Minio::start(&run.dir().join("minio"))?;
     let address = minio.endpoint().replace("http://", "");
     let proxy = LatencyProxy::start(address.parse()?)?;
-    let mut servers = start(run.dir(), |prefix| minio.tier("disks", prefix).replace(&address, &proxy.address().to_string()))?;
+    let mut servers = start(run.dir(), |prefix| {
+        minio.tier("disks", prefix).replace(&address, &proxy.address().to_string())
+    })?;
     let bootstrap = servers.iter().map(|it| it.address.as_str()).collect::<Vec<_>>().join(",");
     let mut written = PARTITIONS.map(|_| Written::default());
     let api = Api::new(&servers[0].admin);
     let wait_for_written = |server: &Server, disks: u64| {
         wait_until("the producers get on", 2 * TIMEOUT, || {
-            Ok(server.metric("strandline_journal_written_bytes_total")? > (disks * DISK_BYTES) as f64)
+            Ok(server.metric("strandline_journal_written_bytes_total")?
+                > (disks * DISK_BYTES) as f64)
         })
     };
 
@@ -209,15 +259,21 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     // On a slow machine, the producers achieve less than they offer.
     proxy.set_rate((rate / 2.0) as u64);
     let slow = produce(&bootstrap, &mut written, 3 * DISK_BYTES, || {
-        wait_for_health(&api, |health| health["findings"].to_string().contains("throttled")).map(drop)
+        wait_for_health(&api, |health| health["findings"].to_string().contains("throttled"))
+            .map(drop)
     })?;
     run.note(format_args!("{:.1} MB/s with a store that takes {:.1} MB/s", slow / 1e6, rate / 2e6));
     run.add_passed(1);
 
     proxy.set_rate(0);
-    let read = written.iter().zip(PARTITIONS).try_for_each(|(written, partition)| written.read(&bootstrap, partition));
+    let read = written
+        .iter()
+        .zip(PARTITIONS)
+        .try_for_each(|(written, partition)| written.read(&bootstrap, partition));
     run.check("everything is read back", read);
-    let recovered = wait_for_health(&api, |health| health["is_healthy"] == true && health["recovery_point_seconds"].is_u64());
+    let recovered = wait_for_health(&api, |health| {
+        health["is_healthy"] == true && health["recovery_point_seconds"].is_u64()
+    });
     run.check("the cluster is healthy again", recovered.map(drop));
     servers.iter_mut().try_for_each(Server::stop)
 }

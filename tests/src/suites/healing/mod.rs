@@ -56,7 +56,8 @@ const THREADS: usize = 4;
 
 fn run(run: &mut Run) -> Result<()> {
     let dir = run.dir().to_owned();
-    let outcomes = parallel::map(CHECKS, THREADS, |(name, check)| check(&dir.join(name.replace(' ', "-"))));
+    let outcomes =
+        parallel::map(CHECKS, THREADS, |(name, check)| check(&dir.join(name.replace(' ', "-"))));
     for ((name, _), outcome) in CHECKS.iter().zip(outcomes) {
         run.check(name, outcome);
     }

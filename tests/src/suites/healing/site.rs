@@ -34,8 +34,15 @@ const SETTINGS: [(&str, &str); 6] = [
 ];
 
 /// What a remedy must not name unless it is marked as one that can lose data.
-const LOSSY: [&str; 7] =
-    ["--unclean", "--execute", "--force", "cluster recover", "cluster restore", "lower the retention", "topic delete"];
+const LOSSY: [&str; 7] = [
+    "--unclean",
+    "--execute",
+    "--force",
+    "cluster recover",
+    "cluster restore",
+    "lower the retention",
+    "topic delete",
+];
 
 pub(super) struct Site {
     pub(super) cluster: Cluster,
@@ -50,9 +57,14 @@ impl Site {
         std::fs::create_dir_all(&store)?;
         let url = [("tier.url", store.to_str().context("the path is not text")?)];
         // Damage is logged as an error.
-        let cluster = Cluster::start(&dir.join("cluster"), &[&SETTINGS[..], &url, settings].concat())?;
+        let cluster =
+            Cluster::start(&dir.join("cluster"), &[&SETTINGS[..], &url, settings].concat())?;
         cluster.wait_for_live(NODES.len())?;
-        Ok(Self { cluster: cluster.allow("damage").allow("corrupt").allow("missing"), store, written: Vec::new() })
+        Ok(Self {
+            cluster: cluster.allow("damage").allow("corrupt").allow("missing"),
+            store,
+            written: Vec::new(),
+        })
     }
 
     pub(super) fn wire(&self) -> Result<Wire> {
@@ -98,10 +110,18 @@ impl Site {
         for (offset, written) in &self.written {
             wait_until(&format!("offset {offset} is read"), TIMEOUT, || {
                 let fetched = wire.fetch(TOPIC, 0, *offset, 1)?;
-                ensure!(fetched.error != ErrorCode::CorruptMessage.code(), "a consumer fails at {offset}");
-                let Some(first) = batches(&fetched.records).first().copied() else { return Ok(false) };
+                ensure!(
+                    fetched.error != ErrorCode::CorruptMessage.code(),
+                    "a consumer fails at {offset}"
+                );
+                let Some(first) = batches(&fetched.records).first().copied() else {
+                    return Ok(false);
+                };
                 let found = (first.base_offset, content_hash(first.bytes));
-                ensure!(found == (*offset, content_hash(written)), "offset {offset} has other records");
+                ensure!(
+                    found == (*offset, content_hash(written)),
+                    "offset {offset} has other records"
+                );
                 Ok(true)
             })?;
         }
@@ -116,7 +136,10 @@ impl Site {
 
     /// The objects whose keys end with `suffix`, in order.
     pub(super) fn objects(&self, suffix: &str) -> Result<Vec<PathBuf>> {
-        Ok(files(&self.store)?.into_iter().filter(|path| path.to_string_lossy().ends_with(suffix)).collect())
+        Ok(files(&self.store)?
+            .into_iter()
+            .filter(|path| path.to_string_lossy().ends_with(suffix))
+            .collect())
     }
 
     pub(super) fn metric(&self, node: i32, name: &str) -> Result<f64> {
@@ -135,11 +158,16 @@ impl Site {
 
 pub(super) fn wait_for_report(api: &Api, subject: &str) -> Result<Value> {
     let find = |health: &Value| {
-        let mut all = ["findings", "notices"].into_iter().flat_map(|list| health[list].as_array()).flatten();
+        let mut all =
+            ["findings", "notices"].into_iter().flat_map(|list| health[list].as_array()).flatten();
         all.find(|it| it["subject"].as_str().is_some_and(|it| it.starts_with(subject))).cloned()
     };
     let health = wait_for_health(api, |health| find(health).is_some());
-    health.ok().as_ref().and_then(find).with_context(|| format!("no `{subject}` in {:?}", api.get("/v1/health")))
+    health
+        .ok()
+        .as_ref()
+        .and_then(find)
+        .with_context(|| format!("no `{subject}` in {:?}", api.get("/v1/health")))
 }
 
 pub(super) fn wait_for_health(api: &Api, is_wanted: impl Fn(&Value) -> bool) -> Result<Value> {
@@ -154,13 +182,18 @@ pub(super) fn wait_for_health(api: &Api, is_wanted: impl Fn(&Value) -> bool) -> 
 
 /// In every finding of a report, what can lose data is marked, and comes after what cannot.
 pub(crate) fn check_remedies(health: &Value) -> Result<()> {
-    for finding in ["findings", "notices"].into_iter().flat_map(|list| health[list].as_array()).flatten() {
+    for finding in
+        ["findings", "notices"].into_iter().flat_map(|list| health[list].as_array()).flatten()
+    {
         let remedies = finding["remedies"].as_array().context("no remedies")?;
         let is_lossy = |remedy: &Value| remedy["can_lose_data"] == true;
-        let is_in_order = remedies.first().is_some_and(|it| !is_lossy(it)) && remedies.iter().map(is_lossy).is_sorted();
+        let is_in_order = remedies.first().is_some_and(|it| !is_lossy(it))
+            && remedies.iter().map(is_lossy).is_sorted();
         ensure!(is_in_order, "the remedies are out of order: {finding}");
-        let mut safe = remedies.iter().filter(|it| !is_lossy(it)).filter_map(|it| it["text"].as_str());
-        let is_unmarked = safe.any(|text| LOSSY.iter().any(|words| text.to_lowercase().contains(words)));
+        let mut safe =
+            remedies.iter().filter(|it| !is_lossy(it)).filter_map(|it| it["text"].as_str());
+        let is_unmarked =
+            safe.any(|text| LOSSY.iter().any(|words| text.to_lowercase().contains(words)));
         ensure!(!is_unmarked, "a remedy that can lose data is not marked: {finding}");
     }
     Ok(())

@@ -37,19 +37,23 @@ fn distant(dir: &Path, settings: &[(&str, &str)]) -> Result<(Minio, LatencyProxy
     let proxy = LatencyProxy::start(address.parse()?)?;
     let url = minio.tier("healing", "tier").replace(&address, &proxy.address().to_string());
     let options = BrokerOptions::new(dir.join("broker")).tier(url).allow_warnings();
-    let options = Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value));
+    let options =
+        Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value));
     let broker = settings.iter().fold(options, |it, (name, value)| it.set(name, value)).start()?;
     Ok((minio, proxy, broker))
 }
 
 /// They can be undeleted, and need no tail for that.
 pub(super) fn deleted_topics(dir: &Path) -> Result<()> {
-    let mut broker = BrokerOptions::new(dir.join("broker")).tier(dir.join("store").to_string_lossy()).start()?;
+    let mut broker =
+        BrokerOptions::new(dir.join("broker")).tier(dir.join("store").to_string_lossy()).start()?;
     let (mut wire, api) = (Wire::connect(broker.bootstrap())?, Api::new(broker.admin()));
     wire.create_topic(TOPIC, 1, &[FOREVER])?;
     wire.create_topic("short", 1, &[FOREVER])?;
     for seed in 0..3 {
-        [TOPIC, "short"].iter().try_for_each(|topic| wire.produce_anywhere(topic, 0, &batch(2, 10, seed)).map(drop))?;
+        [TOPIC, "short"]
+            .iter()
+            .try_for_each(|topic| wire.produce_anywhere(topic, 0, &batch(2, 10, seed)).map(drop))?;
         api.command("tier snapshot")?.output()?;
     }
     api.expect(204, "DELETE /v1/topics/short", &Value::Null)?;
@@ -75,7 +79,8 @@ pub(super) fn interrupted_verification(dir: &Path) -> Result<()> {
         wire.produce_anywhere(TOPIC, 0, &batch(1, 10, seed))?;
     }
     Api::new(broker.admin()).command(&format!("tier offload {TOPIC}"))?.output()?;
-    let verify = |broker: &Broker| Api::new(broker.admin()).command(&format!("tier verify {TOPIC}"));
+    let verify =
+        |broker: &Broker| Api::new(broker.admin()).command(&format!("tier verify {TOPIC}"));
     proxy.set_delay_ms(200);
     let _first = Process::start("the verification", verify(&broker)?)?;
     let cursor = broker.data().join("scrub/verification");

@@ -97,14 +97,14 @@ async fn offsets_expire_only_while_the_group_is_empty() {
     let (member, generation) = node.stable().await;
     let identity = identity(&member, generation);
     node.coordinator.commit_offsets("g", identity, vec![commit_of(0, 1)]).await.unwrap();
-    node.coordinator.expire_offsets().await;
+    node.coordinator.expire_offsets().await.unwrap();
     assert_eq!(node.coordinator.committed_offsets("g").unwrap().len(), 1);
     node.leave(&member).await.unwrap();
-    node.coordinator.expire_offsets().await;
+    node.coordinator.expire_offsets().await.unwrap();
     assert_eq!(node.coordinator.committed_offsets("g"), Ok(Vec::new()));
     assert_eq!(node.coordinator.describe("g"), Ok(None));
     let index = node.metadata.applied_index();
-    node.coordinator.expire_offsets().await;
+    node.coordinator.expire_offsets().await.unwrap();
     let proposed = node.metadata.applied_index() - index;
     assert_eq!(proposed, 0, "nothing to expire, nothing proposed");
 }
@@ -114,7 +114,7 @@ async fn offsets_younger_than_the_retention_stay() {
     let node = Node::start().await;
     let commit = vec![commit_of(0, 1)];
     node.coordinator.commit_offsets("g", identity("", -1), commit).await.unwrap();
-    node.coordinator.expire_offsets().await;
+    node.coordinator.expire_offsets().await.unwrap();
     assert_eq!(node.coordinator.committed_offsets("g").unwrap().len(), 1);
 }
 
@@ -127,12 +127,12 @@ async fn offsets_of_a_group_that_gathers_its_members_stay() {
     node.coordinator.commit_offsets("g", identity("", -1), commit).await.unwrap();
     let mut joining = std::pin::pin!(node.join(""));
     assert!(futures::poll!(&mut joining).is_pending());
-    node.coordinator.expire_offsets().await;
+    node.coordinator.expire_offsets().await.unwrap();
     assert_eq!(node.coordinator.committed_offsets("g").unwrap().len(), 1);
     let joined = joining.await;
     assert_eq!(joined.error, ErrorCode::None);
     node.leave(&joined.member_id).await.unwrap();
-    node.coordinator.expire_offsets().await;
+    node.coordinator.expire_offsets().await.unwrap();
     assert_eq!(node.coordinator.committed_offsets("g"), Ok(Vec::new()));
 }
 
@@ -168,7 +168,7 @@ async fn offsets_of_topics_that_no_member_reads_expire() {
         let member = identity(&id, generation);
         let committed = node.coordinator.commit_offsets("g", member, commit).await;
         assert_eq!(committed, Ok(Vec::new()));
-        node.coordinator.expire_offsets().await;
+        node.coordinator.expire_offsets().await.unwrap();
         assert_eq!(node.coordinator.committed_offsets("g").unwrap().len(), left);
         assert_eq!(node.heartbeat(&id, generation), ErrorCode::None);
         node.leave(&id).await.unwrap();

@@ -137,6 +137,8 @@ pub static TABLE: &[Access] = {
         row(A::DeleteTopics, O::Delete, R::Topic, Entry),
         row(A::DeleteTopics, O::Describe, R::Topic, Entry),
         row(A::DeleteRecords, O::Delete, R::Topic, Entry),
+        // The check of `strandline topic repair`, which deletes nothing.
+        row(A::DeleteRecords, O::Read, R::Topic, Entry),
         own(row(A::InitProducerId, O::IdempotentWrite, R::Cluster, Sufficient)),
         // A principal that may write to any topic may do so idempotently.
         Access {

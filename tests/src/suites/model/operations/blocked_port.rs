@@ -10,15 +10,22 @@ use super::produce::write_some;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::world::{Node, World};
 
-pub(super) const OPERATION: Operation =
-    Operation { name: "blocked-port", role: Role::Optional, needs: Needs::Everything, after: None, run };
+pub(super) const OPERATION: Operation = Operation {
+    name: "blocked-port",
+    role: Role::Optional,
+    needs: Needs::Everything,
+    after: None,
+    run,
+};
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if Need::Root.provide().is_err() {
         return Ok(Done::NotApplicable);
     }
     let nodes = &world.cluster.nodes;
-    let network = Network::between(nodes.iter().map(|node: &Node| (node.id, node.ports.cluster_port())).collect())?;
+    let network = Network::between(
+        nodes.iter().map(|node: &Node| (node.id, node.ports.cluster_port())).collect(),
+    )?;
     let blocked = nodes[random.random_range(0..nodes.len())].id;
     world.expects_errors = true;
     world.note(format_args!("block the replication port of broker {blocked}"));

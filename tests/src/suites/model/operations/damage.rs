@@ -1,8 +1,6 @@
 //! Damages a segment or a tail object for a moment. If `tier verify` or `tier drill` finds nothing
 //! wrong, a restore must be complete.
 
-
-
 use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
@@ -21,16 +19,19 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let kind = if random.random_bool(0.5) { "segment" } else { "tail" };
     let mut objects = files(&world.cluster.store)?;
     objects.retain(|path| path.extension().is_some_and(|extension| extension == kind));
-    let Some((length, path)) = pick(random, objects).and_then(|path| Some((path.metadata().ok()?.len(), path)))
-else {
+    let Some((length, path)) =
+        pick(random, objects).and_then(|path| Some((path.metadata().ok()?.len(), path)))
+    else {
         return Ok(Done::NotApplicable);
     };
     world.expects_errors = true;
     world.note(format_args!("damage {}", path.display()));
     // Records come first in an object. Its last bytes describe them.
     let at = length / 4;
-// The object may be deleted at any time.
-if flip(&path, at).is_err() { return Ok(Done::NotApplicable); }
+    // The object may be deleted at any time.
+    if flip(&path, at).is_err() {
+        return Ok(Done::NotApplicable);
+    }
     let mut is_claimed_intact = false;
     for words in ["tier verify", "tier drill"] {
         let is_success = world.cluster.admin(words)?.finish()?.is_success();
@@ -40,7 +41,8 @@ if flip(&path, at).is_err() { return Ok(Done::NotApplicable); }
     if is_claimed_intact {
         check_copy(world, None, |_, _| Ok(false)).context("the store was said to be intact")?;
     }
-    if let Err(error) = flip(&path, at) { ensure!(!path.exists(), error); }
-Ok(Done::Yes)
+    if let Err(error) = flip(&path, at) {
+        ensure!(!path.exists(), error);
+    }
+    Ok(Done::Yes)
 }
-

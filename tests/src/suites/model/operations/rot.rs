@@ -37,7 +37,10 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     world.compare()?;
     let ports = world.cluster.nodes[index].ports;
     persist(|| {
-        ensure!(ports.metric("strandline_partitions_damaged")? == 0.0, "the damage is not repaired");
+        ensure!(
+            ports.metric("strandline_partitions_damaged")? == 0.0,
+            "the damage is not repaired"
+        );
         Ok(())
     })?;
     // The replaced bytes stay until their file is reused, and `journal verify` would list them.

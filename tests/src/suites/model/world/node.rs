@@ -90,12 +90,14 @@ impl Ports {
         format!("127.0.0.1:{}", self.admin)
     }
 
-pub(crate) fn cluster_port(self) -> u16 { self.cluster }
+    pub(crate) fn cluster_port(self) -> u16 {
+        self.cluster
+    }
 
-/// The sum of a metric of the broker.
-pub(crate) fn metric(self, name: &str) -> Result<f64> {
-Ok(metric_sum(&get_ok(&self.admin(), "/metrics")?, name, &[]))
-}
+    /// The sum of a metric of the broker.
+    pub(crate) fn metric(self, name: &str) -> Result<f64> {
+        Ok(metric_sum(&get_ok(&self.admin(), "/metrics")?, name, &[]))
+    }
 
     pub(crate) fn cluster(self) -> String {
         format!("127.0.0.1:{}", self.cluster)
