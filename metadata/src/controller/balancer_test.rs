@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
-use super::racks::crowding;
+use super::racks::{crowded_partitions, crowding};
 use super::{Disk, Load, Move, balance};
 use crate::image::{MoveReason, NO_BROKER, PartitionRegistration, Topology};
 use crate::records::*;
@@ -159,6 +159,15 @@ fn check_racks(topology: &Topology, planned: &Move) {
 
 fn spread(counts: &BTreeMap<i32, usize>) -> usize {
     counts.values().max().unwrap() - counts.values().min().unwrap()
+}
+
+#[test]
+fn replicas_leave_a_shared_rack_although_the_counts_are_even() {
+let partitions: Vec<_> = (0..4).map(|at| ((1..4).map(|id| 1 + (at + id) % 4).collect(), 10)).collect();
+let mut world = World::new(&[1, 2, 3, 1], &partitions);
+assert_eq!(crowded_partitions(&world.metadata.topology()).len(), 2);
+world.balance();
+assert_eq!(crowded_partitions(&world.metadata.topology()), []);
 }
 
 #[test]

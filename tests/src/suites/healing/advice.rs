@@ -62,7 +62,7 @@ pub(super) fn blocked_port(dir: &Path) -> Result<()> {
 }
 
 pub(super) fn crowded_zone(dir: &Path) -> Result<()> {
-    let mut site = Site::start(dir, &[("broker.rack", "a")])?;
+    let mut site = Site::start(dir, &[("broker.rack", "a"), ("balancer.enable", "true")])?;
     site.cluster.add(4)?;
     site.restart(2, &[("broker.rack", "b")])?;
     site.restart(3, &[("broker.rack", "c")])?;

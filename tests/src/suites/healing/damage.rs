@@ -104,13 +104,15 @@ pub(super) fn journal_footer_and_tail(dir: &Path) -> Result<()> {
 /// The leader has dropped its records, so only followers have other copies.
 pub(super) fn objects_and_pages(dir: &Path) -> Result<()> {
     let mut site = Site::start(dir, &NO_TAILS)?;
-    site.restart(NODES[0], &[("tier.local.disk.percent", "0")])?;
+
     site.create(&[("segment.ms", "1"), ("tier.seal.max.age", "1000")])?;
     for value_bytes in [10; 60].into_iter().chain([400_000; 3]) {
         // Each batch gets a segment of its own.
         std::thread::sleep(std::time::Duration::from_millis(3));
         site.write(1, value_bytes)?;
     }
+    site.restart(NODES[0], &[("tier.local.disk.percent", "0")])?;
+    site.wait_for_leader()?;
     let end = site.written.len() as i64 * 2;
     wait_until("the leader drops its records", TIMEOUT, || {
         Ok(site.wire()?.list_offset(TOPIC, 0, EARLIEST_LOCAL).is_ok_and(|start| start == end))

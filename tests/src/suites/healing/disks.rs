@@ -39,7 +39,7 @@ const PARTITIONS: [(&str, i32); 4] = [("events", 0), ("events", 1), ("events", 2
 
 const SCALED: [&str; 4] = [
     "journal.file.size=4MiB",
-    "journal.prealloc=8MiB",
+    "journal.prealloc=16MiB",
     "metadata.reserve=16MiB",
     "journal.direct.io=false",
 ];

@@ -18,11 +18,19 @@ use crate::suites::model::files;
 
 pub(super) fn cache_size(dir: &Path) -> Result<()> {
     let mut broker = BrokerOptions::new(dir).set("tier.cache.size", "256MiB").start()?;
+    let mut wire = Wire::connect(broker.bootstrap())?;
+    wire.create_topic(TOPIC, 1, &[FOREVER])?;
+    wire.produce_anywhere(TOPIC, 0, &batch(2, 10, 0))?;
+    Api::new(broker.admin()).command(&format!("tier offload {TOPIC}"))?.output()?;
     let cache_bytes = || -> Result<u64> {
         files(&dir.join("chunk-cache"))?.iter().map(|path| Ok(path.metadata()?.len())).sum()
     };
     for (size, bytes_max) in [("64MiB", 64 << 20), ("0", 0)] {
-        ensure!(cache_bytes()? > bytes_max, "the cache has no files to free");
+        // The first read from the store creates the files.
+        wait_until("the cache has files to free", TIMEOUT, || {
+            Wire::connect(broker.bootstrap())?.fetch(TOPIC, 0, 0, 1)?;
+            Ok(cache_bytes()? > bytes_max)
+        })?;
         broker.stop()?;
         broker.start_again_with(|options| options.set("tier.cache.size", size))?;
         ensure!(cache_bytes()? <= bytes_max, "a cache of {size} takes {} bytes", cache_bytes()?);

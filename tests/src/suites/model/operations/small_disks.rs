@@ -25,9 +25,11 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let kept =
         [("local.retention.ms", "-2"), ("tier.local.copy", "false"), ("tier.seal.max.age", "1000")];
     world.configure(&name, &configs(&kept))?;
+    // Records leave only with their file, which a restart ends.
+    write_some(world, random, &name)?;
     world.cluster.kill_all()?;
     world.cluster.start_nodes_with(|command| command.args(set(&["tier.local.disk.percent=0"])))?;
-    write_some(world, random, &name)?;
+
     let local_start = |name: &str, partition| {
         let (session, local) = world.cluster.address().owner_of(name)?;
         session.offset(local, partition, EARLIEST_LOCAL)
