@@ -49,7 +49,11 @@ impl DamagedObjects {
     /// Forgets an object that turned out to be intact, or that the partition no longer refers to.
     pub(crate) fn remove(&self, tp: TopicPartition, id: &Uuid) {
         let mut found = self.found.lock();
-        if found.objects.get_mut(id).is_some_and(|of| of.remove(&tp) && of.is_empty()) {
+        if found
+            .objects
+            .get_mut(id)
+            .is_some_and(|partitions| partitions.remove(&tp) && partitions.is_empty())
+        {
             found.objects.remove(id);
         }
     }

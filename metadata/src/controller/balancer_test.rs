@@ -163,11 +163,12 @@ fn spread(counts: &BTreeMap<i32, usize>) -> usize {
 
 #[test]
 fn replicas_leave_a_shared_rack_although_the_counts_are_even() {
-let partitions: Vec<_> = (0..4).map(|at| ((1..4).map(|id| 1 + (at + id) % 4).collect(), 10)).collect();
-let mut world = World::new(&[1, 2, 3, 1], &partitions);
-assert_eq!(crowded_partitions(&world.metadata.topology()).len(), 2);
-world.balance();
-assert_eq!(crowded_partitions(&world.metadata.topology()), []);
+    let partitions: Vec<_> =
+        (0..4).map(|at| ((1..4).map(|id| 1 + (at + id) % 4).collect(), 10)).collect();
+    let mut world = World::new(&[1, 2, 3, 1], &partitions);
+    assert_eq!(crowded_partitions(&world.metadata.topology()).len(), 2);
+    world.balance();
+    assert_eq!(crowded_partitions(&world.metadata.topology()), []);
 }
 
 #[test]

@@ -194,6 +194,7 @@ fn serve_damaged(data: &Path, written: &BTreeMap<i64, Vec<u8>>, hit: usize) -> R
         .allow_warnings()
         .allow("the journal")
         .allow("a range of offsets is lost")
+        .allow("no other copy")
         .start()?;
     let mut wire = Wire::connect(broker.bootstrap())?;
     let end = wire.list_offset(TOPIC, 0, -1)?;
@@ -231,12 +232,14 @@ fn serve_damaged(data: &Path, written: &BTreeMap<i64, Vec<u8>>, hit: usize) -> R
 /// changes. Then reads and writes go on.
 fn repair(run: &Run) -> Result<()> {
     let data = run.dir().join("repair");
-    let mut broker = BrokerOptions::new(&data).start()?;
+    // A tail would be a copy.
+    let mut broker = BrokerOptions::new(&data).set("tier.default.enable", false).start()?;
     let written = write(broker.bootstrap(), 200, 9)?;
     broker.stop()?;
     let (base, there) = written.iter().nth(100).context("200 batches")?;
     flip_bit(&data, there)?;
     let mut broker = BrokerOptions::new(&data)
+        .set("tier.default.enable", false)
         .allow_warnings()
         .allow("the journal")
         .allow("no other copy")

@@ -54,7 +54,7 @@ fn run(run: &mut Run) -> Result<()> {
     Client::FranzGo.install()?;
     let store = run.dir().join("store");
     let options = BrokerOptions::new(run.dir().join("data")).tier(store.display().to_string());
-    let mut broker = options.set("tier.tail.interval", "200ms").allow("is damaged").start()?;
+    let mut broker = options.set("tier.tail.interval", "200ms").allow("damage").start()?;
     let source = Topic { bootstrap: broker.bootstrap().to_owned(), name: "source".to_owned() };
     let mut wire = Wire::connect(broker.bootstrap())?;
     wire.create_topic(&source.name, PARTITIONS, &CONFIGS)?;

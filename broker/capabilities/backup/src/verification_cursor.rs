@@ -33,7 +33,7 @@ impl Cursor {
             .then_some(cursor)
     }
 
-    /// Without the file, the next verification only begins anew.
+    /// Without the file, the next verification only starts from the beginning.
     pub(crate) async fn write(&self, file: &Path) {
         if let Some(dir) = file.parent() {
             let _ = tokio::fs::create_dir_all(dir).await;

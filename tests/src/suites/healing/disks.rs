@@ -9,7 +9,9 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, RngCore as _, SeedableRng as _};
-use strandline_harness::batch::{TIMESTAMP, content_hash};
+use strandline_checksum::crc32c;
+use strandline_client::whole_batches;
+use strandline_harness::batch::TIMESTAMP;
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
 use strandline_harness::http::{get_ok, metric_sum};
@@ -18,7 +20,7 @@ use strandline_harness::minio::Minio;
 use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
-use strandline_harness::wire::{Wire, batches};
+use strandline_harness::wire::Wire;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::RecordBatchBuilder;
 
@@ -119,9 +121,9 @@ fn strandline(words: &str) -> Result<Cmd> {
     Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
 }
 
-/// What one producer has written: by key, the offset and the hash of the last batch.
+/// What one producer has written: by key, the offset and the checksum of the last value.
 #[derive(Default)]
-struct Written(BTreeMap<u32, (i64, u64)>);
+struct Written(BTreeMap<u32, (i64, u32)>);
 
 impl Written {
     /// Writes its share of `bytes` at its share of [`RATE`]. Only a change of leaders is retried.
@@ -148,10 +150,7 @@ impl Written {
             let mut builder = RecordBatchBuilder::new(Codec::None);
             builder.append(TIMESTAMP, Some(&key.to_be_bytes()), Some(&value), &[])?;
             let batch: Bytes = builder.build()?;
-            self.0.insert(
-                key,
-                (wire.produce_anywhere(topic, partition, &batch)?, content_hash(&batch)),
-            );
+            self.0.insert(key, (wire.produce_anywhere(topic, partition, &batch)?, crc32c(&value)));
             // A producer that was held up does not make up for it.
             due = (due + pause).max(Instant::now());
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
@@ -171,14 +170,19 @@ impl Written {
                     "error {} at {offset} of {topic}-{partition}",
                     fetched.error
                 );
-                for batch in batches(&fetched.records) {
-                    let is_same = wanted
-                        .remove(&batch.base_offset)
-                        .is_none_or(|hash| hash == content_hash(batch.bytes));
-                    ensure!(is_same, "offset {} of {topic}-{partition} differs", batch.base_offset);
+                let is_empty = fetched.records.is_empty();
+                // Compaction changes batches, so their records are compared.
+                for batch in whole_batches(&Bytes::from(fetched.records).into()).batches() {
+                    for record in &batch?.records(usize::MAX)? {
+                        let record = record?;
+                        let is_same = wanted
+                            .remove(&record.offset)
+                            .is_none_or(|sum| Some(sum) == record.value.map(crc32c));
+                        ensure!(is_same, "offset {} of {topic}-{partition} differs", record.offset);
+                    }
                 }
                 ensure!(
-                    fetched.records.is_empty() || !wanted.contains_key(&offset),
+                    is_empty || !wanted.contains_key(&offset),
                     "{topic}-{partition} lacks {offset}"
                 );
                 Ok(wanted.len() < before)

@@ -102,7 +102,10 @@ pub(super) fn interrupted_verification(dir: &Path) -> Result<()> {
     // An object that is not read again cannot fail the verification.
     let first = minio.objects("healing")?.into_iter().find(|key| key.ends_with(".segment"));
     minio.request("DELETE", &format!("healing/{}", first.context("no object")?), &[], "")?;
-    verify(&broker)?.output().context("it began anew")?;
-    ensure!(!verify(&broker)?.finish()?.is_success(), "the next one did not begin anew");
+    verify(&broker)?.output().context("it did not continue")?;
+    ensure!(
+        !verify(&broker)?.finish()?.is_success(),
+        "the next one did not start from the beginning"
+    );
     broker.kill()
 }
