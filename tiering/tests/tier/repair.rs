@@ -151,7 +151,7 @@ async fn a_flipped_bit_costs_only_the_batches_of_its_block() {
 async fn damage_at_any_byte_of_an_object_is_repaired_from_a_replica() {
     let log = TestLog::random(&mut rng(4), 9, WITHOUT_GAPS);
     let intact = uploaded(&log, 3).await;
-    let key = keys(&intact, ".segment").await.remove(1);
+    let key = keys(&intact, ".segment").await.remove(0);
     for byte in (0..intact.store.head(&key).await.unwrap().size as usize).step_by(7) {
         let fixture = restarted(&intact).await;
         flip(&fixture, &key, |_| byte).await;

@@ -67,11 +67,13 @@ pub async fn verify(
     let cursor = Cursor::read(&file, topic.as_deref().unwrap_or_default(), now_ms).await;
     let mut run = Verification { points, topic, observer, objects: 0, bytes: 0, damaged: 0 };
     let time_ms = StoreJob::Scrub.run(run.segments(&file, cursor, now_ms).boxed()).await?;
+    // The next restore point does without a damaged tail or point, so those leave no finding.
+    let has_passed = run.damaged == 0;
     StoreJob::Scrub.run(run.backup().boxed()).await?;
     let _ = tokio::fs::remove_file(&file).await;
     // So every broker's health report has the result, also after a restart.
-    if run.damaged > 0 || run.topic.is_none() {
-        let result = DrillRecord { time_ms, has_passed: run.damaged == 0 };
+    if !has_passed || run.topic.is_none() {
+        let result = DrillRecord { time_ms, has_passed };
         let recording = metadata.propose(SetConfigs::last_verification(result));
         if !matches!(tokio::time::timeout(RECORD_TIMEOUT, recording).await, Ok(Ok(_))) {
             tracing::warn!("cannot record the result of the verification in the metadata");

@@ -113,7 +113,9 @@ impl Reading {
             let finding = HealthKind::Uploads.finding(
                 format!("uploads are behind, and the disk of broker {broker} is short of space"),
                 format!("The producers of {count} partitions are throttled, and refused if it fills."),
-                "Check the throughput of the object store, raise tier.upload.memory, or add a broker.",
+                "`strandline tier ls` shows which partitions are behind. End a transaction that is open in one \
+                 of them, because it holds back the uploads. Otherwise check the throughput of the object \
+                 store, raise tier.upload.memory, or add a broker.",
             );
             finding.about(format!("throttled {broker}"))
         });

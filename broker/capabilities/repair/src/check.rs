@@ -18,6 +18,15 @@ const SCRUB: JobSpec = JobSpec::new("journal_scrub", "Damage on the disk is not 
 /// A check returns after the object or file at which this time has passed.
 const CHECK_TIME: Duration = Duration::from_secs(5);
 
+/// The result of [`Repairer::check`].
+#[derive(Debug)]
+pub struct Verified {
+    /// Where to continue; `None` at the end.
+    pub next: Option<i64>,
+    /// Why some copies were not verified.
+    pub skipped: Vec<String>,
+}
+
 impl Repairer {
     pub(crate) fn start_scrub(self: &Arc<Self>, schedule: ScrubSchedule, supervisor: &Supervisor) {
         let this = Arc::clone(self);
@@ -42,8 +51,8 @@ impl Repairer {
         Ok(())
     }
 
-    /// Verifies the objects and the local log of a partition from `offset` on, for some seconds.
-    /// Returns where to continue, or `None` at the end. The next [`Self::repair`] knows of all damage.
+    /// Verifies the objects and all replicas of a partition from `offset` on, for some seconds. The
+    /// next [`Self::repair`] knows of all damage here, and followers repair their own.
     ///
     /// # Errors
     /// If the store fails, unless the check `is_forced`.
@@ -52,38 +61,61 @@ impl Repairer {
         partition: &Partition,
         offset: i64,
         is_forced: bool,
-    ) -> Result<Option<i64>, String> {
-        let (tp, log) = (partition.topic_partition(), partition.log());
-        let (deadline, end) = (Instant::now() + CHECK_TIME, partition.high_watermark());
+    ) -> Result<Verified, String> {
+        let (tp, deadline, end) =
+            (partition.topic_partition(), Instant::now() + CHECK_TIME, partition.high_watermark());
+        let mut skipped = Vec::new();
         let stored_end = match &self.options.tier {
             Some(tier) => match Box::pin(check_store(tier, partition, offset, deadline)).await {
-                Err(_) if is_forced => offset,
-                checked => checked.map_err(|error| error.explain())?,
+                Ok(stored_end) => stored_end,
+                Err(error) if is_forced => {
+                    skipped.push(error.explain());
+                    offset
+                }
+                Err(error) => {
+                    return Err(format!(
+                        "{}; to check only the disks, force the repair (--force)",
+                        error.explain()
+                    ));
+                }
             },
             None => offset,
         };
-        // Both copies are checked up to the same offset.
-        let mut next = offset;
-        while next < stored_end || next < end && (next == offset || Instant::now() < deadline) {
-            let log = Arc::clone(log);
+        // All copies are checked up to the same offset.
+        let continues =
+            |next| next < stored_end || next < end && (next == offset || Instant::now() < deadline);
+        let next = self.check_log(partition, offset, continues).await?;
+        let is_store_left =
+            self.options.tier.as_ref().is_some_and(|it| it.tiered_end_offset(tp) > stored_end);
+        let next = if is_store_left && stored_end > offset {
+            Some(stored_end)
+        } else {
+            Some(next).filter(|next| *next < end)
+        };
+        skipped.extend(self.check_followers(tp, offset..next.unwrap_or(end)).await);
+        Ok(Verified { next, skipped })
+    }
+
+    /// Verifies the local log from `next` on while it `continues`, and returns where it has stopped.
+    pub(crate) async fn check_log(
+        &self,
+        partition: &Partition,
+        mut next: i64,
+        continues: impl Fn(i64) -> bool,
+    ) -> Result<i64, String> {
+        while continues(next) {
+            let log = Arc::clone(partition.log());
             let checked = tokio::task::spawn_blocking(move || log.check(next)).await;
             let checked_end = match checked.map_err(|error| error.to_string())? {
                 Checked::Intact(end) => end,
                 Checked::Damaged(damage) => {
-                    self.suspect_log(tp, damage.offsets.start);
+                    self.suspect_log(partition.topic_partition(), damage.offsets.start);
                     damage.offsets.end
                 }
             };
             next = checked_end.max(next + 1);
         }
-        let is_store_left =
-            self.options.tier.as_ref().is_some_and(|it| it.tiered_end_offset(tp) > stored_end);
-        let has_advanced = stored_end > offset;
-        Ok(if is_store_left && has_advanced {
-            Some(stored_end)
-        } else {
-            Some(next).filter(|next| *next < end)
-        })
+        Ok(next)
     }
 }
 

@@ -39,7 +39,8 @@ impl Repairer {
         let notice = |problem: String, subject: &str| {
             let remedy =
                 "Check the disk or the bucket that had the damage; the broker's log names it.";
-            let finding = HealthKind::DamagedObjects.finding(problem, "No record is lost.", remedy);
+            let finding =
+                HealthKind::DamagedObjects.finding(problem, "The copies agree again.", remedy);
             finding.about(format!("{subject} {}", metadata.broker_id())).into_notice()
         };
         let partitions: Vec<_> = repaired.keys().flatten().copied().collect();

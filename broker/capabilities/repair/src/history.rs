@@ -12,7 +12,7 @@ pub(crate) enum Trust {
     Current,
     /// A replica that is not in sync, and so may have records that were never committed.
     Stale,
-    /// A tail or a spare object. It may also be compacted to an unknown extent.
+    /// A tail, a spare object, or the origin of a clone. It may also be compacted to an unknown extent.
     Loose,
 }
 

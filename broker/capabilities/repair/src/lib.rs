@@ -30,6 +30,7 @@ mod repairer;
 mod schedule;
 mod search;
 
+pub use check::Verified;
 pub use discard::Discard;
 pub use outcome::{Gap, Outcome};
 pub use repairer::{RepairOptions, Repairer};

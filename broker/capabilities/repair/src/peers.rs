@@ -1,16 +1,18 @@
 //! Reads a replica's log for a repair, on this broker or on another one.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::join_all;
 use strandline_log::{LocalRead, ReadError};
 use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, request};
 use strandline_transport::{Lane, LinkError, Service};
 
-use crate::records::{CopyAnswer, CopyRequest, DamageReport, Question};
+use crate::records::{CheckRequest, CopyAnswer, CopyRequest, DamageReport, Question};
 use crate::repairer::Repairer;
 
 pub(crate) const REPAIR: Service = Service(14);
@@ -18,6 +20,8 @@ pub(crate) const REPAIR: Service = Service(14);
 /// The bytes of one answer, unless a single batch is larger.
 pub(crate) const READ_BYTES: usize = 4 << 20;
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// For a range that the leader has verified in some seconds, and its repair.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An answer without records.
 pub(crate) fn nothing_until(next_offset: i64) -> CopyAnswer {
@@ -69,7 +73,10 @@ impl Repairer {
         broker: i32,
         asked: &CopyRequest,
     ) -> Result<CopyAnswer, String> {
-        let answer = self.ask(broker, Question::CopyRequest(asked.clone())).await?;
+        if broker == self.options.metadata.broker_id() {
+            return read_own(&self.replica(asked.topic_id, asked.partition)?, asked).await;
+        }
+        let answer = self.ask(broker, Question::CopyRequest(asked.clone()), TIMEOUT).await?;
         decode_versioned(answer).map_err(|error| error.to_string())
     }
 
@@ -81,30 +88,69 @@ impl Repairer {
         object_ids: Vec<Uuid>,
     ) -> Result<(), String> {
         let report = DamageReport { topic_id: tp.topic_id, partition: tp.partition, object_ids };
-        self.ask(leader, Question::DamageReport(report)).await.map(drop)
+        self.ask(leader, Question::DamageReport(report), TIMEOUT).await.map(drop)
     }
 
-    async fn ask(&self, broker: i32, question: Question) -> Result<Bytes, String> {
+    /// Has the followers verify these offsets, and repair them. Returns why some could not.
+    pub async fn check_followers(&self, tp: TopicPartition, offsets: Range<i64>) -> Vec<String> {
+        let (topology, own) = (self.options.metadata.topology(), self.options.metadata.broker_id());
+        let replicas = topology.partition(&tp.topic_id, tp.partition).map(|it| &*it.replicas);
+        let (
+            TopicPartition { topic_id, partition },
+            Range { start: start_offset, end: end_offset },
+        ) = (tp, offsets);
+        let check = CheckRequest { topic_id, partition, start_offset, end_offset };
+        let followers = replicas.unwrap_or_default().iter().filter(|id| **id != own);
+        let checks =
+            followers.map(|id| self.ask(*id, Question::CheckRequest(check.clone()), CHECK_TIMEOUT));
+        join_all(checks).await.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn replica(&self, topic_id: Uuid, partition: i32) -> Result<Arc<Partition>, String> {
+        let found = self.options.partitions.get(&TopicPartition { topic_id, partition });
+        found.ok_or_else(|| {
+            format!("broker {} has not opened its replica", self.options.metadata.broker_id())
+        })
+    }
+
+    async fn ask(
+        &self,
+        broker: i32,
+        question: Question,
+        timeout: Duration,
+    ) -> Result<Bytes, String> {
         if !self.options.metadata.topology().is_live(broker, None) {
             return Err(format!("broker {broker} is down"));
         }
         let frame = question.encode().into_bytes();
         let asking = request(self.options.link.as_ref(), broker, Lane::Bulk, REPAIR, frame);
-        let answer = tokio::time::timeout(TIMEOUT, asking).await.ok().and_then(Result::ok);
+        let answer = tokio::time::timeout(timeout, asking).await.ok().and_then(Result::ok);
         answer.ok_or_else(|| format!("broker {broker} does not answer"))
     }
 
     pub(crate) async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
         match Question::decode(frame)? {
             Question::CopyRequest(asked) => {
-                let tp = TopicPartition { topic_id: asked.topic_id, partition: asked.partition };
-                let partition = self
-                    .options
-                    .partitions
-                    .get(&tp)
-                    .ok_or_else(|| "it has no such replica".to_owned());
-                let answer = async { read_own(&partition?, &asked).await }.await;
-                Ok(encode_versioned(&answer.map_err(LinkError::Lost)?))
+                let partition =
+                    self.replica(asked.topic_id, asked.partition).map_err(LinkError::Lost)?;
+                Ok(encode_versioned(&read_own(&partition, &asked).await.map_err(LinkError::Lost)?))
+            }
+            Question::CheckRequest(CheckRequest {
+                topic_id,
+                partition,
+                start_offset,
+                end_offset,
+            }) => {
+                let partition = self.replica(topic_id, partition).map_err(LinkError::Lost)?;
+                let end_offset = end_offset.min(partition.log().durable_end_offset());
+                self.check_log(&partition, start_offset, |next| next < end_offset)
+                    .await
+                    .map_err(LinkError::Lost)?;
+                let tp = partition.topic_partition();
+                if self.schedule.lock().cases.contains_key(&tp) {
+                    self.repair(tp, None).await;
+                }
+                Ok(encode_versioned(&CopyAnswer::default()))
             }
             Question::DamageReport(DamageReport { topic_id, partition, object_ids }) => {
                 let tier = self.options.tier.iter();

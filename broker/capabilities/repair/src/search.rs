@@ -26,6 +26,8 @@ use crate::repairer::Repairer;
 pub(crate) enum Source {
     Own,
     Replica(i32),
+    /// A replica of the topic whose object a clone shares.
+    Origin(Uuid, i32),
     Objects,
     Tails,
     Spares,
@@ -140,8 +142,12 @@ impl<'a> Search<'a> {
                 }
             }
             if about.is_compacting {
-                gap.obstacle =
-                    Some("a copy exists, and is being compacted before it is used".to_owned());
+                gap.obstacle = Some(match source {
+                    Source::Replica(broker) => format!(
+                        "broker {broker} has a copy that it must compact first, and a discard cannot be forced while it runs"
+                    ),
+                    _ => "a copy exists, and is being compacted before it is used".to_owned(),
+                });
                 gap.has_copy = true;
             }
             gap.offsets.end = next.clamp(offsets.start + 1, gap.offsets.end);
@@ -152,14 +158,20 @@ impl<'a> Search<'a> {
     fn sources(&self, missing: &Missing) -> Vec<Source> {
         let (options, tp) = (&self.repairer.options, self.tp());
         let (topology, own) = (options.metadata.topology(), options.metadata.broker_id());
-        let replicas = topology.partition(&tp.topic_id, tp.partition).map(|it| &*it.replicas);
-        // A broker that was removed never returns.
-        let others = replicas
-            .unwrap_or_default()
-            .iter()
-            .filter(|id| **id != own && topology.brokers.contains_key(id));
-        let mut sources: Vec<_> =
-            [Source::Own].into_iter().chain(others.map(|id| Source::Replica(*id))).collect();
+        let replicas = |topic_id: &Uuid| {
+            let replicas = topology.partition(topic_id, tp.partition).map(|it| &*it.replicas);
+            // A broker that was removed never returns.
+            replicas
+                .unwrap_or_default()
+                .iter()
+                .copied()
+                .filter(|id| topology.brokers.contains_key(id))
+        };
+        let others = replicas(&tp.topic_id).filter(|id| *id != own).map(Source::Replica);
+        let mut sources: Vec<_> = [Source::Own].into_iter().chain(others).collect();
+        if let Some(origin) = missing.origin.filter(|_| missing.clean_end == 0) {
+            sources.extend(replicas(&origin).map(|id| Source::Origin(origin, id)));
+        }
         let is_stored = |tier: &Arc<Tier>| {
             self.partition.topic().config().tiered || tier.tiered_end_offset(tp) > 0
         };
@@ -200,6 +212,12 @@ impl<'a> Search<'a> {
                     .read_replica(broker, &asked)
                     .await
                     .map(|answer| Offer::of(answer, trust))
+            }
+            (Source::Origin(topic_id, broker), _) => {
+                let answer =
+                    self.repairer.read_replica(broker, &CopyRequest { topic_id, ..asked }).await;
+                // The origin may have compacted away what the clone still has.
+                answer.map(|answer| Offer::of(CopyAnswer { clean_end: 0, ..answer }, Trust::Loose))
             }
             (_, Some(tier)) => {
                 let offer = Box::pin(self.offer_of_store(tier, source, missing, &mut state)).await;

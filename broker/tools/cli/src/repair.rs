@@ -21,7 +21,13 @@ pub(super) async fn run(
         changed(format, format!("restored {} offsets from other copies", found.repaired_offsets))?;
     }
     if found.damaged.is_empty() {
-        let text = format!("{name}-{partition} is intact from {} to {}", log.start, log.end);
+        let mut text = format!("{name}-{partition} is intact from {} to {}", log.start, log.end);
+        if !found.obstacles.is_empty() {
+            text += &format!(
+                ", but some of its copies were not verified: {}",
+                found.obstacles.join("; ")
+            );
+        }
         return Ok(report(format, &json!(found), text)?);
     }
     for range in &found.damaged {
@@ -34,6 +40,12 @@ pub(super) async fn run(
     if !is_blocked {
         let lost: i64 = found.damaged.iter().map(|range| range.end - range.start).sum();
         changed(format, format!("discarding {lost} offsets; all other offsets are kept"))?;
+        for obstacle in &found.obstacles {
+            changed(
+                format,
+                format!("a copy may exist, and may serve them again if it returns: {obstacle}"),
+            )?;
+        }
     }
     let text = if execute {
         repair::discard(client, name, partition, &found, force).await?;

@@ -107,9 +107,10 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
     });
     table(format, &["TOPIC", "PARTITION", "START", "END", "DAMAGE"], &rows.collect::<Vec<_>>())?;
     bail!(
-        "{} of {objects} objects are damaged. The brokers restore those that have another copy by \
-         themselves, so verify again in a moment. For the others, try `strandline tier recover`, or \
-         see what `strandline topic repair` would discard. Archived objects only need to be restored",
+        "{} of {objects} objects are damaged. The brokers restore segments that have another copy by \
+         themselves, so verify again in a moment. For other segments, try `strandline tier recover`, \
+         or see what `strandline topic repair` would discard. New restore points do without a damaged \
+         tail, which is listed until the older ones expire. Archived objects only need to be restored",
         found.damaged
     );
 }

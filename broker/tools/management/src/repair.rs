@@ -43,6 +43,7 @@ pub async fn check(client: &Client, name: &str, partition: i32, force: bool) -> 
         is_forced: force,
         ..Default::default()
     };
+    let mut obstacles = Vec::new();
     let result = loop {
         let result = ask(client, name, &asked, "cannot check the partition").await?;
         // An older leader does nothing, because it sees a request to delete records before offset 0.
@@ -50,14 +51,14 @@ pub async fn check(client: &Client, name: &str, partition: i32, force: bool) -> 
             result.checked_to > asked.check_from,
             "cannot check {name}-{partition}: its leader is too old to search other copies; upgrade it first"
         );
+        obstacles.extend(result.error_message.lines().map(str::to_owned));
         if result.checked_to == i64::MAX {
             break result;
         }
         asked.check_from = result.checked_to;
     };
     let ranges = || result.unreadable.iter();
-    let mut obstacles: Vec<_> =
-        ranges().map(|it| it.obstacle.to_string()).filter(|it| !it.is_empty()).collect();
+    obstacles.extend(ranges().map(|it| it.obstacle.to_string()).filter(|it| !it.is_empty()));
     obstacles.sort();
     obstacles.dedup();
     Ok(Repair {

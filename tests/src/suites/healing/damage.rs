@@ -15,6 +15,8 @@ use crate::transaction::Transaction;
 
 /// ListOffsets: the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
+/// ListOffsets: the last offset in the store.
+const LATEST_TIERED: i64 = -5;
 const NO_TAILS: [(&str, &str); 2] = [("tier.tail.interval", "1h"), ("tier.restore.interval", "1h")];
 
 type Damage<'a> = &'a dyn Fn(&Site) -> Result<()>;
@@ -30,9 +32,9 @@ fn find_batch(site: &Site, node: i32, index: usize) -> Result<(PathBuf, u64)> {
     anyhow::bail!("broker {node} lacks batch {index}")
 }
 
-fn wait_for_repair(site: &Site, node: i32, offsets_before: f64) -> Result<()> {
+fn wait_for_repair(site: &Site, node: i32) -> Result<()> {
     wait_until(&format!("broker {node} has repaired its copy"), TIMEOUT, || {
-        Ok(site.metric(node, "repaired_offsets_total")? > offsets_before
+        Ok(site.metric(node, "repaired_offsets_total")? > 0.0
             && site.metric(node, "partitions_damaged")? == 0.0)
     })?;
     site.wait_for_report(&format!("repaired {node}")).map(drop)
@@ -49,12 +51,12 @@ fn ensure_intact(site: &Site) -> Result<()> {
     site.wait_until_healthy()
 }
 
-/// A reader finds the damage of the leader, and the scrub that of a follower.
+/// A reader finds the damage of the leader. The scrub and `topic repair` find that of followers.
 pub(super) fn journal_data(dir: &Path) -> Result<()> {
     let mut site = Site::start(dir, &NO_TAILS)?;
     site.create(&[])?;
     site.write(30, 500)?;
-    for (node, index, scrub) in [(NODES[0], 15, "0"), (NODES[1], 20, "2s")] {
+    for (node, index, scrub) in [(NODES[0], 15, "0"), (NODES[1], 20, "2s"), (NODES[2], 25, "0")] {
         site.cluster.stop_one(node)?;
         let (file, position) = find_batch(&site, node, index)?;
         flip(&file, position)?;
@@ -62,7 +64,10 @@ pub(super) fn journal_data(dir: &Path) -> Result<()> {
         site.cluster.start_again(node)?;
         site.wait_for_leader()?;
         site.read_all()?;
-        wait_for_repair(&site, node, 0.0)?;
+        if node == NODES[2] {
+            repair(&site, "")?;
+        }
+        wait_for_repair(&site, node)?;
         ensure_intact(&site)?;
     }
     // The follower has its patch after a crash, too.
@@ -141,6 +146,21 @@ pub(super) fn objects_and_pages(dir: &Path) -> Result<()> {
         ensure_intact(&site).context(name)?;
     }
     site.api()?.command(&format!("tier verify {TOPIC}"))?.output()?;
+    site.cluster.stop()
+}
+
+/// Only the replicas of its origin have the records of a clone's object.
+pub(super) fn clone(dir: &Path) -> Result<()> {
+    let mut site = Site::start(dir, &NO_TAILS)?;
+    site.create(&[("tier.seal.max.age", "1000")])?;
+    site.write(10, 500)?;
+    wait_until("the records are uploaded", TIMEOUT, || {
+        Ok(site.wire()?.list_offset(TOPIC, 0, LATEST_TIERED)? == 19)
+    })?;
+    site.api()?.command(&format!("topic clone {TOPIC} copy"))?.output()?;
+    site.objects(".tail")?.iter().try_for_each(std::fs::remove_file)?;
+    site.objects(".segment")?.iter().try_for_each(|path| flip(path, 300))?;
+    site.read_topic("copy")?;
     site.cluster.stop()
 }
 

@@ -40,6 +40,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("journal data", damage::journal_data),
     ("journal footer and tail", damage::journal_footer_and_tail),
     ("objects and pages", damage::objects_and_pages),
+    ("clone", damage::clone),
     ("discard", damage::discard),
     ("blocked port", advice::blocked_port),
     ("crowded zone", advice::crowded_zone),

@@ -106,10 +106,15 @@ impl Site {
 
     /// A consumer gets every batch, and no error but those that it retries.
     pub(super) fn read_all(&self) -> Result<()> {
+        self.read_topic(TOPIC)
+    }
+
+    /// The same for a topic that has the same batches.
+    pub(super) fn read_topic(&self, topic: &str) -> Result<()> {
         let mut wire = self.wire()?;
         for (offset, written) in &self.written {
             wait_until(&format!("offset {offset} is read"), TIMEOUT, || {
-                let fetched = wire.fetch(TOPIC, 0, *offset, 1)?;
+                let fetched = wire.fetch(topic, 0, *offset, 1)?;
                 ensure!(
                     fetched.error != ErrorCode::CorruptMessage.code(),
                     "a consumer fails at {offset}"

@@ -219,3 +219,73 @@ impl DamageReport {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 186;
 }
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct CheckRequest {
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub start_offset: i64,
+    pub end_offset: i64,
+}
+
+impl CheckRequest {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.partition = r.i32()?;
+        s.start_offset = r.i64()?;
+        s.end_offset = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.i32(s.partition);
+        w.i64(s.start_offset);
+        w.i64(s.end_offset);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl CheckRequest {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.partition = g.i32();
+        s.start_offset = g.i64();
+        s.end_offset = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for CheckRequest {
+    const NAME: &'static str = "CheckRequest";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl CheckRequest {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 189;
+}

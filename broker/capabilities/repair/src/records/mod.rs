@@ -11,5 +11,6 @@ numbered_records! {
     pub(crate) enum Question {
         CopyRequest,
         DamageReport,
+        CheckRequest,
     }
 }

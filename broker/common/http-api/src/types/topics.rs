@@ -199,7 +199,7 @@ objects! {
         followers: Vec<i32>,
         /// The number of offsets that were restored from other copies.
         repaired_offsets: u64 = default,
-        /// Why a copy could not be asked for the damaged offsets, or is not usable yet.
+        /// Why a copy could not be verified or asked, or is not usable yet.
         obstacles: Vec<String> = default,
         /// Whether the offsets were discarded.
         is_discarded: bool,

@@ -185,6 +185,10 @@ impl ReadPlan {
             let earlier = std::mem::take(&mut self.collector.records);
             self.collector.at_least_one &= earlier.is_empty();
             let read = reader.read(now, |run, payload| {
+                // The read has ended at damage in an earlier run. Later ones would hide the gap.
+                if self.collector.full {
+                    return Ok(());
+                }
                 let wanted = self.collector.offset.max(run.base_offset);
                 add_intact(&mut self.collector, &payload, run, extent, wanted)
             });

@@ -464,3 +464,33 @@ fn a_scrub_finds_a_flipped_bit_and_a_patch_restores_every_batch() {
     }
     assert!(repairs > 2, "{repairs}");
 }
+
+#[test]
+fn a_read_ends_at_a_damaged_batch_in_the_middle_of_a_run() {
+    let disk = SimDisk::new(7, 4 << 20);
+    let (journal, _) = open(&disk, sim_options());
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    // Each group has several adjacent runs of several batches.
+    for tag in 0..200 {
+        log.append(tagged(tag), 1, AppendOrigin::Client, None).unwrap();
+    }
+    journal.flush().unwrap();
+    disk.crash();
+    for tag in 0..20 {
+        let copy = disk.fork();
+        let (path, end) = files(&copy)
+            .into_iter()
+            .find_map(|path| Some((path.clone(), end_in(&copy.contents(&path).unwrap(), tag)?)))
+            .unwrap();
+        let mut bytes = copy.contents(&path).unwrap();
+        bytes[end - 1] ^= 1;
+        copy.replace(&path, bytes);
+        let (journal, _) = open(&copy, sim_options());
+        // It panics at a read that skips offsets.
+        let read = read_all(&journal.log(&tp(0)).unwrap(), 0);
+        assert!(
+            matches!(read, Err(ReadError::Damaged { start, .. }) if start == tag as i64),
+            "{tag}: {read:?}"
+        );
+    }
+}

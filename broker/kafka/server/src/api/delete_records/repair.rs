@@ -2,7 +2,7 @@
 //!
 //! | request | what the leader does |
 //! |---|---|
-//! | `CheckFrom` | verifies the partition from there, up to `CheckedTo`. At the end, which is `i64::MAX`, it repairs what it can, and lists the rest as `Unreadable`. |
+//! | `CheckFrom` | verifies the partition from there, up to `CheckedTo`. At the end, which is `i64::MAX`, it repairs what it can, and lists the rest as `Unreadable`. Without an error, `ErrorMessage` has a line for each copy that was skipped. |
 //! | `LostFrom`, `LostTo` | repairs, and discards the offsets in that range that have no copy |
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use strandline_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, UnreadableRange,
 };
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_repair::{Discard, Gap};
+use strandline_repair::{Discard, Gap, Verified};
 
 use crate::api::Broker;
 
@@ -25,22 +25,25 @@ pub(super) async fn handle(
     let tp = TopicPartition { topic_id, partition: asked.partition_index };
     let partition = broker.leading(&tp)?;
     let low_watermark = partition.log().log_start_offset();
-    let result = DeleteRecordsPartitionResult { low_watermark, ..Default::default() };
+    let mut result = DeleteRecordsPartitionResult { low_watermark, ..Default::default() };
     let failed = |code: ErrorCode, reason: String| DeleteRecordsPartitionResult {
+        low_watermark,
         error_code: code.code(),
         error_message: reason.into(),
-        ..result.clone()
+        ..Default::default()
     };
     let offsets = asked.lost_from..asked.lost_to;
     let discard = (asked.check_from < 0)
         .then(|| Discard { offsets: offsets.clone(), is_forced: asked.is_forced });
     if discard.is_none() {
-        match broker.repairer.check(&partition, asked.check_from, asked.is_forced).await {
-            Ok(Some(checked_to)) => {
-                return Ok(DeleteRecordsPartitionResult { checked_to, ..result });
-            }
-            Ok(None) => {}
-            Err(reason) => return Ok(failed(ErrorCode::KafkaStorageError, reason)),
+        let Verified { next, skipped } =
+            match broker.repairer.check(&partition, asked.check_from, asked.is_forced).await {
+                Ok(verified) => verified,
+                Err(reason) => return Ok(failed(ErrorCode::KafkaStorageError, reason)),
+            };
+        result.error_message = skipped.join("\n").into();
+        if let Some(checked_to) = next {
+            return Ok(DeleteRecordsPartitionResult { checked_to, ..result });
         }
     } else if offsets.end > partition.log().durable_end_offset() {
         return Err(ErrorCode::OffsetOutOfRange);
@@ -62,6 +65,10 @@ pub(super) async fn handle(
     let has_result = outcome.has_replaced || discard.is_none() && !outcome.gaps.is_empty();
     if let Some(reason) = outcome.failure.filter(|_| !(asked.is_forced && has_result)) {
         return Ok(failed(ErrorCode::KafkaStorageError, reason));
+    }
+    if discard.is_some() {
+        // They would find the empty batches by themselves, but only after a long pause.
+        broker.repairer.check_followers(tp, offsets).await;
     }
     let unreadable = outcome.gaps.into_iter().map(|gap| UnreadableRange {
         start_offset: gap.offsets.start,
