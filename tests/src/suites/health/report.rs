@@ -48,7 +48,9 @@ pub(super) fn one_broker_loses_the_bucket(site: &mut Site) -> Result<()> {
     ensure!(closed != url);
     restart_third(site, &closed)?;
     produce(&site.cluster.address(1)?, "orders", "new\n")?;
-    let names_third = |it: &Value| it["kind"] == "uploads" && it["brokers"] == json!([3]);
+    let names_third = |it: &Value| {
+        it["subject"] == "segment_uploads" && it["kind"] == "uploads" && it["brokers"] == json!([3])
+    };
     let mut starts = Vec::new();
     for node in NODES {
         let api = site.api(node)?;
