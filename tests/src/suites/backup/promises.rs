@@ -175,7 +175,11 @@ pub(super) fn lost_segments(site: &mut Site) -> Result<()> {
         Ok(())
     })?;
     node.snapshot()?;
-    site.objects("segment")?.iter().try_for_each(std::fs::remove_file)?;
+    // The repair would restore the segments from the tails.
+    site.objects("tail")?
+        .iter()
+        .chain(&site.objects("segment")?)
+        .try_for_each(std::fs::remove_file)?;
     expect_failure(&node.admin("tier snapshot")?.finish()?, "is missing")?;
     expect_failure(&node.admin("tier verify")?.finish()?, "damaged")?;
     node.kill()?;
