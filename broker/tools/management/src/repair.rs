@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use strandline_admin_api::Code;
 use strandline_admin_api::types::{OffsetRange, Repair};
-use strandline_client::{Client, EARLIEST, LATEST};
+use strandline_client::{Client, ClientError, EARLIEST, LATEST};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::DeleteRecordsRequest;
 use strandline_protocol::messages::delete_records_request::{
@@ -18,7 +18,7 @@ use crate::answer::{self, check_partition};
 
 /// How long the leader may take for one request, in ms.
 const TIMEOUT_MS: i32 = 600_000;
-/// Attempts while the leader is busy, and the pause between two.
+/// Attempts while the leader is busy or changes, and the pause between two.
 const ATTEMPTS_MAX: u32 = 10;
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
@@ -37,6 +37,27 @@ pub async fn log(client: &Client, name: &str, partition: i32) -> Result<Range<i6
 /// Verifies a partition, restores what has another copy, and returns what is left. With `force`, damage
 /// on the leader's disk is returned even if the store does not respond.
 pub async fn check(client: &Client, name: &str, partition: i32, force: bool) -> Result<Repair> {
+    let is_leader_gone = |error: &anyhow::Error| {
+        answer::error_code(error) == Some(ErrorCode::NotLeaderOrFollower)
+            || error.downcast_ref().is_some_and(ClientError::is_retriable)
+    };
+    for _ in 1..ATTEMPTS_MAX {
+        match check_at_leader(client, name, partition, force).await {
+            // A new leader does not know what the former one has found, so it starts from the beginning.
+            Err(error) if is_leader_gone(&error) => tokio::time::sleep(RETRY_BACKOFF).await,
+            checked => return checked,
+        }
+        client.partitions(name).await?;
+    }
+    check_at_leader(client, name, partition, force).await
+}
+
+async fn check_at_leader(
+    client: &Client,
+    name: &str,
+    partition: i32,
+    force: bool,
+) -> Result<Repair> {
     let mut asked = DeleteRecordsPartition {
         partition_index: partition,
         check_from: 0,
