@@ -53,6 +53,31 @@ impl ApacheKafka {
         command
     }
 
+    /// The same with a listener at `port` for replication, which the other brokers reach at `advertised`.
+    fn replicating_at(
+        &self,
+        dir: &Path,
+        protocol: &str,
+        port: u16,
+        advertised: u16,
+    ) -> Result<Command> {
+        let (clients, controller) = ports(dir)?;
+        let (mut command, clients) = (self.server(dir), format!("PLAINTEXT://127.0.0.1:{clients}"));
+        for setting in [
+            format!(
+                "listeners={clients},BROKERS://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}"
+            ),
+            format!("advertised.listeners={clients},BROKERS://127.0.0.1:{advertised}"),
+            "inter.broker.listener.name=BROKERS".to_owned(),
+            format!(
+                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:{protocol},CONTROLLER:PLAINTEXT"
+            ),
+        ] {
+            command.arg("--override").arg(setting);
+        }
+        Ok(command)
+    }
+
     /// Java with all of Kafka on its class path.
     pub(crate) fn java(&self, dir: &Path, options: &[&str]) -> Command {
         let mut command = Command::new(&self.java);
@@ -182,21 +207,24 @@ impl System for ApacheKafka {
         disk: &SlowDisk,
         network: &mut Network,
     ) -> Result<Broker> {
-        let data = dir.join(format!("node-{}", node + 1));
-        let ((port, controller), brokers) = (ports(&data)?, free_port()?);
-        let (clients, relay) =
-            (format!("PLAINTEXT://127.0.0.1:{port}"), network.relay_tcp(brokers)?);
-        let mut command = self.server(&data);
-        for setting in [
-            format!("listeners={clients},BROKERS://127.0.0.1:{brokers},CONTROLLER://127.0.0.1:{controller}"),
-            format!("advertised.listeners={clients},BROKERS://127.0.0.1:{relay}"),
-            "inter.broker.listener.name=BROKERS".to_owned(),
-            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
-        ] {
-            command.arg("--override").arg(setting);
-        }
+        let (data, port) = (dir.join(format!("node-{}", node + 1)), free_port()?);
+        let mut command =
+            self.replicating_at(&data, "PLAINTEXT", port, network.relay_tcp(port)?)?;
         disk.apply(&mut command);
-        start(command, &data, port)
+        start(command, &data, ports(&data)?.0)
+    }
+
+    fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker> {
+        ensure!(url.is_none(), "Apache Kafka has no object store without a plugin");
+        let (data, port) = (dir.join(format!("node-{}", node + 1)), free_port()?);
+        let mut command = self.replicating_at(&data, "SSL", port, port)?;
+        for (store, file) in [("keystore", "broker.pem"), ("truststore", "ca.pem")] {
+            command.arg("--override").arg(format!("ssl.{store}.type=PEM"));
+            command
+                .arg("--override")
+                .arg(format!("ssl.{store}.location={}", dir.join(file).display()));
+        }
+        start(command, &data, ports(&data)?.0)
     }
 
     fn spawn_tiered(&self, _: &Path, _: &SlowDisk, _: &str) -> Result<Broker> {

@@ -8,9 +8,9 @@ use anyhow::{Context, Result, ensure};
 use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
-    backlog, cloud, cluster, connections, consume, counts, failover, growth, headline, history,
-    idle, latency, link, partitions, perf_test, produce, rebalance, recovery, replay, replication,
-    schemas, soak, start, tables, tenants, tls, transactions, upsert,
+    backlog, cloud, cluster, connections, consume, counts, crowd, failover, growth, headline,
+    history, idle, latency, link, partitions, perf_test, produce, production, rebalance, recovery,
+    replay, replication, schemas, soak, start, tables, tenants, tls, transactions, upsert,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -41,7 +41,9 @@ impl Options {
         if !self.only.is_empty() {
             return self.only.iter().any(|only| only == group);
         }
-        self.all || group == "headline" || (group == "cloud" && self.against.is_none())
+        self.all
+            || ["production", "headline"].contains(&group)
+            || (group == "cloud" && self.against.is_none())
     }
 }
 
@@ -129,7 +131,10 @@ type Metric = fn(&Run) -> Result<Vec<Row>>;
 
 /// Groups of metrics in the order of the table.
 const METRICS: &[(&str, Metric)] = &[
+    ("production", production::rows),
     ("headline", headline::rows),
+    ("crowd", crowd::rows),
+    ("ceilings", production::ceiling_rows),
     ("cloud", cloud::rows),
     ("counts", counts::rows),
     ("latency", latency::rows),
@@ -139,6 +144,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("backlog", backlog::rows),
     ("history", history::rows),
     ("replay", replay::rows),
+    ("commands", replay::command_rows),
     ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("schemas", schemas::rows),

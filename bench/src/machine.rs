@@ -2,9 +2,12 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read as _, Write as _};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use strandline_harness::machine::Network;
 
 const CONGESTION_CONTROL: &str = "/proc/sys/net/ipv4/tcp_congestion_control";
 
@@ -31,6 +34,20 @@ impl Drop for Prepared {
         // The machine's setting is put back on a best effort; nothing depends on it.
         let _ = fs::write(CONGESTION_CONTROL, &self.congestion_control);
     }
+}
+
+/// Runs `work`, and the threads and processes that it starts, in a network whose loopback interface has the MTU of
+/// Ethernet. The usual 65,536 bytes would hide what QUIC pays for each packet.
+///
+/// # Errors
+/// If this process is not root, or `work` fails.
+pub(crate) fn with_ethernet_mtu<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+    let (former, network) = (File::open("/proc/thread-self/ns/net")?, Network::new()?);
+    network.set_loopback_mtu(1_500)?;
+    network.enter()?;
+    let done = work();
+    move_into_link_name_space(former.as_fd(), Some(LinkNameSpaceType::Network))?;
+    done
 }
 
 /// Fills memory with clean pages of a file without blocks, as on a machine that has run for a while. Without it, the

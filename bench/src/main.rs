@@ -39,8 +39,8 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs the systems in alternating order and prints a table. By default it measures the groups `headline` and
-    /// `cloud`, or only `headline` with `--against`.
+    /// Runs the systems in alternating order and prints a table. By default it measures the groups `production`,
+    /// `headline` and `cloud`, the last not with `--against`.
     Compare {
         /// Only these groups of metrics, separated by commas.
         #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(compare::names()))]

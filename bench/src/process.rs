@@ -65,6 +65,20 @@ pub(crate) fn cpu_time(pid: u32) -> Result<Duration> {
     Ok(Duration::from_millis(ticks * 10))
 }
 
+/// How long the living threads of `pid` with this name have run.
+///
+/// # Errors
+/// If the process is gone.
+pub(crate) fn thread_cpu_time(pid: u32, name: &str) -> Result<Duration> {
+    let read = |thread: &fs::DirEntry, file| {
+        fs::read_to_string(thread.path().join(file)).unwrap_or_default()
+    };
+    let named = fs::read_dir(format!("/proc/{pid}/task"))?
+        .flatten()
+        .filter(|thread| read(thread, "comm").trim() == name);
+    Ok(Duration::from_nanos(named.map(|thread| field(&read(&thread, "schedstat"), "")).sum()))
+}
+
 /// The system calls that `pid` makes while `work` runs, counted by `perf`.
 ///
 /// # Errors

@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
@@ -39,6 +39,31 @@ pub(crate) fn durable_write(dir: &Path) -> Result<f64> {
     let file = written_file(dir, SAMPLES * ALIGNMENT as u64)?;
     let buffer = vec![0x5a_u8; 2 * ALIGNMENT];
     median_millis(|number| file.write_all_at(aligned(&buffer), number * ALIGNMENT as u64))
+}
+
+/// Records of 1 KiB arrive at `rate` a second for `time`, and each write takes all that wait. Returns for each record
+/// the milliseconds until it was on disk.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "small counts")]
+pub(crate) fn paced_durable_writes(dir: &Path, rate: f64, time: Duration) -> Result<Vec<f64>> {
+    const GROUP_RECORDS_MAX: usize = 1_024;
+    let count = (rate * time.as_secs_f64()) as usize;
+    let file = written_file(dir, (count * ALIGNMENT) as u64)?;
+    let buffer = vec![0x5a_u8; (GROUP_RECORDS_MAX << 10) + ALIGNMENT];
+    let (started, mut latencies, mut position) = (Instant::now(), Vec::new(), 0);
+    let due = |record: usize| started + Duration::from_secs_f64(record as f64 / rate);
+    while latencies.len() < count {
+        std::thread::sleep(due(latencies.len()).saturating_duration_since(Instant::now()));
+        let (now, first) = (Instant::now(), latencies.len());
+        let waiting =
+            (first..count).take(GROUP_RECORDS_MAX).take_while(|record| due(*record) <= now).count();
+        let bytes = (waiting << 10).next_multiple_of(ALIGNMENT);
+        file.write_all_at(&aligned(&buffer)[..bytes], position)?;
+        position += bytes as u64;
+        latencies.extend(
+            (first..first + waiting).map(|record| due(record).elapsed().as_secs_f64() * 1e3),
+        );
+    }
+    Ok(latencies)
 }
 
 /// A file of at least `bytes` zeros that is open for durable writes, and is removed when it is closed.

@@ -43,7 +43,7 @@ impl<T> Rounds<T> {
 }
 
 /// Each round starts with the next system, so that none always has the same place.
-fn order(systems: usize, rounds: usize) -> impl Iterator<Item = usize> {
+pub(crate) fn order(systems: usize, rounds: usize) -> impl Iterator<Item = usize> {
     (0..rounds).flat_map(move |round| (0..systems).map(move |turn| (round + turn) % systems))
 }
 

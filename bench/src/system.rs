@@ -56,6 +56,10 @@ pub(crate) trait System {
         network: &mut Network,
     ) -> Result<Broker>;
 
+    /// Starts such a broker for the first time, with encrypted replication and the object store at `url`, if any. `dir`
+    /// has the files of [`Strandline::create_certificates`].
+    fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker>;
+
     /// Starts a single broker on a slow disk, with the object store at `url`.
     fn spawn_tiered(&self, dir: &Path, disk: &SlowDisk, url: &str) -> Result<Broker>;
 }
@@ -228,7 +232,7 @@ impl System for Strandline {
     fn prepare_cluster(&self, dir: &Path) -> Result<()> {
         let mut ports = String::new();
         for _ in 0..3 {
-            ports.push_str(&format!("{} {} ", free_port()?, free_pair()?));
+            ports.push_str(&format!("{} {} {} ", free_port()?, free_pair()?, free_port()?));
         }
         std::fs::write(dir.join("ports"), ports)?;
         let Node { settings, .. } = node_settings(dir, 0)?;
@@ -262,12 +266,21 @@ impl System for Strandline {
         disk: &SlowDisk,
         network: &mut Network,
     ) -> Result<Broker> {
-        let Node { bootstrap, cluster_port, mut settings, diagnostics } = node_settings(dir, node)?;
+        let Node { bootstrap, cluster_port, mut settings, diagnostics, .. } =
+            node_settings(dir, node)?;
         let relay = network.relay_lanes(cluster_port)?;
         settings.push(format!("cluster.advertised.listener=127.0.0.1:{relay}"));
         let mut command = self.server(&settings);
         disk.apply(&mut command);
         start(command, &diagnostics, bootstrap)
+    }
+
+    fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker> {
+        let Node { bootstrap, mut settings, diagnostics, .. } = node_settings(dir, node)?;
+        settings.extend(url.map(|url| format!("tier.url={url}")));
+        // As much as Kafka's heap.
+        settings.push("memory=1GiB".to_owned());
+        start(self.server(&settings), &diagnostics, bootstrap)
     }
 
     fn spawn_tiered(&self, dir: &Path, disk: &SlowDisk, url: &str) -> Result<Broker> {
@@ -288,6 +301,11 @@ fn start(mut command: Command, diagnostics: &Path, bootstrap: String) -> Result<
 /// The admin port of the single broker of ours that was spawned on `dir`.
 pub(crate) fn admin_address(dir: &Path) -> Result<String> {
     Ok(std::fs::read_to_string(dir.join(ADMIN_FILE))?)
+}
+
+/// The same for a broker of a cluster.
+pub(crate) fn node_admin_address(dir: &Path, node: usize) -> Result<String> {
+    Ok(node_settings(dir, node)?.admin)
 }
 
 /// The address for clients and the settings of a single broker on free ports.
@@ -311,6 +329,7 @@ pub(crate) fn single_settings(
 /// One broker of a cluster of ours.
 struct Node {
     bootstrap: String,
+    admin: String,
     cluster_port: u16,
     settings: Vec<String>,
     diagnostics: PathBuf,
@@ -320,21 +339,22 @@ struct Node {
 fn node_settings(dir: &Path, node: usize) -> Result<Node> {
     let ports = std::fs::read_to_string(dir.join("ports"))?;
     let ports: Vec<&str> = ports.split_whitespace().collect();
-    let (port, cluster) = (ports[2 * node], ports[2 * node + 1]);
+    let (port, cluster, admin) =
+        (ports[3 * node], ports[3 * node + 1], format!("127.0.0.1:{}", ports[3 * node + 2]));
     let bootstrap = format!("127.0.0.1:{port}");
     let data = dir.join(format!("node-{}", node + 1));
     let mut settings = vec![
         format!("node.id={}", node + 1),
         format!("data.dir={}", data.display()),
         format!("listeners=PLAINTEXT://{bootstrap}"),
-        "admin.listener=127.0.0.1:0".to_owned(),
+        format!("admin.listener={admin}"),
         format!("cluster.listener=127.0.0.1:{cluster}"),
     ];
     if node > 0 {
         settings.push(format!("cluster.join=127.0.0.1:{}", ports[1]));
     }
     let diagnostics = dir.join(format!("diagnostics-{node}.txt"));
-    Ok(Node { bootstrap, cluster_port: cluster.parse()?, settings, diagnostics })
+    Ok(Node { bootstrap, admin, cluster_port: cluster.parse()?, settings, diagnostics })
 }
 
 /// Two UDP ports next to each other that nobody uses at this moment.

@@ -1,14 +1,19 @@
 //! Reads a topic from the beginning to its end and checks count, order and CRC of everything.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::record_batch::{BatchError, BatchIter};
 
 use crate::address::Address;
 use crate::connection::{Connection, Frame};
 use crate::load::{FETCH_VERSION, FETCH_WAIT_MS, end_offsets, fetch_request};
+
+/// Longest wait for the next record.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What was read.
 #[derive(Debug, Clone, Copy)]
@@ -33,25 +38,41 @@ pub(crate) fn consume<'a>(
 ) -> Result<Consumed> {
     let bootstrap = bootstrap.into();
     let ends = end_offsets(bootstrap, topic, partitions)?;
-    let mut positions = vec![0_i64; ends.len()];
-    let mut connection = Connection::open(bootstrap)?;
+    consume_between(bootstrap, topic, (0..).zip(ends.into_iter().map(|end| 0..end)).collect())
+}
+
+/// Reads these offsets of each partition, and waits for those that are not written yet.
+pub(super) fn consume_between(
+    leader: Address<'_>,
+    topic: &str,
+    mut wanted: BTreeMap<i32, Range<i64>>,
+) -> Result<Consumed> {
+    let mut connection = Connection::open(leader)?;
     let mut consumed = Consumed { bytes: 0, records: 0, elapsed: Duration::ZERO };
-    let started = Instant::now();
-    let mut first = 0;
-    while positions.iter().zip(&ends).any(|(position, end)| position < end) {
-        let request = request(topic, &positions, &ends, first)?;
-        first = (first + 1) % ends.len();
+    let (started, mut progressed) = (Instant::now(), Instant::now());
+    for fetch in 0.. {
+        let unfinished = wanted.iter().filter(|(_, offsets)| !offsets.is_empty());
+        let mut positions: Vec<_> =
+            unfinished.map(|(partition, offsets)| (*partition, offsets.start)).collect();
+        // Each fetch starts with another partition, so that the size limit starves none.
+        let Some(first) = usize::checked_rem(fetch, positions.len()) else { break };
+        positions.rotate_left(first);
+        ensure!(progressed.elapsed() < TIMEOUT, "records are missing");
+        let request = fetch_request(topic, positions, FETCH_WAIT_MS);
         let mut frame = Frame::new(&request, FETCH_VERSION)?;
         let id = connection.send(&mut frame)?;
         let answer = connection.receive::<FetchRequest>(id, &frame)?;
         ensure!(answer.error_code == 0, "fetch failed with {}", answer.error_code);
         for partition in answer.responses.iter().flat_map(|topic| &topic.partitions) {
             ensure!(partition.error_code == 0, "fetch failed: {}", partition.error_code);
-            let Some(records) = &partition.records else {
+            let Some(records) = partition.records.as_ref().filter(|records| !records.is_empty())
+            else {
                 continue;
             };
-            let position = &mut positions[usize::try_from(partition.partition_index)?];
-            check(records.to_bytes(), position, &mut consumed)?;
+            let offsets =
+                wanted.get_mut(&partition.partition_index).context("unknown partition")?;
+            check(records.to_bytes(), &mut offsets.start, &mut consumed)?;
+            progressed = Instant::now();
         }
     }
     consumed.elapsed = started.elapsed();
@@ -78,15 +99,4 @@ fn check(records: bytes::Bytes, position: &mut i64, consumed: &mut Consumed) -> 
         consumed.records += u64::try_from(header.records_count)?;
     }
     Ok(())
-}
-
-/// A fetch of everything that has not reached its end; each starts with another partition, so that
-/// the size limit starves none.
-fn request(topic: &str, positions: &[i64], ends: &[i64], first: usize) -> Result<FetchRequest> {
-    let rotated = (0..positions.len()).map(|index| (index + first) % positions.len());
-    let unfinished = rotated.filter(|index| positions[*index] < ends[*index]);
-    let wanted: Vec<(i32, i64)> = unfinished
-        .map(|index| Ok((i32::try_from(index)?, positions[index])))
-        .collect::<Result<_>>()?;
-    Ok(fetch_request(topic, wanted, FETCH_WAIT_MS))
 }

@@ -163,8 +163,9 @@ fn run(
 
 pub(crate) fn check(connection: &mut Connection, id: i32, frame: &Frame) -> Result<()> {
     let answer = connection.receive::<ProduceRequest>(id, frame)?;
-    let partition = &answer.responses[0].partition_responses[0];
-    ensure!(partition.error_code == 0, "produce failed: {partition:?}");
+    for partition in &answer.responses[0].partition_responses {
+        ensure!(partition.error_code == 0, "produce failed: {partition:?}");
+    }
     Ok(())
 }
 
@@ -183,15 +184,25 @@ pub(crate) fn batch(record_bytes: usize, records: usize) -> Result<Bytes> {
 
 /// A request with one batch.
 pub(crate) fn frame(topic: &str, partition: i32, batch: &Bytes) -> Result<Frame> {
+    frame_of_all(topic, [(partition, batch)])
+}
+
+/// A request with one batch for each of several partitions.
+pub(super) fn frame_of_all<'a>(
+    topic: &str,
+    batches: impl IntoIterator<Item = (i32, &'a Bytes)>,
+) -> Result<Frame> {
+    let data = |(index, batch): (i32, &Bytes)| PartitionProduceData {
+        index,
+        records: Some(Records::from(batch.clone())),
+    };
+    let partition_data = batches.into_iter().map(data).collect();
     let request = ProduceRequest {
         acks: ACKS_ALL,
         timeout_ms: 30_000,
         topic_data: vec![TopicProduceData {
             name: topic.into(),
-            partition_data: vec![PartitionProduceData {
-                index: partition,
-                records: Some(Records::from(batch.clone())),
-            }],
+            partition_data,
             ..Default::default()
         }],
         ..Default::default()

@@ -91,8 +91,10 @@ pub(crate) fn create_replicated_topic(
         broker_ids.rotate_left(partition_index.unsigned_abs() as usize % brokers.len());
         CreatableReplicaAssignment { partition_index, broker_ids }
     };
-    let config =
-        CreatableTopicConfig { name: "min.insync.replicas".into(), value: Some("2".into()) };
+    let config = CreatableTopicConfig {
+        name: "min.insync.replicas".into(),
+        value: Some(brokers.len().min(2).to_string().into()),
+    };
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions: -1,

@@ -75,8 +75,9 @@ fn latency(run: &Run, system: &dyn System, dir: &Path, disk: &SlowDisk) -> Resul
     let leader = loopback_round_trip(REQUEST_BYTES)?;
     eprintln!("    write {write:.3} ms, round trips {leader:.3} ms and {follower:.3} ms");
     let mut network = Network::default();
-    let brokers =
-        cluster::spawn_with(|node| system.spawn_cloud_node(dir, node, disk, &mut network))?;
+    let brokers = cluster::spawn_with(cluster::NODES, |node| {
+        system.spawn_cloud_node(dir, node, disk, &mut network)
+    })?;
     create_replicated_topic(&brokers, TOPIC, 1)?;
     let time = |seconds| Duration::from_secs(seconds) / if run.quick { 4 } else { 1 };
     let write_from = |clients, time| {

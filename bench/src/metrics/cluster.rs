@@ -79,16 +79,19 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 
 /// Starts a cluster that was prepared.
 pub(super) fn spawn(system: &dyn System, dir: &Path) -> Result<Vec<Broker>> {
-    spawn_with(|node| system.spawn_node(dir, node))
+    spawn_with(NODES, |node| system.spawn_node(dir, node))
 }
 
-/// Starts each node with `spawn_node`, and waits until all know each other.
-pub(super) fn spawn_with(spawn_node: impl FnMut(usize) -> Result<Broker>) -> Result<Vec<Broker>> {
-    let mut brokers = (0..NODES).map(spawn_node).collect::<Result<Vec<_>>>()?;
+/// Starts `count` nodes with `spawn_node`, and waits until all know each other.
+pub(super) fn spawn_with(
+    count: usize,
+    spawn_node: impl FnMut(usize) -> Result<Broker>,
+) -> Result<Vec<Broker>> {
+    let mut brokers = (0..count).map(spawn_node).collect::<Result<Vec<_>>>()?;
     for broker in &mut brokers {
         broker.wait_until_listening()?;
     }
-    wait_for_brokers(&brokers, NODES)?;
+    wait_for_brokers(&brokers, count)?;
     Ok(brokers)
 }
 

@@ -24,6 +24,7 @@ struct Measured {
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let (tail, history) = if run.quick { (48 << 20, 512 << 20) } else { (48 << 20, 2 << 30) };
     let measured = run.alternate(|system, dir| measure(system, dir, tail, history))?;
+    let raw = vec![device_read(&run.dir, 2 << 30)?; run.rounds()];
     let row = |metric: &str, unit, of: fn(&Measured) -> f64, target| {
         Row::of(metric, unit, &measured, of, target)
     };
@@ -40,9 +41,8 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             "consume, sealed files, page cache dropped",
             "MB/s",
             |m| m.sealed,
-            Target::RatioAtLeast(1.0),
-        )
-        .with_raw_limit(device_read(&run.dir, 2 << 30)?),
+            Target::OfLimitAtLeast(0.9, &raw),
+        ),
     ])
 }
 

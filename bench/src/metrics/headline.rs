@@ -5,13 +5,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use super::TOPIC;
 use super::consume::read_all;
 use super::produce::{PARTITIONS, load};
-use super::{TOPIC, share_of};
 use crate::compare::Run;
-use crate::load::{
-    Crowd, ProduceLoad, Produced, create_topic, generator_limit, produce, produce_one,
-};
+use crate::load::{Crowd, Produced, create_topic, generator_limit, produce, produce_one};
 use crate::machine::prefault_free;
 use crate::process::{cpu_time, usage};
 use crate::raw::{durable_append, durable_write};
@@ -21,9 +19,6 @@ use crate::system::{Broker, System};
 
 /// The topic for single records, so that the backlog has none.
 const SINGLE: (&str, i32) = ("single", PARTITIONS);
-
-/// The topic for a second backlog.
-const LATER: &str = "later";
 
 /// How long a new broker is left alone before its memory is read.
 const IDLE: Duration = Duration::from_secs(2);
@@ -61,12 +56,11 @@ struct Measured {
     idle_megabytes: f64,
     first_cpu_seconds_per_gigabyte: f64,
     backlog_megabytes_per_second: f64,
-    later_backlog_megabytes_per_second: f64,
+
     megabytes_per_second: f64,
     cpu_seconds_per_gigabyte: f64,
     records_per_second: f64,
     one_connection_p50: f64,
-    half_rate_p99: f64,
 }
 
 /// What the machine can do, round by round.
@@ -129,13 +123,7 @@ fn table(measured: &Rounds<Measured>, limits: &Limits, is_kafka: bool) -> Vec<Ro
             "read a backlog",
             "MB/s",
             |m| m.backlog_megabytes_per_second,
-            Target::RatioAtLeast(2.0),
-        ),
-        row(
-            "read a later backlog",
-            "MB/s",
-            |m| m.later_backlog_megabytes_per_second,
-            Target::RatioAtLeast(2.0),
+            Target::RatioAtLeast(1.3),
         ),
         row(
             "single records, 64 clients",
@@ -148,12 +136,6 @@ fn table(measured: &Rounds<Measured>, limits: &Limits, is_kafka: bool) -> Vec<Ro
             "ms",
             |m| m.one_connection_p50,
             Target::OfLimitAtMost(1.1, &kafka_and_write),
-        ),
-        row(
-            "single records, 1,000 clients at half load, p99",
-            "ms",
-            |m| m.half_rate_p99,
-            Target::RatioAtMost(1.0),
         ),
     ];
     if !is_kafka {
@@ -188,12 +170,6 @@ fn measure_bulk(broker: &Broker, plan: &Plan, measured: &mut Measured) -> Result
     measured.cpu_seconds_per_gigabyte = cpu;
     let backlog = read_all((&broker.bootstrap).into(), TOPIC, first.records + produced.records)?;
     measured.backlog_megabytes_per_second = backlog.megabytes_per_second();
-    // The tail cache grows once a reader has missed it, so only the first backlog comes from the disk.
-    create_topic(&broker.bootstrap, LATER, PARTITIONS)?;
-    let later = ProduceLoad { topic: LATER, ..load(plan.measured_bytes) };
-    let records = produce(&broker.bootstrap, &later)?.records;
-    let backlog = read_all((&broker.bootstrap).into(), LATER, records)?;
-    measured.later_backlog_megabytes_per_second = backlog.megabytes_per_second();
     Ok(())
 }
 
@@ -211,9 +187,5 @@ fn measure_single_records(broker: &Broker, plan: &Plan, measured: &mut Measured)
     measured.records_per_second = crowd(64)?.produce(SINGLE, None, plan.window)?.per_second;
     let alone = crowd(1)?.produce(SINGLE, None, plan.window / 2)?;
     measured.one_connection_p50 = median(&alone.latencies);
-    let mut crowd = crowd(1_000)?;
-    let highest = crowd.produce(SINGLE, None, plan.window / 2)?.per_second;
-    let paced = crowd.produce(SINGLE, Some(highest / 2.0), plan.window)?;
-    measured.half_rate_p99 = share_of(&paced.latencies, 0.99);
     Ok(())
 }

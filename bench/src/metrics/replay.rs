@@ -8,13 +8,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
+use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 use strandline_protocol::clock::{Clock as _, SystemClock};
-use strandline_protocol::compression::Codec;
-use strandline_protocol::record_batch::RecordBatchBuilder;
 use tempfile::TempDir;
 
 use super::history::{CONFIGS, GETS, Tiered, beside_replays, raw_gets};
@@ -22,7 +20,9 @@ use super::produce::{PARTITIONS, load};
 use super::{TOPIC, grouped, share_of};
 use crate::cloud::Store;
 use crate::compare::Run;
-use crate::load::{ProduceLoad, consume, create_topic, offsets_at, produce, wait_until_served};
+use crate::load::{
+    ProduceLoad, consume, create_topic, json_events, offsets_at, produce, wait_until_served,
+};
 use crate::row::{Row, Target, median};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -69,7 +69,8 @@ impl<'a> Aged<'a> {
         wait_until_served(self.bootstrap(), HISTORY, (0..partitions).collect())?;
         let mut batches = Vec::new();
         for hour in 0..hours {
-            let batch = json_events(&mut random, hours_ago(hours - hour + 1), events)?;
+            let start_ms = hours_ago(hours - hour + 1);
+            let batch = json_events(&mut random, start_ms..start_ms + HOUR_MS, events)?;
             for partition in 0..partitions {
                 wire.produce_anywhere(HISTORY, partition, &batch)?;
             }
@@ -115,29 +116,59 @@ fn hours_ago(hours: i64) -> i64 {
     SystemClock::default().unix_millis() - hours * HOUR_MS
 }
 
-/// A batch of events like those of a web shop, spread over the hour from `start_ms`.
-fn json_events(random: &mut SmallRng, start_ms: i64, count: i64) -> Result<Bytes> {
-    let mut builder = RecordBatchBuilder::new(Codec::None);
-    for time in (0..count).map(|number| start_ms + number * HOUR_MS / count) {
-        let event = serde_json::json!({
-            "time": time,
-            "type": (["view", "search", "add_to_cart", "purchase"][random.random_range(0..4)]),
-            "user": random.random_range(0..100_000),
-            "session": format!("{:016x}", random.random::<u64>()),
-            "path": format!("/products/{}", random.random_range(0..5_000)),
-            "cents": random.random_range(100..20_000),
-        });
-        builder.append(time, None, Some(event.to_string().as_bytes()), &[])?;
-    }
-    Ok(builder.build()?)
-}
-
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let mut rows = merged(run)?;
     rows.extend([unmerged(run)?, seek(run)?]);
     rows.extend(bulk(run)?);
     rows.extend(json(run)?);
     Ok(rows)
+}
+
+/// The commands that read history, with empty caches.
+pub(crate) fn command_rows(run: &Run) -> Result<Vec<Row>> {
+    let (mut aged, partitions) = (Aged::start(run, &["tier.merge.rate=0"])?, 100);
+    aged.write_hours(partitions, 4, 10)?;
+    let (mut in_a_row, out) = (Vec::new(), aged.data.with_file_name("replayed"));
+    for _ in 0..run.rounds() {
+        aged.restart(partitions, &["tier.merge.rate=0"])?;
+        aged.store.take_gets_in_a_row();
+        let replay = run.strandline.command().args(["replay", HISTORY, "-b", aged.bootstrap()]);
+        replay.arg("--out").arg(&out).output()?;
+        in_a_row.push(f64::from(aged.store.take_gets_in_a_row()));
+        ensure!(std::fs::read_to_string(&out)?.lines().count() == 4_000, "records are missing");
+        std::fs::remove_file(&out)?;
+    }
+    let metric = "`replay` of 100 partitions, GETs in a row";
+    let replay = Row::new(metric, "GETs", &in_a_row, &[], Target::AtMost(9.0));
+    Ok(vec![replay, current(&mut aged)?])
+}
+
+/// Looks up the last key of a partition whose other records are in the store.
+fn current(aged: &mut Aged<'_>) -> Result<Row> {
+    let (mut wire, run) = (Wire::connect(aged.bootstrap())?, aged.run);
+    aged.store.set_latency(false);
+    wire.create_topic(TOPIC, 1, &CONFIGS)?;
+    wait_until_served(aged.bootstrap(), TOPIC, vec![0])?;
+    produce(
+        aged.bootstrap(),
+        &ProduceLoad { connections: 1, ..ProduceLoad::of_64_kib_batches(TOPIC, 0..1, 256 << 20) },
+    )?;
+    let command = |aged: &Aged<'_>, name| {
+        run.strandline.command().args([name, TOPIC, "-b", aged.bootstrap()])
+    };
+    command(aged, "produce").arg("--key-separator=:").input("last:value\n").output()?;
+    aged.tiered.wait_until_evicted(TOPIC, 1)?;
+    let once = |_| {
+        aged.restart(1, &[])?;
+        let started = Instant::now();
+        ensure!(
+            command(aged, "consume").args(["--key=last", "--current"]).output()?.trim() == "value"
+        );
+        Ok(started.elapsed().as_secs_f64())
+    };
+    let times = (0..run.rounds()).map(once).collect::<Result<Vec<_>>>()?;
+    let metric = "`consume --key --current`, the last key of 256 MiB in the store";
+    Ok(Row::new(metric, "s", &times, &[], Target::AtMost(0.5)))
 }
 
 fn quiet_hours(run: &Run) -> i64 {

@@ -79,6 +79,14 @@ impl Network {
         self.ip(&format!("addr add {HUB_V6}/64 dev bridge nodad"))
     }
 
+    /// Sets the size of the largest packet on its loopback interface.
+    ///
+    /// # Errors
+    /// When the kernel refuses.
+    pub fn set_loopback_mtu(&self, bytes: u32) -> Result<()> {
+        self.ip(&format!("link set lo mtu {bytes}"))
+    }
+
     /// `program` at the address [`HUB`].
     #[must_use]
     pub fn command(&self, program: impl AsRef<OsStr>) -> Cmd {

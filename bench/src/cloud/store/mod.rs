@@ -37,6 +37,8 @@ struct State {
     /// From the start of the first request for a segment to the end of the last one.
     segment_requests: Option<(Instant, Instant)>,
     table_traffic: Traffic,
+    /// The longest chain of GETs for segments in which each began after the one before had ended.
+    gets_in_a_row: u32,
 }
 
 /// The bytes in the bodies of requests and of responses.
@@ -86,6 +88,11 @@ impl Store {
         std::mem::take(&mut lock(&self.state).table_traffic)
     }
 
+    /// How many GETs for segments have waited for each other since the last call.
+    pub(crate) fn take_gets_in_a_row(&self) -> u32 {
+        std::mem::take(&mut lock(&self.state).gets_in_a_row)
+    }
+
     pub(crate) fn uploaded(&self) -> Uploaded {
         let state = lock(&self.state);
         let sizes = state.bucket.sizes().filter(|(key, _)| key.ends_with(SEGMENT));
@@ -102,6 +109,7 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
     let mut reader = BufReader::new(stream);
     while let Some(request) = Request::read(&mut reader)? {
+        let gets_before = lock(state).gets_in_a_row;
         if !lock(state).answers_at_once {
             std::thread::sleep(FIRST_BYTE);
         }
@@ -110,6 +118,10 @@ fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
             let traffic = &mut lock(state).table_traffic;
             traffic.written += request.body.len();
             traffic.read += response.body.iter().map(bytes::Bytes::len).sum::<usize>();
+        }
+        if request.key.ends_with(SEGMENT) && request.method == "GET" {
+            let longest = &mut lock(state).gets_in_a_row;
+            *longest = (*longest).max(gets_before + 1);
         }
         response.write(stream, request.method == "HEAD")?;
         if request.key.ends_with(SEGMENT) {
