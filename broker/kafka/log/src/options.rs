@@ -140,7 +140,7 @@ pub struct JournalOptions {
     pub metadata_reserve_bytes: u64,
     /// Where the files are that the reserve is for.
     pub metadata_dir: PathBuf,
-    /// Copy-forward reads and writes at most this much per second while there is space.
+    /// While there is space, copy-forward copies at most this much per second more than is appended.
     pub copy_bytes_per_second: u64,
     /// Threads that read footers at start.
     pub recovery_threads: usize,

@@ -33,6 +33,9 @@ const SNAPSHOT_LOG_BYTES_MAX: u64 = 64 << 20;
 /// The first journal file is filled before the broker is ready, so it is small.
 const FIRST_FILE_BYTES_MAX: u64 = 16 << 20;
 
+/// The footers of about 420,000 runs.
+const FOOTER_CACHE_BYTES_MIN: usize = 16 << 20;
+
 #[derive(Debug)]
 pub(crate) struct Joined {
     pub(crate) metadata: Metadata,
@@ -201,6 +204,7 @@ async fn open(
         prealloc_bytes,
         first_file_size_bytes: (prealloc_bytes / 4).min(FIRST_FILE_BYTES_MAX),
         tail_cache_bytes: process.pool_bytes(PoolName::TailCache),
+        footer_cache_bytes: process.pool_bytes(PoolName::Indexes).max(FOOTER_CACHE_BYTES_MIN),
         pending_bytes_max: process.pool_bytes(PoolName::Requests)
             + process.pool_bytes(PoolName::SmallRequests),
         producer_bytes_max: process.pool_bytes(PoolName::Producers),

@@ -3,7 +3,11 @@
 use std::ops::Range;
 
 #[cfg(target_os = "linux")]
+pub use self::linux::lower_thread_priority;
+#[cfg(target_os = "linux")]
 pub(crate) use self::linux::*;
+#[cfg(not(target_os = "linux"))]
+pub use self::portable::lower_thread_priority;
 #[cfg(not(target_os = "linux"))]
 pub(crate) use self::portable::*;
 
@@ -68,7 +72,7 @@ mod linux {
     }
 
     /// Leaves the calling thread only the processor time that nobody else needs.
-    pub(crate) fn lower_thread_priority() {
+    pub fn lower_thread_priority() {
         let _ = rustix::process::nice(NICENESS);
     }
 }
@@ -114,7 +118,8 @@ mod portable {
     pub(crate) fn prefer_huge_pages(_: &mut [u8]) {}
 
     /// Outside Linux, `nice` would slow down the whole process.
-    pub(crate) fn lower_thread_priority() {}
+    #[allow(unreachable_pub, reason = "on Linux, its twin is exported")]
+    pub fn lower_thread_priority() {}
 }
 
 #[cfg(test)]

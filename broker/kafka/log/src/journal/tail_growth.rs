@@ -1,4 +1,4 @@
-//! Allocates memory for the tail cache when it is full and readers need more of it.
+//! Allocates memory for the tail cache when it is full.
 
 use std::sync::Arc;
 

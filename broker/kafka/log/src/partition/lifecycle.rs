@@ -101,6 +101,7 @@ impl PartitionLog {
         inner.clean_end = 0;
         inner.producers = None;
         inner.start_producers = None;
+        inner.border_producers = None;
     }
 }
 
@@ -116,6 +117,7 @@ impl Inner {
         self.pending.taken_end = offset;
         self.epochs = EpochCache::from_entries(checkpoint.epochs.clone());
         self.segments.clear();
+        self.border_producers = None;
         self.completed.clear();
         self.aborted = RecentlyAborted::new(Vec::new(), offset);
         let mut table = ProducerTable::default();

@@ -91,6 +91,8 @@ pub(super) struct Inner {
     pub(super) generation: u64,
     /// Producers at the local log start; `None` if there are none.
     pub(super) start_producers: Option<Box<ProducerSnapshot>>,
+    /// Producers at a recent segment border, from which the next upload replays.
+    pub(super) border_producers: Option<Box<ProducerSnapshot>>,
     /// Transactions whose marker may not be durable yet.
     pub(super) completed: Vec<CompletedTransaction>,
     pub(super) aborted: RecentlyAborted,
@@ -158,6 +160,7 @@ impl PartitionLog {
             clean_end,
             generation: 0,
             start_producers,
+            border_producers: None,
             completed: Vec::new(),
             aborted: RecentlyAborted::new(aborted, bounds.local_log_start_offset),
             unset: UnsetTimestamps::below(bounds.log_end_offset),

@@ -46,7 +46,7 @@ const CHECKS_PER_EXPIRATION: i64 = 16;
 /// The limits of a journal, and how much of them is used.
 #[derive(Debug)]
 pub(crate) struct ProducerLimit {
-    /// For all logs together. A producer that is also in the snapshot of its log counts twice.
+    /// For all logs together. A producer counts again in each snapshot of its log.
     total_max: usize,
     /// For one log, by the size of a file.
     snapshot_max: usize,
@@ -182,10 +182,11 @@ impl PartitionLog {
 }
 
 impl Inner {
-    /// Those in the snapshot count too.
+    /// Those in the snapshots count too.
     fn producer_count(&self) -> usize {
-        let at_start = self.start_producers.as_ref().map_or(0, |start| start.table.len());
-        self.producers.as_ref().map_or(0, |table| table.len()) + at_start
+        let snapshots = self.start_producers.iter().chain(&self.border_producers);
+        let in_snapshots: usize = snapshots.map(|snapshot| snapshot.table.len()).sum();
+        self.producers.as_ref().map_or(0, |table| table.len()) + in_snapshots
     }
 
     /// Returns the [count](Self::producer_count) that is left.
@@ -198,7 +199,7 @@ impl Inner {
         {
             table.expire(now_ms.saturating_sub(expiration_ms));
             self.admissions.expired_ms = now_ms;
-            self.trim_snapshot();
+            self.trim_snapshots();
         }
         self.producer_count()
     }
@@ -212,14 +213,15 @@ impl Inner {
         let in_proportion = table.len().saturating_mul(count_max) / count;
         let evicted = table.evict(own_max.min(in_proportion), idle);
         if evicted > 0 {
-            self.trim_snapshot();
+            self.trim_snapshots();
         }
         evicted
     }
 
-    fn trim_snapshot(&mut self) {
-        if let (Some(start), Some(current)) = (&mut self.start_producers, &self.producers) {
-            start.table.retain_known_to(current);
+    pub(super) fn trim_snapshots(&mut self) {
+        let Some(current) = &self.producers else { return };
+        for snapshot in self.start_producers.iter_mut().chain(&mut self.border_producers) {
+            snapshot.table.retain_known_to(current);
         }
     }
 }

@@ -150,9 +150,6 @@ impl ReadPlan {
     fn collect(mut self) -> Result<Records, ReadError> {
         Counters::add(&self.core.store.counters.disk_reads, 1);
         let pieces = std::mem::take(&mut self.pieces);
-        if let Some((first, _)) = pieces.first() {
-            self.core.store.tail.missed(first.file);
-        }
         for (extent, pin) in &pieces {
             if let Err(error) = self.read_piece(extent, pin) {
                 let damaged = matches!(error, ReadError::Damaged { .. });

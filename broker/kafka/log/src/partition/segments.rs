@@ -58,6 +58,7 @@ impl Inner {
             bytes: 0,
             max_timestamp: i64::MIN,
         });
+        self.remember_border();
         Some(SegmentStart { base_offset: self.log_end, created_ms: now, previous })
     }
 

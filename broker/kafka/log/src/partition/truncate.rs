@@ -196,6 +196,7 @@ impl Inner {
         self.epochs.truncate_end(end);
         self.completed.retain(|t| t.marker_offset < end);
         self.aborted.truncate(end);
+        let _ = self.border_producers.take_if(|border| border.offset > end);
     }
 }
 

@@ -12,7 +12,7 @@ mod tail;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -31,8 +31,9 @@ use crate::format::footer::FileIndex;
 use crate::options::{JournalOptions, sabotaged};
 use crate::signal::Signal;
 
-/// Buffers of groups that wait for their next use, in bytes.
-const IDLE_BUFFERS_MAX: usize = 16 << 20;
+/// The fewest bytes of buffers that wait for their next group or read. With much memory, they are a
+/// sixteenth of the tail cache's share.
+const IDLE_BUFFERS_MIN: usize = 16 << 20;
 
 /// The files of one journal.
 #[derive(Debug)]
@@ -53,6 +54,8 @@ pub(crate) struct Store {
     pub(crate) pool: Arc<BufferPool>,
     pub(crate) counters: Counters,
     refusals: Refusals,
+    /// The appended bytes for which background work has gone without a pause.
+    paced: AtomicU64,
     /// Groups written, and when that was noticed.
     groups_seen: Mutex<(u64, Duration)>,
     /// Held while a file is taken for batches or compaction: both count what is left.
@@ -81,9 +84,10 @@ impl Store {
             space: Space::new(file_size),
             tail: TailCache::new(options.tail_cache_bytes, file_size),
             footers: FooterCache::new(options.footer_cache_bytes),
-            pool: BufferPool::new(IDLE_BUFFERS_MAX),
+            pool: BufferPool::new(IDLE_BUFFERS_MIN.max(options.tail_cache_bytes / 16)),
             counters: Counters::default(),
             refusals: Refusals::default(),
+            paced: AtomicU64::new(0),
             groups_seen: Mutex::default(),
             taking: Mutex::new(()),
             moving_footer: Mutex::new(()),

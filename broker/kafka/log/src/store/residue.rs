@@ -93,11 +93,18 @@ impl Store {
         end <= self.block
     }
 
-    /// Pauses after background work on `bytes`, unless space is short.
+    /// Pauses after background work on `bytes`, unless space is short, or as many bytes have been
+    /// appended meanwhile: the work that appends cause must keep up with them.
     pub(crate) fn pace(&self, bytes: u64) {
         let rate = self.options.copy_bytes_per_second;
         if !self.options.threads || rate == 0 || self.space.account().is_short() {
             return;
+        }
+        let appended = self.counters.bytes_acknowledged.load(Ordering::Relaxed);
+        // Appends of long ago do not count.
+        let paid = self.paced.load(Ordering::Relaxed).max(appended.saturating_sub(rate)) + bytes;
+        if paid <= appended {
+            return self.paced.store(paid, Ordering::Relaxed);
         }
         let pause = Duration::from_millis(bytes.saturating_mul(1000) / rate);
         self.work.wait_for(self.work.count(), pause);

@@ -5,10 +5,9 @@
 //! the whole buffers that its slices keep alive; an evicted buffer that is still being sent is
 //! outside the budget.
 //!
-//! The budget starts at one file, so that the writer soon reuses its buffers. It grows only as far
-//! back as readers have had to read files, because new pages must be zeroed, and only up to a limit,
-//! which can change while the journal is open. A separate thread allocates the memory beforehand
-//! ([`crate::journal`]), so that the writer does not wait for it.
+//! The budget starts at one file, and grows whenever the cache is full, up to a limit that can change
+//! while the journal is open. New pages must be zeroed, so a separate thread allocates the memory
+//! beforehand ([`crate::journal`]), and the writer does not wait for it.
 
 use std::collections::VecDeque;
 
@@ -31,8 +30,6 @@ struct TailGroup {
 struct Ring {
     budget: usize,
     limit: usize,
-    /// The budget with which every read so far would have found its group here.
-    wanted: usize,
     groups: VecDeque<TailGroup>,
     bytes: usize,
     open_file: u64,
@@ -41,9 +38,7 @@ struct Ring {
 impl Ring {
     /// Whether it takes `more` bytes of memory before the next group replaces another one.
     fn grows_by(&self, more: usize) -> bool {
-        self.budget < self.wanted
-            && self.budget + more <= self.limit
-            && self.bytes + more > self.budget
+        self.budget + more <= self.limit && self.bytes + more > self.budget
     }
 
     fn trim(&mut self) {
@@ -61,7 +56,6 @@ impl Ring {
 #[derive(Debug)]
 pub(crate) struct TailCache {
     ring: RwLock<Ring>,
-    file_size: usize,
     /// It is full, and may be larger.
     pub(crate) full: Signal,
 }
@@ -70,14 +64,7 @@ impl TailCache {
     pub(crate) fn new(limit: usize, file_size: u64) -> Self {
         let file_size = usize::try_from(file_size).unwrap_or(usize::MAX);
         let ring = Ring { budget: limit.min(file_size), limit, ..Ring::default() };
-        Self { ring: RwLock::new(ring), file_size, full: Signal::default() }
-    }
-
-    /// Notes that a reader had to read `file`.
-    pub(crate) fn missed(&self, file: u64) {
-        let mut ring = self.ring.write();
-        let files = usize::try_from(ring.open_file.saturating_sub(file) + 1).unwrap_or(usize::MAX);
-        ring.wanted = ring.wanted.max(files.saturating_mul(self.file_size));
+        Self { ring: RwLock::new(ring), full: Signal::default() }
     }
 
     /// Changes the limit of the budget, and frees what exceeds it.
@@ -168,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn the_budget_grows_as_far_as_readers_need_and_up_to_the_limit() {
+    fn the_budget_grows_up_to_the_limit() {
         let tail = TailCache::new(4 * SLAB_BYTES, SLAB_BYTES as u64);
         let grown_slabs = || {
             let mut slabs = 0;
@@ -181,10 +168,7 @@ mod tests {
             }
             slabs
         };
+        assert_eq!(grown_slabs(), 3);
         assert_eq!(grown_slabs(), 0);
-        tail.missed(8);
-        assert_eq!(grown_slabs(), 1);
-        tail.missed(1);
-        assert_eq!(grown_slabs(), 2);
     }
 }

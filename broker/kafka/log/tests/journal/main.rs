@@ -11,3 +11,4 @@ mod recycling;
 mod support;
 mod threads;
 mod transactions;
+mod upload_reads;

@@ -30,6 +30,14 @@ enum Op {
     /// A batch of another partition, most of which goes again.
     Neighbour,
     Maintain,
+    /// The active segment is closed, by a leader or a follower.
+    Roll {
+        follows: bool,
+    },
+    /// The producers at the end of one of the last segments are asked for.
+    Upload {
+        back: usize,
+    },
     Restart,
     /// The last batches are cut off.
     Truncate {
@@ -48,6 +56,8 @@ fn op() -> impl Strategy<Value = Op> {
         5 => (producer(), any::<bool>()).prop_map(|(producer, committed)| Op::End { producer, committed }),
         16 => Just(Op::Neighbour),
         4 => Just(Op::Maintain),
+        3 => any::<bool>().prop_map(|follows| Op::Roll { follows }),
+        3 => (0..3_usize).prop_map(|back| Op::Upload { back }),
         1 => Just(Op::Restart),
         1 => (0..6_usize).prop_map(|batches| Op::Truncate { batches }),
         1 => (0..6_usize).prop_map(|batches| Op::Start { batches }),
@@ -170,6 +180,20 @@ impl World {
                 }
             }
             Op::Maintain => drop((0..20).take_while(|_| self.journal().maintain()).count()),
+            Op::Roll { follows } => {
+                if follows {
+                    self.log().follow();
+                }
+                self.log().roll();
+                self.log().lead(self.epoch);
+            }
+            Op::Upload { back } => {
+                self.journal().flush().unwrap();
+                if let Some(segment) = self.log().sealed_segments().iter().nth_back(back) {
+                    let replayed = self.log().checkpoint(segment.end_offset()).unwrap().producers;
+                    assert_eq!(segment.producers().unwrap(), replayed);
+                }
+            }
             Op::Restart => {
                 self.journal().flush().unwrap();
                 (self.journal, self.log) = (None, None);
@@ -182,6 +206,7 @@ impl World {
                 let end = self.model.entries.len().saturating_sub(batches).max(start);
                 self.epoch += 1;
                 self.log().truncate(i64::try_from(end).unwrap(), self.epoch).unwrap();
+                self.log().lead(self.epoch);
                 self.model.entries.truncate(end);
             }
             Op::Start { batches } => {
