@@ -9,7 +9,7 @@ use crate::resource_type;
 pub const MIN: i32 = 1;
 
 /// The highest level that this build reads, and writes once it is finalized.
-pub const MAX: i32 = FIFTH;
+pub const MAX: i32 = SIXTH;
 
 /// Since this level partitions change their replicas, and their leaders on request; compacted
 /// topics are in the object store; and there are share groups, ACLs, quotas and users.
@@ -28,6 +28,9 @@ pub const FOURTH: i32 = 4;
 /// deleted topics keep the states of their tables, links remember the topics that have left them,
 /// operations are in the metadata, and the operator can inspect tenants.
 pub const FIFTH: i32 = 5;
+
+/// Since this level tail objects are compressed, and several of one partition are uploaded at once.
+pub const SIXTH: i32 = 6;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

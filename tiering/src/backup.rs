@@ -17,6 +17,7 @@ mod catalog;
 mod erasures;
 mod name;
 mod rewrite;
+mod tail_object;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -26,13 +27,13 @@ use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload};
 use strandline_bucket::Version;
-use strandline_protocol::{TopicPartition, Uuid};
+use strandline_protocol::Uuid;
 
 pub use self::catalog::Catalog;
 pub use self::erasures::Erasures;
 pub(crate) use self::erasures::{ENTRY_BYTES_MAX, decode_erasure};
 pub use self::name::{BackupKind, BackupObject};
-use crate::checksum::Crc32c;
+pub use self::tail_object::TailObject;
 use crate::error::TierError;
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
 use crate::format::{self, OwnerRecord, RestorePoint, TailDirectory, TailRange};
@@ -50,49 +51,6 @@ pub(crate) const POINT_BYTES_MAX: usize = 1 << 30;
 
 /// Upper bound of the owner object.
 pub(crate) const OWNER_BYTES_MAX: u64 = 64 << 10;
-
-/// The batches that go into one tail object.
-#[derive(Debug, Default)]
-pub struct TailObject {
-    batches: Vec<Bytes>,
-    ranges: Vec<TailRange>,
-    bytes: u64,
-}
-
-impl TailObject {
-    /// Adds the batches of a range of a partition. Their position, length and checksum are set here.
-    pub fn push(&mut self, range: TailRange, batches: Vec<Bytes>) {
-        let mut checksum = Crc32c::default();
-        batches.iter().for_each(|slice| checksum.update(slice));
-        let data_bytes = batches.iter().map(|slice| slice.len() as i64).sum();
-        let (position, data_checksum) = (self.bytes as i64, checksum.finish());
-        self.ranges.push(TailRange { position, data_bytes, data_checksum, ..range });
-        self.bytes += data_bytes as u64;
-        self.batches.extend(batches);
-    }
-
-    /// Bytes of all batches.
-    pub fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
-    /// Whether there is no range.
-    pub fn is_empty(&self) -> bool {
-        self.ranges.is_empty()
-    }
-}
-
-impl TailRange {
-    /// The partition whose batches these are.
-    pub fn topic_partition(&self) -> TopicPartition {
-        TopicPartition { topic_id: self.topic_id, partition: self.partition }
-    }
-
-    /// Whether these are its batches.
-    pub fn matches(&self, batches: &[u8]) -> bool {
-        crate::checksum::crc32c(batches) == self.data_checksum
-    }
-}
 
 /// Reads and writes the backup objects of one cluster.
 #[derive(Debug, Clone)]
@@ -221,11 +179,7 @@ impl BackupStore {
         metadata_index: Option<i64>,
         created_ms: i64,
     ) -> Result<(), TierError> {
-        let directory = format::encode(&TailDirectory { ranges: tail.ranges })?;
-        let length = |stored: usize| tail.bytes + (stored + HEAD_BYTES) as u64;
-        let (head, body) =
-            envelope::pack(Kind::Tail, envelope::FORMAT_VERSION, &directory, length)?;
-        let payload: PutPayload = tail.batches.into_iter().chain([body, head]).collect();
+        let payload = tail.into_payload()?;
         self.put(&self.key(&name::tail(metadata_index, created_ms, new_id())), payload).await
     }
 
@@ -285,11 +239,7 @@ impl BackupStore {
         let end =
             start.checked_add(bytes).ok_or_else(|| corrupt("it has an invalid byte range"))?;
         let read = get_exact(self.store.as_ref(), key, start..end, usize::MAX).await?;
-        let batches = read.into_iter().next().unwrap_or_default();
-        match range.matches(&batches) {
-            true => Ok(batches),
-            false => Err(corrupt("batches do not match their checksum")),
-        }
+        range.open(key, read.into_iter().next().unwrap_or_default()).await
     }
 
     /// Writes a restore point. The caller must have checked that it is complete.

@@ -67,7 +67,7 @@ fn damage_anywhere_is_refused() {
 fn another_level_is_refused_with_both_numbers() {
     let dir = tempfile::tempdir().unwrap();
     let error = open(dir.path(), &bytes(7)).unwrap_err().to_string();
-    assert_eq!(error, "the metadata is at level 7, this build supports levels 1 to 5");
+    assert_eq!(error, "the metadata is at level 7, this build supports levels 1 to 6");
 }
 
 #[test]

@@ -9,11 +9,12 @@ use bytes::{Bytes, BytesMut};
 use object_store::{Error, ObjectStoreExt as _, PutMode, PutPayload, UpdateVersion};
 use strandline_protocol::Uuid;
 
+use super::tail_object::pack_directory;
 use super::{BackupObject, BackupStore};
 use crate::checksum::crc32c;
 use crate::error::TierError;
-use crate::format::envelope::{self, HEAD_BYTES, Kind};
-use crate::format::{self, TailDirectory, TailRange};
+use crate::format::TailRange;
+use crate::format::envelope::HEAD_BYTES;
 use crate::store::classify::classify;
 
 impl BackupStore {
@@ -84,11 +85,7 @@ fn with_only(former: &[u8], ranges: Vec<TailRange>) -> Result<Bytes, TierError> 
         object[place.clone()].copy_from_slice(&former[place]);
     }
     let length = |stored: usize| former.len().max(object.len() + stored + HEAD_BYTES);
-    let directory = format::encode(&TailDirectory { ranges })?;
-    let (head, body) =
-        envelope::pack(Kind::Tail, envelope::FORMAT_VERSION, &directory, |stored| {
-            length(stored) as u64
-        })?;
+    let (head, body) = pack_directory(ranges, length)?;
     let directory_at = length(body.len()) - body.len() - HEAD_BYTES;
     object.resize(directory_at, 0);
     object.extend([body, head]);

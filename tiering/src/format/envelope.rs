@@ -27,11 +27,14 @@ use crate::error::TierError;
 
 /// Bytes of the head.
 pub const HEAD_BYTES: usize = 36;
-/// The version of everything but [`COMPRESSED_BLOCKS_VERSION`].
+/// The version of everything but [`EXTENDED_VERSION`].
 pub const FORMAT_VERSION: u16 = 1;
-/// The version of a footer whose object has compressed blocks, so that an older reader names the
-/// cause instead of reporting damage. It is the highest version that is read.
-pub const COMPRESSED_BLOCKS_VERSION: u16 = 2;
+
+/// The version of a footer whose object has compressed blocks, and of a tail directory with fields of
+/// level 6, so that an older reader names the cause instead of misreading the object. It is the
+/// highest version that is read.
+pub const EXTENDED_VERSION: u16 = 2;
+
 /// zstd level of footers and pages: they are written once and small.
 const ZSTD_LEVEL: i32 = 3;
 
@@ -172,7 +175,8 @@ pub(crate) fn read_head(
         return Err(corrupt("the header does not match its checksum".to_owned()));
     }
     let version = u16::from_be_bytes([head[8], head[9]]);
-    let supported = if kind == Kind::Footer { COMPRESSED_BLOCKS_VERSION } else { FORMAT_VERSION };
+    let supported =
+        if matches!(kind, Kind::Footer | Kind::Tail) { EXTENDED_VERSION } else { FORMAT_VERSION };
     if !(FORMAT_VERSION..=supported).contains(&version) {
         return Err(TierError::FormatFromTheFuture {
             key: key.to_string(),

@@ -1288,6 +1288,8 @@ pub struct TailRange {
     pub data_checksum: u32,
     pub leader_epoch: i32,
     pub log_start_offset: i64,
+    pub original_bytes: i64,
+    pub unconfirmed_offsets: i64,
 }
 
 impl Default for TailRange {
@@ -1302,6 +1304,8 @@ impl Default for TailRange {
             data_checksum: Default::default(),
             leader_epoch: -1,
             log_start_offset: -1,
+            original_bytes: Default::default(),
+            unconfirmed_offsets: Default::default(),
         }
     }
 }
@@ -1322,6 +1326,8 @@ impl TailRange {
                 match tag {
                     0 => s.leader_epoch = r.i32()?,
                     1 => s.log_start_offset = r.i64()?,
+                    2 => s.original_bytes = r.i64()?,
+                    3 => s.unconfirmed_offsets = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -1341,9 +1347,11 @@ impl TailRange {
         w.i64(s.data_bytes);
         w.u32(s.data_checksum);
         if f {
-            w.unsigned_varint(u32::from(s.leader_epoch != -1) + u32::from(s.log_start_offset != -1));
+            w.unsigned_varint(u32::from(s.leader_epoch != -1) + u32::from(s.log_start_offset != -1) + u32::from(s.original_bytes != 0) + u32::from(s.unconfirmed_offsets != 0));
             if s.leader_epoch != -1 { w.tagged_field(0, |w| { w.i32(s.leader_epoch); Ok(()) })?; }
             if s.log_start_offset != -1 { w.tagged_field(1, |w| { w.i64(s.log_start_offset); Ok(()) })?; }
+            if s.original_bytes != 0 { w.tagged_field(2, |w| { w.i64(s.original_bytes); Ok(()) })?; }
+            if s.unconfirmed_offsets != 0 { w.tagged_field(3, |w| { w.i64(s.unconfirmed_offsets); Ok(()) })?; }
         }
         Ok(())
     }
@@ -1362,6 +1370,8 @@ impl TailRange {
         s.data_checksum = g.u32();
         s.leader_epoch = g.i32();
         s.log_start_offset = g.i64();
+        s.original_bytes = g.i64();
+        s.unconfirmed_offsets = g.i64();
         let _ = (g, v);
         s
     }

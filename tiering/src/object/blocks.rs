@@ -1,5 +1,6 @@
 //! The blocks of an object as they are stored: each is either original bytes, or one zstd frame.
 
+use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -11,13 +12,18 @@ use crate::error::TierError;
 use crate::format::SegmentFooter;
 use crate::options::{BLOCK_BYTES, CHUNK_BYTES};
 
-const ZSTD_LEVEL: i32 = 3;
+/// Level 3 takes half as much CPU time again, and its JSON events are no smaller.
+pub(crate) const ZSTD_LEVEL: i32 = 1;
 
 /// A block is stored compressed if that saves at least this fraction of it.
 const SAVING_MIN: usize = 16;
 
 /// The most blocks that are not tried after one that did not shrink.
 const SKIPPED_MAX: u32 = 15;
+
+pub(crate) fn is_worth_compressing(original: usize, compressed: usize) -> bool {
+    compressed < original - original / SAVING_MIN
+}
 
 /// Cuts a stream into blocks, and compresses those that shrink.
 pub(super) struct BlockCompressor {
@@ -75,7 +81,7 @@ impl BlockCompressor {
             self.skipped -= 1;
         } else {
             let frame = self.zstd.compress(&self.block).ok();
-            let frame = frame.filter(|frame| frame.len() < length - length / SAVING_MIN);
+            let frame = frame.filter(|frame| is_worth_compressing(length, frame.len()));
             let block = Bytes::copy_from_slice(frame.as_ref().unwrap_or(&self.block));
             self.block.clear();
             if frame.is_some() {
@@ -190,14 +196,12 @@ impl Blocks {
     }
 
     fn decode_one(&self, block: usize, stored: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        let (start, length) = (out.len(), self.original_len(block));
+        let length = self.original_len(block);
         if stored.len() == length {
             out.extend_from_slice(stored);
             return Some(());
         }
-        out.resize(start + length, 0);
-        let written = zstd::bulk::decompress_to_buffer(stored, &mut out[start..]).ok()?;
-        (written == length).then_some(())
+        with_decompressed(stored, length, |original| out.extend_from_slice(original))
     }
 
     fn original_len(&self, block: usize) -> usize {
@@ -249,11 +253,23 @@ impl StoredChecksums {
     }
 
     fn close_frame(&mut self) -> Option<u32> {
-        let mut original = Vec::new();
-        let decoded = self.blocks.decode_one(self.block, &self.frame, &mut original);
+        let checksum = with_decompressed(&self.frame, self.blocks.original_len(self.block), crc32c);
         self.frame.clear();
-        decoded.map(|()| crc32c(&original))
+        checksum
     }
+}
+
+/// Passes the `length` bytes of a frame to `see`; `None` if it has others. Each thread keeps its
+/// context and buffer, because new ones would have to be cleared for every block.
+fn with_decompressed<T>(frame: &[u8], length: usize, see: impl FnOnce(&[u8]) -> T) -> Option<T> {
+    thread_local! {
+        static ZSTD: RefCell<(zstd::bulk::Decompressor<'static>, Vec<u8>)> = RefCell::default();
+    }
+    ZSTD.with_borrow_mut(|(zstd, original)| {
+        original.clear();
+        original.reserve_exact(length);
+        (zstd.decompress_to_buffer(frame, original).ok()? == length).then(|| see(original))
+    })
 }
 
 /// The numbers in an array of `uint32`.

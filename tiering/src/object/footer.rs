@@ -29,7 +29,7 @@ pub(crate) fn seal(record: &SegmentFooter, position: u64) -> Result<SealedFooter
     let place = |stored: usize| position + (stored + HEAD_BYTES) as u64;
     let version = match record.stored_block_bytes.is_empty() {
         true => envelope::FORMAT_VERSION,
-        false => envelope::COMPRESSED_BLOCKS_VERSION,
+        false => envelope::EXTENDED_VERSION,
     };
     let (head, body) = envelope::pack(Kind::Footer, version, &format::encode(record)?, place)?;
     let mut checksum = Crc32c::default();

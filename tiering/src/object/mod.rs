@@ -28,7 +28,7 @@ mod requests;
 mod verify;
 
 pub(crate) use batch::{BATCH_HEADER_BYTES, parse_batch};
-pub(crate) use blocks::Blocks;
+pub(crate) use blocks::{Blocks, ZSTD_LEVEL, is_worth_compressing};
 pub(crate) use builder::{Encoding, Merged, ObjectIdentity};
 pub(crate) use chunks::ObjectHandle;
 pub(crate) use footer::{Footer, TAIL_BYTES};

@@ -10,7 +10,7 @@ use strandline_tiering::{BackupStore, TailObject};
 
 use crate::error::RestoreError;
 use crate::log_restore::LogRestore;
-use crate::tail_uploads::OBJECT_BYTES;
+use crate::tail_packer::OBJECT_BYTES;
 
 /// Writes to `restored` the records that the deleted topics of `logs` need for an undelete, in
 /// addition to their manifests.

@@ -12,7 +12,8 @@ use futures::FutureExt as _;
 use strandline_tiering::TierError;
 
 use crate::restore_points::{Effort, RestorePoints};
-use crate::tail_uploads::{TailUploads, Unstored};
+use crate::tail_packer::Unstored;
+use crate::tail_uploads::TailUploads;
 
 /// An unavailable store must not keep a broker from stopping.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -33,7 +33,8 @@ impl<'a> LogSource<'a> {
         let mut known_end = wanted.known_end.unwrap_or(0);
         if !wanted.stops_at_known_end {
             log_start = log_start.max(restore.tails.log_start(&wanted.tp));
-            known_end = known_end.max(restore.tails.end(&wanted.tp));
+            known_end = known_end
+                .max(restore.tails.end(&wanted.tp, log_start.max(state.tiered_end_offset)));
         }
         let known_end = known_end.max(log_start).max(state.tiered_end_offset);
         let (store, cluster_id) = (restore.backup.store(), restore.tier.options().cluster_id);

@@ -1,4 +1,4 @@
-//! The tail ranges of one partition, at about 16 bytes each.
+//! The tail ranges of one partition, at about 20 bytes each.
 //!
 //! A cluster with 50,000 partitions has six million ranges. Each field is stored as a varint of its
 //! difference to the range before.
@@ -8,10 +8,10 @@ use strandline_protocol::codec::{parse_signed_varlong, write_signed_varlong};
 use strandline_tiering::TailRange;
 
 /// The number of its tail object, and the fields of a range.
-type Fields = [i64; 8];
+type Fields = [i64; 10];
 
 /// The most bytes of one range.
-const RANGE_BYTES_MAX: usize = 80;
+const RANGE_BYTES_MAX: usize = 100;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PackedRanges {
@@ -30,6 +30,8 @@ impl PackedRanges {
             range.data_checksum.into(),
             range.leader_epoch.into(),
             range.log_start_offset,
+            range.original_bytes,
+            range.unconfirmed_offsets,
         ];
         // Doubling would waste up to half of the memory.
         if self.bytes.capacity() - self.bytes.len() < RANGE_BYTES_MAX {
@@ -58,6 +60,8 @@ impl PackedRanges {
                 checksum,
                 epoch,
                 log_start,
+                original_bytes,
+                unconfirmed_offsets,
             ] = fields;
             let range = TailRange {
                 topic_id: tp.topic_id,
@@ -69,6 +73,8 @@ impl PackedRanges {
                 data_checksum: checksum.try_into().ok()?,
                 leader_epoch: epoch.try_into().ok()?,
                 log_start_offset: log_start,
+                original_bytes,
+                unconfirmed_offsets,
             };
             Some((object, range))
         })

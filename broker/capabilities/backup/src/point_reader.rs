@@ -230,10 +230,12 @@ impl Point {
     /// with what earlier leaders had uploaded.
     pub(crate) fn wanted(&self, tp: TopicPartition, tails: &TailIndex) -> WantedLog {
         let (end, tables) = (self.ends.get(&tp), self.metadata.tables());
-        let is_stored = || tails.end(&tp) > 0 || tables.partition_state(&tp).tiered_end_offset > 0;
+        let state = tables.partition_state(&tp);
+        let tails_end = || tails.end(&tp, state.log_start_offset.max(state.tiered_end_offset));
+        let is_stored = || tails_end() > 0 || state.tiered_end_offset > 0;
         let partition = self.metadata.topology().partition(&tp.topic_id, tp.partition);
         let uploaded = || match self.tails {
-            Some(_) => Some(tails.end(&tp)),
+            Some(_) => Some(tails_end()),
             None => tails.end_at(&tp, self.object.created_ms),
         };
         WantedLog {

@@ -371,10 +371,11 @@ impl ReadOnlyReplica {
         };
         let tails = &self.logs.tails;
         let mut wanted = followed.point.wanted(tp, tails);
-        wanted.known_end = wanted.known_end.max(Some(tails.end(&tp)));
+
         let state = self.logs.tables.partition_state(&tp);
         let start = state.log_start_offset.max(wanted.start_offset);
         let known = start.max(state.tiered_end_offset);
+        wanted.known_end = wanted.known_end.max(Some(tails.end(&tp, known)));
         let is_served =
             self.histories.get(&tp) == Some(&history) && partition.leader_epoch().is_some();
         // Records that a manifest covers are not fetched from segments: consumers read them from

@@ -441,9 +441,9 @@ impl StoredTopics {
         let undeleted = async {
             self.index_newest(&mut logs).await.map_err(RestoreError::from)?;
             let is_tiered = self.points.settings.topic(&former.configs).tiered;
-            let has_any = sources
-                .iter()
-                .any(|source| source.version > 0 || logs.tails.end(&source.wanted.tp) > 0);
+            let has_any = sources.iter().any(|source| {
+                source.version > 0 || logs.tails.of(&source.wanted.tp).next().is_some()
+            });
             if !has_any && !is_tiered {
                 return Err(not_stored(topic.name));
             }

@@ -1,6 +1,7 @@
 //! Where the newest records of each partition are in the store.
 
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 
 use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
@@ -172,10 +173,19 @@ impl TailIndex {
         ranges
     }
 
-    /// The end of what the latest leader of a partition has uploaded.
-    pub(crate) fn end(&self, tp: &TopicPartition) -> i64 {
-        let ends = self.numbered(*tp).map(|(_, range)| (range.leader_epoch, range.end_offset));
-        ends.max().map_or(0, |(_, end)| end)
+    /// The end of what the latest leader of a partition has uploaded. Its uploads may finish in any
+    /// order, so those that follow an unfinished one do not count. Offsets below `covered` need no tail.
+    pub(crate) fn end(&self, tp: &TopicPartition, covered: i64) -> i64 {
+        let ranges = || self.numbered(*tp).map(|(_, range)| range);
+        let epoch = ranges().map(|range| range.leader_epoch).max();
+        let ranges: Vec<_> = ranges().filter(|range| Some(range.leader_epoch) == epoch).collect();
+        let confirmed =
+            ranges.iter().map(|it| it.start_offset.saturating_sub(it.unconfirmed_offsets));
+        let unbroken = unbroken_end(
+            confirmed.fold(covered, i64::max),
+            ranges.iter().map(|it| it.start_offset..it.end_offset),
+        );
+        ranges.iter().map(|range| range.end_offset).max().unwrap_or(0).min(unbroken)
     }
 
     /// The highest log start offset that a leader of a partition had at an upload.
@@ -184,6 +194,49 @@ impl TailIndex {
     }
 }
 
+/// How far `ranges`, in any order, continue from `start` without a gap.
+pub(crate) fn unbroken_end(start: i64, ranges: impl Iterator<Item = Range<i64>>) -> i64 {
+    let mut ranges: Vec<_> = ranges.collect();
+    ranges.sort_unstable_by_key(|range| range.start);
+    ranges
+        .iter()
+        .fold(start, |end, range| if range.start <= end { end.max(range.end) } else { end })
+}
+
 fn survives(range: &TailRange, unclean_epoch: i32) -> bool {
     range.leader_epoch < 0 || range.leader_epoch >= unclean_epoch
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each range is a leader epoch, a start, an end, and the number of its unconfirmed offsets.
+    fn end(ranges: &[(i32, i64, i64, i64)], covered: i64) -> i64 {
+        let (mut index, tp) = (TailIndex::default(), TopicPartition::default());
+        for &(leader_epoch, start_offset, end_offset, unconfirmed_offsets) in ranges {
+            let range = TailRange {
+                leader_epoch,
+                start_offset,
+                end_offset,
+                unconfirmed_offsets,
+                ..TailRange::default()
+            };
+            index.ranges.entry(tp).or_default().push(0, &range);
+        }
+        index.end(&tp, covered)
+    }
+
+    #[test]
+    fn tails_end_before_an_unfinished_upload_but_not_before_a_lost_one() {
+        let (first, second, third) = ((1, 0, 10, 0), (1, 10, 20, 10), (1, 20, 30, 20));
+        assert_eq!(end(&[third, first, second], 0), 30);
+        assert_eq!(end(&[third, first], 0), 10);
+        assert_eq!(end(&[third, second], 0), 0);
+        assert_eq!(end(&[third], 20), 30);
+        // This one was written when the second had arrived.
+        assert_eq!(end(&[third, first, (1, 30, 40, 10)], 0), 40);
+        assert_eq!(end(&[third, first, (2, 10, 15, 0)], 0), 15);
+        assert_eq!((end(&[], 7), end(&[first], 50)), (0, 10));
+    }
 }

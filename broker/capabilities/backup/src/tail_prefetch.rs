@@ -85,8 +85,8 @@ impl LogRestore {
     ) -> Result<Bytes, TierError> {
         let known =
             self.prefetched.lock().get(&tail.key).and_then(|it| it.get(&range.position).cloned());
-        match known.filter(|batches| range.matches(batches)) {
-            Some(batches) => Ok(batches),
+        match known.filter(|stored| range.matches(stored)) {
+            Some(stored) => range.open(&tail.key, stored).await,
             None => self.backup.read_tail(&tail.key, range).await,
         }
     }

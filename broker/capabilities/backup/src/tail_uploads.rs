@@ -1,23 +1,23 @@
 //! Uploads the newest records of the partitions that this broker leads. Segments follow hours
 //! later.
 
-use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use strandline_log::ReadError;
+use futures::FutureExt as _;
+use futures::stream::{self, BoxStream, StreamExt as _};
 use strandline_metadata::{Metadata, level};
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
-use strandline_protocol::record_batch::batch_headers;
 use strandline_replica::Partition;
 use strandline_replica::tier::BrokerTier;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
-use strandline_tiering::StoreJob;
-use strandline_tiering::{TailObject, TailRange, Tier, TierError};
+use strandline_tiering::{StoreJob, TailObject, TailRange, Tier, TierError};
 
 use crate::records::StoredEnd;
+use crate::tail_packer::{OBJECT_BYTES, TailPacker, Unstored};
+use crate::tail_resumption::TailResumption;
 
 const JOB: JobSpec = JobSpec {
     failure_timeout: Duration::from_secs(10),
@@ -28,9 +28,15 @@ const JOB: JobSpec = JobSpec {
     )
 };
 
-/// Maximum size of a tail object. An upload starts before the interval ends once this many bytes
-/// are waiting.
-pub(crate) const OBJECT_BYTES: u64 = 16 << 20;
+/// The most objects in flight. With 80 MB/s for each, they carry 1 GB/s.
+const CONCURRENCY_MAX: usize = 16;
+
+/// An upload before the end of the interval leaves out the partitions with fewer bytes. Each range
+/// takes memory in the controller's index, however small it is.
+const EARLY_BYTES_MIN: u64 = 256 << 10;
+
+/// The part of the interval for which an upload may wait for compression.
+const COMPRESSION_DIVISOR: u32 = 30;
 
 /// Number of size checks per upload interval.
 const SIZE_CHECKS_PER_INTERVAL: u32 = 10;
@@ -42,43 +48,33 @@ pub struct TailUploads {
     metadata: Metadata,
     tier: Arc<Tier>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// One upload at a time.
-    uploading: tokio::sync::Mutex<()>,
+    concurrency: usize,
+    /// Allows one upload at a time, and holds whether one has succeeded since the broker started.
+    uploading: tokio::sync::Mutex<bool>,
 }
 
-/// The next tail object.
-struct Pending {
-    object: TailObject,
-    ranges: Vec<TailRange>,
-    /// The store whose tails it continues.
-    store_id: Uuid,
-}
-
-/// The committed records of a partition that the store lacks, as its leader saw them.
-#[derive(Debug)]
-pub(crate) struct Unstored {
-    partition: Arc<Partition>,
-    leader_epoch: i32,
-    /// Empty if the partition is not tiered.
-    offsets: Range<i64>,
-}
-
-/// Batches that were read from a log.
-struct Piece {
-    batches: Vec<Bytes>,
-    end_offset: i64,
+/// What an upload takes on.
+#[derive(Debug, Clone, Copy, Default)]
+struct Scope {
+    /// Partitions with fewer bytes wait.
+    bytes_min: u64,
+    /// How long it may spend on compression.
+    compression: Duration,
 }
 
 impl TailUploads {
-    /// Uploads the partitions that `host` leads.
+    /// Uploads the partitions that `host` leads, with about `memory_bytes` in flight.
     #[must_use]
     pub fn new(
         host: BrokerTier,
         metadata: Metadata,
         tier: Arc<Tier>,
         clock: Arc<dyn Clock>,
+        memory_bytes: usize,
     ) -> Self {
-        Self { host, metadata, tier, clock, uploading: tokio::sync::Mutex::default() }
+        let objects = usize::try_from(memory_bytes as u64 / OBJECT_BYTES).unwrap_or(usize::MAX);
+        let concurrency = objects.clamp(1, CONCURRENCY_MAX);
+        Self { host, metadata, tier, clock, concurrency, uploading: tokio::sync::Mutex::default() }
     }
 
     /// Total bytes written to the journal. While this is unchanged, no records have arrived.
@@ -94,27 +90,36 @@ impl TailUploads {
 
     async fn run(self: Arc<Self>, interval: Duration, job: Job) {
         // What the broker had at its start is uploaded too, and everything again for a new store.
-        let (mut checks, mut written, mut stored) = (0, 0, None);
+        let (mut written, mut stored) = (0, None);
+        let check_interval = interval / SIZE_CHECKS_PER_INTERVAL;
+        let mut due = tokio::time::Instant::now() + interval;
         loop {
-            job.pause(interval / SIZE_CHECKS_PER_INTERVAL).await;
-            checks += 1;
+            job.pause(check_interval).await;
+            let began = tokio::time::Instant::now();
+
             let now = (self.host.journal_bytes(), self.metadata.topology().tier_store_id);
             if stored == Some(now) {
                 job.succeeded();
                 continue;
             }
-            if checks < SIZE_CHECKS_PER_INTERVAL && now.0 - written < OBJECT_BYTES {
+            let is_early = began + check_interval / 2 < due;
+            if is_early && now.0 - written < OBJECT_BYTES {
                 continue;
             }
+            let bytes_min = if is_early { EARLY_BYTES_MIN } else { 0 };
+            let scope = Scope { bytes_min, compression: interval / COMPRESSION_DIVISOR };
             // Records above a high watermark need another upload, even if nothing more is written.
             let is_committed = |led: Arc<Partition>| {
                 let end_offset = led.log().log_end_offset();
                 led.high_watermark() >= end_offset
             };
             let is_complete = self.host.led_partitions().into_iter().all(is_committed);
-            match job.watch(self.upload()).await {
+            match job.watch(self.upload_within(scope).boxed()).await {
                 Ok(_) => {
-                    (checks, written, stored) = (0, now.0, is_complete.then_some(now));
+                    written = now.0;
+                    if !is_early {
+                        (due, stored) = (began + interval, is_complete.then_some(now));
+                    }
                     job.succeeded();
                 }
                 Err(error) => {
@@ -131,59 +136,92 @@ impl TailUploads {
     /// # Errors
     /// If the store fails, or no longer belongs to this cluster.
     pub(crate) async fn upload(&self) -> Result<Vec<StoredEnd>, TierError> {
-        let _one = self.uploading.lock().await;
-        let began = self.clock.unix_millis();
-        let (mut pending, mut ends) = (self.pending(), Vec::new());
-        for partition in self.host.led_partitions() {
-            if let Some((unstored, end)) = self.inspect(partition) {
-                // The next upload continues after a failed read, and a restore point notices the gap.
-                self.add(&unstored, &mut pending).await?;
-                ends.push(end);
-            }
+        self.upload_within(Scope::default()).boxed().await
+    }
+
+    async fn upload_within(&self, scope: Scope) -> Result<Vec<StoredEnd>, TierError> {
+        let mut has_uploaded = self.uploading.lock().await;
+        let (began, led) = (self.clock.unix_millis(), self.host.led_partitions());
+        self.resume(&led, *has_uploaded).await?;
+        let (mut all, ends): (Vec<_>, _) = led.iter().filter_map(|led| self.inspect(led)).unzip();
+        let is_small = |Unstored { log, offsets, .. }: &mut Unstored| {
+            scope.bytes_min > 0
+                && !offsets.is_empty()
+                && log.bytes_between(offsets.start, offsets.end) < scope.bytes_min
+        };
+        let left_out = all.extract_if(.., is_small).count();
+        self.put_all(all, scope.compression).await?;
+        if left_out == 0 {
+            self.host.tails_stored(began);
         }
-        self.put(&mut pending).await?;
-        self.host.tails_stored(began);
+        *has_uploaded = true;
         Ok(ends)
+    }
+
+    /// Asks the store how far it has the partitions whose records an earlier leader or process may
+    /// have uploaded.
+    async fn resume(&self, led: &[Arc<Partition>], has_uploaded: bool) -> Result<(), TierError> {
+        let topology = self.metadata.topology();
+        let location = topology.tier_location();
+        let is_moving = !location.target.is_empty() || !location.leaving.is_empty();
+        if topology.level < level::FOURTH || is_moving || topology.tier_store_id == Uuid::ZERO {
+            return Ok(());
+        }
+        let inherited = |partition: &Arc<Partition>| {
+            let (Unstored { log, leader_epoch, offsets }, _) = self.inspect(partition)?;
+            let is_new =
+                !offsets.is_empty() && !self.host.knows_tails(&log.topic_partition(), leader_epoch);
+            (is_new && (!has_uploaded || log.leader_epoch_at(offsets.start) < leader_epoch))
+                .then_some((Arc::clone(partition), leader_epoch, offsets.start))
+        };
+        let inherited: Vec<_> = led.iter().filter_map(inherited).collect();
+        if inherited.is_empty() {
+            return Ok(());
+        }
+        self.tier.claim().await?;
+        self.tier.confirm().await?;
+        let backup = self.tier.backup();
+        let (stored, topology) = (TailResumption::read(&backup).await?, self.metadata.topology());
+        for (partition, leader_epoch, covered) in inherited {
+            let end_offset = stored.end(&topology, &partition, covered);
+            self.host.tail_stored(
+                partition.topic_partition(),
+                backup.store_id(),
+                leader_epoch,
+                end_offset,
+            );
+        }
+        Ok(())
     }
 
     /// What the store lacks of the partitions that this broker leads.
     pub(crate) fn unstored(&self) -> Vec<Unstored> {
-        let led = self.host.led_partitions().into_iter().filter_map(|led| self.inspect(led));
+        let led = self.host.led_partitions().into_iter().filter_map(|led| self.inspect(&led));
         led.map(|(unstored, _)| unstored).filter(|unstored| !unstored.offsets.is_empty()).collect()
     }
 
     /// Uploads these records, even if other brokers lead by now. Returns whether all could be read.
     pub(crate) async fn upload_unstored(&self, mut all: Vec<Unstored>) -> Result<bool, TierError> {
-        // Time may run out. A long range is mostly a new leader's copy of earlier tails.
+        // Time may run out. A long range is mostly that of a new leader, which earlier tails have.
         all.sort_by_key(|unstored| unstored.offsets.end - unstored.offsets.start);
         let _one = self.uploading.lock().await;
-        let (mut pending, mut is_complete) = (self.pending(), true);
-        for mut unstored in all {
-            let tp = unstored.partition.topic_partition();
-            // Meanwhile the topic may have been deleted, or its records uploaded in a segment.
-            if self.metadata.topology().topic(&tp.topic_id).is_some() {
-                let state = self.metadata.tables().partition_state(&tp);
-                let start = state.log_start_offset.max(state.tiered_end_offset);
-                unstored.offsets.start = unstored.offsets.start.max(start);
-                is_complete &= self.add(&unstored, &mut pending).await?;
-            }
-        }
-        self.put(&mut pending).await?;
-        Ok(is_complete)
-    }
-
-    fn pending(&self) -> Pending {
-        let store_id = self.metadata.topology().tier_store_id;
-        Pending { object: TailObject::default(), ranges: Vec::new(), store_id }
+        // Meanwhile a topic may have been deleted, or its records uploaded in a segment.
+        all.retain_mut(|Unstored { log, offsets, .. }| {
+            let tp = log.topic_partition();
+            let state = self.metadata.tables().partition_state(&tp);
+            offsets.start = offsets.start.max(state.log_start_offset).max(state.tiered_end_offset);
+            self.metadata.topology().topic(&tp.topic_id).is_some()
+        });
+        self.put_all(all, Duration::ZERO).boxed().await
     }
 
     /// `None` if the broker no longer leads the partition.
-    fn inspect(&self, partition: Arc<Partition>) -> Option<(Unstored, StoredEnd)> {
+    fn inspect(&self, partition: &Partition) -> Option<(Unstored, StoredEnd)> {
         let leader_epoch = partition.leader_epoch()?;
         // Until then, acknowledged records may be above the high watermark.
         let is_settled = partition.high_watermark_reached_epoch_start();
         let (tp, end_offset) = (partition.topic_partition(), partition.high_watermark());
-        let next = self.host.next_unstored(&partition);
+        let next = self.host.next_unstored(partition);
         if partition.leader_epoch() != Some(leader_epoch) {
             return None;
         }
@@ -193,84 +231,75 @@ impl TailUploads {
             false => "its new leader does not know yet which records are committed",
         };
         let offsets = next.unwrap_or(end_offset)..end_offset;
-        let unstored = Unstored { partition, leader_epoch, offsets };
+        let unstored = Unstored { log: Arc::clone(partition.log()), leader_epoch, offsets };
         let (topic_id, partition, problem) = (tp.topic_id, tp.partition, problem.into());
         Some((unstored, StoredEnd { topic_id, partition, end_offset, is_tiered, problem }))
     }
 
-    /// Adds records to the next object. Returns false if the log has changed, or is damaged here.
-    async fn add(&self, unstored: &Unstored, pending: &mut Pending) -> Result<bool, TierError> {
-        let (partition, leader_epoch) = (&unstored.partition, unstored.leader_epoch);
-        let Range { start: mut start_offset, end: end_offset } = unstored.offsets;
-        let tp = partition.topic_partition();
-        while start_offset < end_offset {
-            let room = OBJECT_BYTES.saturating_sub(pending.object.bytes());
-            let piece = match read(Arc::clone(partition), start_offset, end_offset, room).await {
-                Ok(piece) if piece.end_offset > start_offset => piece,
-                _ => return Ok(false),
-            };
-            let range = TailRange {
-                topic_id: tp.topic_id,
-                partition: tp.partition,
-                start_offset,
-                end_offset: piece.end_offset,
-                leader_epoch,
-                log_start_offset: partition.log().log_start_offset(),
-                ..TailRange::default()
-            };
-            pending.object.push(range.clone(), piece.batches);
-            pending.ranges.push(range);
-            start_offset = piece.end_offset;
-            if pending.object.bytes() >= OBJECT_BYTES {
-                self.put(pending).await?;
-            }
+    /// Uploads several objects at once, and counts each as stored only after all earlier ones.
+    /// Returns whether all records could be read.
+    async fn put_all(&self, all: Vec<Unstored>, compression: Duration) -> Result<bool, TierError> {
+        let topology = self.metadata.topology();
+        let (store_id, is_sixth) = (topology.tier_store_id, topology.level >= level::SIXTH);
+        let concurrency = if is_sixth { self.concurrency } else { 1 };
+        let compresses = is_sixth && self.tier.options().compresses;
+        let deadline = Instant::now() + if compresses { compression } else { Duration::ZERO };
+        let (has_failed, is_complete) = (&AtomicBool::new(false), &AtomicBool::new(true));
+        let objects = objects(TailPacker::new(all, concurrency), deadline, has_failed, is_complete);
+        let mut uploads =
+            objects.map(|object| self.put(object).boxed()).buffered(concurrency).boxed();
+        let mut outcome = Ok(());
+        // After a failure the others still finish, because an erasure relies on their end.
+        while let Some(uploaded) = uploads.next().await {
+            outcome = outcome.and(uploaded).map(|(own_id, ranges)| {
+                // A store that was claimed just now has none of the earlier tails.
+                let store_id = if store_id == Uuid::ZERO { own_id } else { store_id };
+                for range in ranges {
+                    self.host.tail_stored(
+                        range.topic_partition(),
+                        store_id,
+                        range.leader_epoch,
+                        range.end_offset,
+                    );
+                }
+            });
+            has_failed.store(outcome.is_err(), Ordering::Relaxed);
         }
-        Ok(true)
+        outcome.map(|()| is_complete.load(Ordering::Relaxed))
     }
 
-    async fn put(&self, pending: &mut Pending) -> Result<(), TierError> {
-        if pending.object.is_empty() {
-            return Ok(());
-        }
+    /// Returns the id of the store, and the ranges that it has got.
+    async fn put(&self, object: TailObject) -> Result<(Uuid, Vec<TailRange>), TierError> {
         self.tier.claim().await?;
         self.tier.confirm().await?;
         let (backup, now) = (self.tier.backup(), self.clock.unix_millis());
         let index = i64::try_from(self.metadata.applied_index()).unwrap_or(i64::MAX);
         let index = (self.metadata.topology().level >= level::FOURTH).then_some(index);
-        backup.put_tail(std::mem::take(&mut pending.object), index, now).await?;
-        // A store that was claimed just now has none of the earlier tails.
-        let store_id = Some(pending.store_id).filter(|id| *id != Uuid::ZERO);
-        let store_id = store_id.unwrap_or_else(|| backup.store_id());
-        for range in pending.ranges.drain(..) {
-            let tp = range.topic_partition();
-            self.host.tail_stored(tp, store_id, range.leader_epoch, range.end_offset);
-        }
-        Ok(())
+        let ranges = object.ranges().cloned().collect();
+        backup.put_tail(object, index, now).await?;
+        Ok((backup.store_id(), ranges))
     }
 }
 
-/// Reads whole batches until their size reaches `bytes`.
-async fn read(
-    partition: Arc<Partition>,
-    start: i64,
-    end: i64,
-    bytes: u64,
-) -> Result<Piece, ReadError> {
-    let reading = tokio::task::spawn_blocking(move || {
-        let mut piece = Piece { batches: Vec::new(), end_offset: start };
-        let mut gathered = 0;
-        for batches in partition.log().batches(start, end) {
-            let batches = batches?;
-            if let Some((_, last)) = batch_headers(&batches).last() {
-                piece.end_offset = last.end_offset();
-            }
-            gathered += batches.len() as u64;
-            piece.batches.push(batches);
-            if gathered >= bytes {
-                break;
-            }
+/// Reads and compresses the objects on a thread that may block, until an upload `has_failed`.
+fn objects<'a>(
+    packer: TailPacker,
+    deadline: Instant,
+    has_failed: &'a AtomicBool,
+    is_complete: &'a AtomicBool,
+) -> BoxStream<'a, TailObject> {
+    let next = move |mut packer: TailPacker| async move {
+        if packer.is_done() || has_failed.load(Ordering::Relaxed) {
+            return None;
         }
-        Ok(piece)
-    });
-    reading.await.unwrap_or(Ok(Piece { batches: Vec::new(), end_offset: start }))
+        let packing = tokio::task::spawn_blocking(move || {
+            let mut object = packer.next();
+            object.iter_mut().for_each(|object| object.compress_until(deadline));
+            (object, packer)
+        });
+        let packed = packing.await.ok();
+        is_complete.store(packed.as_ref().is_some_and(|(_, it)| it.is_complete), Ordering::Relaxed);
+        packed.and_then(|(object, packer)| Some((object?, packer)))
+    };
+    stream::unfold(packer, next).boxed()
 }

@@ -57,8 +57,10 @@ impl StoreServices {
         let locator = StoreLocator::new(metadata(), settings.get(&TIER_URL).unwrap_or_default());
         let current = Arc::new(CurrentBucket::new(locator));
         keep_segments(process, replicas, own, Arc::clone(&current));
+        // Objects in flight are mostly slices of the tail cache.
+        let memory = process.pool_bytes(PoolName::TailCache) / 2;
         let uploads =
-            Arc::new(TailUploads::new(replicas.host.clone(), metadata(), tier(), clock()));
+            Arc::new(TailUploads::new(replicas.host.clone(), metadata(), tier(), clock(), memory));
         Arc::clone(&uploads).start(settings.get(&TIER_TAIL_INTERVAL), supervisor);
         let service = Arc::new(StoreService::new(metadata(), tier(), uploads, joined.link.clone()));
         Arc::clone(&service).start(supervisor);

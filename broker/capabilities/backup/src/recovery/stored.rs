@@ -68,7 +68,8 @@ impl<'a> StoredLog<'a> {
         let Some((logs, source)) = &mut self.source else {
             return Ok(None);
         };
-        let mut offsets = vec![end - 1, logs.tails.end(&source.wanted.tp).min(end) - 1];
+        let mut offsets =
+            vec![end - 1, logs.tails.end(&source.wanted.tp, source.known_end).min(end) - 1];
         offsets.dedup();
         for offset in offsets.into_iter().filter(|offset| *offset >= first) {
             let batches = source.read(offset).await?.unwrap_or_default();

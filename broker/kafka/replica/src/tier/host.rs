@@ -17,7 +17,7 @@ use strandline_tiering::{
 };
 
 use super::local_restore::LocalRestore;
-use super::stored_tails::StoredTails;
+use super::stored_tails::{StoredTails, Writer};
 use crate::{Partition, Partitions, table_hold};
 
 const UPLOAD_POLL_INTERVAL: std::time::Duration = std::time::Duration::from_millis(10);
@@ -92,9 +92,16 @@ impl BrokerTier {
         let tp = partition.topic_partition();
         let tiered_end_offset = self.metadata.tables().partition_state(&tp).tiered_end_offset;
         let start = tiered_end_offset.max(partition.log().log_start_offset());
-        Some(start.max(
-            self.tails.end_offset(&tp, (self.metadata.topology().tier_store_id, leader_epoch)),
-        ))
+        Some(start.max(self.tails.end_offset(&tp, self.writer(leader_epoch)).unwrap_or(0)))
+    }
+
+    /// Whether it is known how far the store has the tails of a partition in this leadership.
+    pub fn knows_tails(&self, tp: &TopicPartition, leader_epoch: i32) -> bool {
+        self.tails.end_offset(tp, self.writer(leader_epoch)).is_some()
+    }
+
+    fn writer(&self, leader_epoch: i32) -> Writer {
+        (self.metadata.topology().tier_store_id, leader_epoch)
     }
 
     /// The records of a partition up to `end_offset` are in the store `store_id`, uploaded in
@@ -112,7 +119,9 @@ impl BrokerTier {
     /// Some tail objects of a partition are lost, so that all its records after the manifest have
     /// to be uploaded again.
     pub fn tails_lost(&self, tp: &TopicPartition) {
-        self.tails.forget(tp);
+        if let Some(leader_epoch) = self.partitions.get(tp).and_then(|it| it.leader_epoch()) {
+            self.tails.set_end_offset(*tp, self.writer(leader_epoch), 0);
+        }
     }
 
     /// Everything that was acknowledged before `since_ms` is stored.

@@ -25,19 +25,15 @@ struct StoredTail {
 pub(super) type Writer = (Uuid, i32);
 
 impl StoredTails {
-    /// Where the next tail object starts; 0 for a leader that has stored nothing yet.
-    pub(super) fn end_offset(&self, tp: &TopicPartition, writer: Writer) -> i64 {
+    /// Where the next tail object starts; `None` for a leader that does not know yet.
+    pub(super) fn end_offset(&self, tp: &TopicPartition, writer: Writer) -> Option<i64> {
         let tail = self.ends.lock().get(tp).copied();
         let tail = tail.filter(|tail| tail.writer == writer);
-        tail.map_or(0, |tail| tail.end_offset)
+        tail.map(|tail| tail.end_offset)
     }
 
     pub(super) fn set_end_offset(&self, tp: TopicPartition, writer: Writer, end_offset: i64) {
         self.ends.lock().insert(tp, StoredTail { writer, end_offset });
-    }
-
-    pub(super) fn forget(&self, tp: &TopicPartition) {
-        self.ends.lock().remove(tp);
     }
 
     /// Forgets partitions that `is_led` does not know.

@@ -1,0 +1,109 @@
+//! Cuts the records that the store lacks into tail objects.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use strandline_log::PartitionLog;
+use strandline_protocol::TopicPartition;
+use strandline_protocol::record_batch::batch_headers;
+use strandline_tiering::{TailObject, TailRange};
+
+/// Maximum size of a tail object. An upload starts before the interval ends once this many bytes
+/// are waiting.
+pub(crate) const OBJECT_BYTES: u64 = 16 << 20;
+
+/// The committed records of a partition that the store lacks, as its leader saw them.
+#[derive(Debug)]
+pub(crate) struct Unstored {
+    pub(crate) log: Arc<PartitionLog>,
+    pub(crate) leader_epoch: i32,
+    /// Empty if the partition is not tiered.
+    pub(crate) offsets: Range<i64>,
+}
+
+/// The objects of one upload, in the order of their offsets. Each is read when it is asked for,
+/// which blocks.
+#[derive(Debug)]
+pub(crate) struct TailPacker {
+    left: VecDeque<Unstored>,
+    /// An object is asked for only when fewer than this many earlier ones are being uploaded.
+    concurrency: usize,
+    /// Where the last range begins in each of those. No other range continues in the next object.
+    in_flight: VecDeque<(TopicPartition, i64)>,
+    /// False once records were left out, because their log has changed or is damaged.
+    pub(crate) is_complete: bool,
+}
+
+impl TailPacker {
+    pub(crate) fn new(mut all: Vec<Unstored>, concurrency: usize) -> Self {
+        all.retain(|unstored| !unstored.offsets.is_empty());
+        Self { left: all.into(), concurrency, in_flight: VecDeque::new(), is_complete: true }
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.left.is_empty()
+    }
+
+    fn add(&mut self, mut unstored: Unstored, object: &mut TailObject) {
+        let (tp, start_offset) = (unstored.log.topic_partition(), unstored.offsets.start);
+        let Some((batches, end_offset)) = read(&unstored, OBJECT_BYTES - object.bytes()) else {
+            // The next upload continues there, and a restore point notices the gap.
+            self.is_complete = false;
+            return;
+        };
+        let unconfirmed = self.in_flight.iter().find(|(other, _)| *other == tp);
+        let range = TailRange {
+            topic_id: tp.topic_id,
+            partition: tp.partition,
+            start_offset,
+            end_offset,
+            leader_epoch: unstored.leader_epoch,
+            log_start_offset: unstored.log.log_start_offset(),
+            unconfirmed_offsets: unconfirmed.map_or(0, |(_, from)| start_offset - from),
+            ..TailRange::default()
+        };
+        object.push(range, batches);
+        unstored.offsets.start = end_offset;
+        if !unstored.offsets.is_empty() {
+            self.left.push_front(unstored);
+        }
+    }
+}
+
+impl Iterator for TailPacker {
+    type Item = TailObject;
+
+    fn next(&mut self) -> Option<TailObject> {
+        let mut object = TailObject::default();
+        while object.bytes() < OBJECT_BYTES
+            && let Some(unstored) = self.left.pop_front()
+        {
+            self.add(unstored, &mut object);
+        }
+        let last = object.ranges().next_back()?;
+        self.in_flight.push_back((last.topic_partition(), last.start_offset));
+        if self.in_flight.len() >= self.concurrency {
+            self.in_flight.pop_front();
+        }
+        Some(object)
+    }
+}
+
+/// Reads whole batches until their size reaches `bytes`, and returns them with their end offset.
+fn read(Unstored { log, offsets, .. }: &Unstored, bytes: u64) -> Option<(Vec<Bytes>, i64)> {
+    let (mut all, mut end_offset, mut gathered) = (Vec::new(), offsets.start, 0);
+    for batches in log.batches(offsets.start, offsets.end) {
+        let batches = batches.ok()?;
+        if let Some((_, last)) = batch_headers(&batches).last() {
+            end_offset = last.end_offset();
+        }
+        gathered += batches.len() as u64;
+        all.push(batches);
+        if gathered >= bytes {
+            break;
+        }
+    }
+    (end_offset > offsets.start).then_some((all, end_offset))
+}
