@@ -26,6 +26,18 @@ pub struct Outcome {
     pub failure: Option<String>,
 }
 
+impl Outcome {
+    /// Why damage is left that may still be repaired. What no source has, the leader lacks too.
+    pub(crate) fn unfinished(self) -> Option<String> {
+        let waits = |gap: Gap| {
+            gap.obstacle.or_else(|| {
+                gap.has_copy.then(|| format!("offset {} is not replaced yet", gap.offsets.start))
+            })
+        };
+        self.failure.or_else(|| self.gaps.into_iter().find_map(waits))
+    }
+}
+
 /// Sorts gaps and joins those that overlap or are alike. The disk and the store may lack the same
 /// offsets.
 pub(crate) fn joined(mut gaps: Vec<Gap>) -> Vec<Gap> {

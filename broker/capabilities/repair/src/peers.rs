@@ -101,9 +101,19 @@ impl Repairer {
         ) = (tp, offsets);
         let check = CheckRequest { topic_id, partition, start_offset, end_offset };
         let followers = replicas.unwrap_or_default().iter().filter(|id| **id != own);
-        let checks =
-            followers.map(|id| self.ask(*id, Question::CheckRequest(check.clone()), CHECK_TIMEOUT));
+        let checks = followers.map(|id| self.check_follower(*id, check.clone()));
         join_all(checks).await.into_iter().filter_map(Result::err).collect()
+    }
+
+    async fn check_follower(&self, broker: i32, check: CheckRequest) -> Result<(), String> {
+        let answer = self.ask(broker, Question::CheckRequest(check), CHECK_TIMEOUT).await?;
+        let CopyAnswer { failure, .. } =
+            decode_versioned(answer).map_err(|error| error.to_string())?;
+        if failure.is_empty() {
+            Ok(())
+        } else {
+            Err(format!("broker {broker} has damage that it could not repair: {failure}"))
+        }
     }
 
     fn replica(&self, topic_id: Uuid, partition: i32) -> Result<Arc<Partition>, String> {
@@ -147,10 +157,13 @@ impl Repairer {
                     .await
                     .map_err(LinkError::Lost)?;
                 let tp = partition.topic_partition();
-                if self.schedule.lock().cases.contains_key(&tp) {
-                    self.repair(tp, None).await;
-                }
-                Ok(encode_versioned(&CopyAnswer::default()))
+                let is_suspect = self.schedule.lock().cases.contains_key(&tp);
+                let failure =
+                    if is_suspect { self.repair(tp, None).await.unfinished() } else { None };
+                Ok(encode_versioned(&CopyAnswer {
+                    failure: failure.unwrap_or_default().into(),
+                    ..CopyAnswer::default()
+                }))
             }
             Question::DamageReport(DamageReport { topic_id, partition, object_ids }) => {
                 let tier = self.options.tier.iter();

@@ -90,6 +90,7 @@ pub struct CopyAnswer {
     pub next_offset: i64,
     pub clean_end: i64,
     pub is_compacting: bool,
+    pub failure: StrBytes,
 }
 
 impl CopyAnswer {
@@ -100,7 +101,15 @@ impl CopyAnswer {
         s.next_offset = r.i64()?;
         s.clean_end = r.i64()?;
         s.is_compacting = r.bool()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.failure = r.string(f, "failure")?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -111,7 +120,10 @@ impl CopyAnswer {
         w.i64(s.next_offset);
         w.i64(s.clean_end);
         w.bool(s.is_compacting);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(!s.failure.is_empty()));
+            if !s.failure.is_empty() { w.tagged_field(0, |w| { w.string(f, &s.failure)?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -124,6 +136,7 @@ impl CopyAnswer {
         s.next_offset = g.i64();
         s.clean_end = g.i64();
         s.is_compacting = g.bool();
+        s.failure = g.string();
         let _ = (g, v);
         s
     }
