@@ -1,5 +1,6 @@
 //! `strandline consume`: prints records as lines.
 
+mod current;
 mod printer;
 
 use std::collections::BTreeMap;
@@ -181,6 +182,10 @@ async fn by_offset(
         if let Entry::Vacant(position) = positions.entry(partition) {
             position.insert(start(client, arguments, partition).await?);
         }
+    }
+    // Only a read from the start finds the first record that is too late.
+    if arguments.current && arguments.until_timestamp.is_none() && !arguments.follow {
+        return Box::pin(current::search(client, arguments, positions, printer)).await;
     }
     print_partitions(client, arguments, positions, printer).await
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::{Records, Request};
-use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
 use strandline_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use strandline_protocol::messages::{
@@ -15,7 +15,7 @@ use strandline_protocol::messages::{
 };
 use tokio::sync::Mutex;
 
-use crate::whole_batches::whole_batches;
+use crate::fetch_many::fetch_request;
 use crate::{ClientError, Confinement, Connection, Fetched, Forwarder, Isolation, Security};
 
 /// `ListOffsets`: the log start offset.
@@ -416,26 +416,8 @@ impl Client {
         bytes_max: i32,
         isolation: Isolation,
     ) -> Result<Fetched, ClientError> {
-        let request = FetchRequest {
-            isolation_level: isolation as i8,
-            replica_id: -1,
-            max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
-            min_bytes: 1,
-            max_bytes: bytes_max,
-            session_epoch: -1,
-            topics: vec![FetchTopic {
-                topic: topic.into(),
-                partitions: vec![FetchPartition {
-                    partition,
-                    current_leader_epoch: -1,
-                    fetch_offset: offset,
-                    partition_max_bytes: bytes_max,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
+        let request =
+            fetch_request(topic, &[(partition, offset)], (bytes_max, bytes_max), wait, isolation);
         self.led(topic, || async {
             let leader = self.leader(topic, partition).await?;
             let version = leader.version::<FetchRequest>()?.min(FETCH_BY_NAME);
@@ -457,21 +439,7 @@ impl Client {
                 return Err(ClientError::Damaged { topic: topic.to_owned(), partition, offset });
             }
             check(found.error_code, || format!("fetch {topic}-{partition} at {offset}"))?;
-            Ok(Fetched {
-                records: whole_batches(&found.records.unwrap_or_default()),
-                high_watermark: found.high_watermark,
-                end: match isolation {
-                    Isolation::ReadUncommitted => found.high_watermark,
-                    Isolation::ReadCommitted => found.last_stable_offset,
-                },
-                log_start_offset: found.log_start_offset,
-                aborted: found
-                    .aborted_transactions
-                    .into_iter()
-                    .flatten()
-                    .map(|aborted| (aborted.producer_id, aborted.first_offset))
-                    .collect(),
-            })
+            Ok(Fetched::of(found, isolation))
         })
         .await
     }

@@ -3,7 +3,10 @@
 use std::collections::HashSet;
 
 use strandline_protocol::codec::Records;
+use strandline_protocol::messages::fetch_response::PartitionData;
 use strandline_protocol::record_batch::{BatchError, ControlRecord, RecordBatch};
+
+use crate::whole_batches::whole_batches;
 
 /// Which records a fetch returns.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -38,6 +41,20 @@ impl From<Records> for Fetched {
 }
 
 impl Fetched {
+    pub(crate) fn of(found: PartitionData, isolation: Isolation) -> Self {
+        let aborted = found.aborted_transactions.into_iter().flatten();
+        Self {
+            records: whole_batches(&found.records.unwrap_or_default()),
+            high_watermark: found.high_watermark,
+            end: match isolation {
+                Isolation::ReadUncommitted => found.high_watermark,
+                Isolation::ReadCommitted => found.last_stable_offset,
+            },
+            log_start_offset: found.log_start_offset,
+            aborted: aborted.map(|aborted| (aborted.producer_id, aborted.first_offset)).collect(),
+        }
+    }
+
     /// All batches, each with whether it is known to belong to an aborted transaction.
     ///
     /// # Errors

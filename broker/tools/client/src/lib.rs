@@ -10,6 +10,7 @@ mod client_properties;
 mod confinement;
 mod connection;
 mod error;
+mod fetch_many;
 mod fetched;
 mod forwarder;
 mod group_consumer;

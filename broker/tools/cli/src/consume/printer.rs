@@ -126,6 +126,16 @@ impl<W: io::Write> Printer<W> {
         }
     }
 
+    /// Stops before this offset from now on.
+    pub(super) fn stop_at(&mut self, offset: Option<i64>) {
+        self.until.offset = offset;
+    }
+
+    /// With `--current`, whether a record or tombstone of the key was found in a partition.
+    pub(super) fn has_newest(&self, partition: i32) -> bool {
+        self.newest.as_ref().is_some_and(|newest| newest.contains_key(&partition))
+    }
+
     /// Prints records from `from` on, except those that the response names as aborted.
     pub(crate) async fn print(
         &mut self,

@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use strandline_admin::reading::Reading;
-use strandline_client::{Client, Isolation, OffsetQuery};
+use strandline_client::{Client, Fetched, Isolation, OffsetQuery};
 use strandline_protocol::record_batch::RecordBatch;
 
 use super::part::{Part, Selection};
 use crate::slow_read;
 
-/// The size of a fetch, and the memory for those of all partitions.
+/// The size of a partition's fetch, and of those of all partitions, which fit into one response.
 const FETCH_BYTES: Range<usize> = 64 << 10..4 << 20;
-const BUFFER_BYTES: usize = 256 << 20;
+const BUFFER_BYTES: usize = 32 << 20;
+const FETCH_PARTITIONS_MAX: usize = BUFFER_BYTES / FETCH_BYTES.start;
 
 /// The committed records of a topic within some offsets and times.
 pub(super) struct History<'a> {
@@ -75,6 +76,9 @@ impl<'a> History<'a> {
     /// the end.
     pub(super) async fn next(&mut self, span_ms: i64) -> Result<Option<Part>> {
         while let Some(index) = self.unknown.pop() {
+            if self.partitions[index].needs_fetch() {
+                self.fetch_all(index).await?;
+            }
             let timestamp = self.partitions[index].advance(&self.source).await?;
             self.next.extend(timestamp.map(|timestamp| Reverse((timestamp, index))));
         }
@@ -85,9 +89,43 @@ impl<'a> History<'a> {
         let PartitionHistory { partition, current, .. } = &mut self.partitions[index];
         Ok(current.as_mut().and_then(|current| current.take(*partition, span_ms)))
     }
+
+    /// Fetches for the partition at `first`, and for all others that will soon need it. One after the
+    /// other, each would wait for the object store.
+    async fn fetch_all(&mut self, first: usize) -> Result<()> {
+        let Source { client, topic, fetch_bytes, .. } = self.source;
+        let (before, after) = self.partitions.split_at(first);
+        let low = after
+            .iter()
+            .chain(before)
+            .filter(|it| it.has_room(fetch_bytes.unsigned_abs() as usize / 2));
+        let positions: Vec<_> =
+            low.map(|it| (it.partition, it.position)).take(FETCH_PARTITIONS_MAX).collect();
+        let fetching =
+            client.fetch_available(topic, &positions, fetch_bytes, Isolation::ReadCommitted);
+        for (partition, fetched) in Box::pin(fetching).await {
+            if let Ok(at) = self.partitions.binary_search_by_key(&partition, |it| it.partition) {
+                self.partitions[at].add(topic, &fetched)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl PartitionHistory {
+    /// Whether its next record is not among those that were fetched.
+    fn needs_fetch(&self) -> bool {
+        self.current.as_ref().and_then(Selection::timestamp).is_none() && self.has_room(0)
+    }
+
+    /// Whether it continues with the next offset, and has at most `bytes` waiting.
+    fn has_room(&self, bytes: usize) -> bool {
+        let mut sizes = self.batches.iter().map(|batch| batch.bytes().len());
+        self.position < self.offsets.end
+            && !self.has_missed
+            && sizes.try_fold(bytes, usize::checked_sub).is_some()
+    }
+
     /// Reads up to the next wanted record, and returns its time; `None` at the end.
     async fn advance(&mut self, source: &Source<'_>) -> Result<Option<i64>> {
         loop {
@@ -128,7 +166,12 @@ impl PartitionHistory {
             (self.partition, self.position, Isolation::ReadCommitted);
         let reading =
             Reading { client, topic, partition, isolation, bytes_max, wait: Duration::ZERO };
-        let fetched = slow_read::fetch(&reading, offset).await?;
+        self.add(topic, &slow_read::fetch(&reading, offset).await?)
+    }
+
+    /// Takes the response to a fetch at its position.
+    fn add(&mut self, topic: &str, fetched: &Fetched) -> Result<()> {
+        let (partition, offset) = (self.partition, self.position);
         let last = fetched.records.batches().filter_map(Result::ok).last();
         let end = last.map(|batch| batch.header().end_offset()).filter(|end| *end > offset);
         self.position = end.with_context(|| {
