@@ -45,6 +45,7 @@ locals {
     "min.insync.replicas"        = tostring(local.replicas > 1 ? 2 : 1)
     "admin.listener"             = "0.0.0.0:9644"
     "schema.registry.listener"   = "0.0.0.0:8081"
+    "replica.selector.class"     = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
   }, var.settings)
 }
 

@@ -1,9 +1,7 @@
 //! The connections of one lane.
 
 use std::collections::HashMap;
-use std::future::Future;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,7 +9,7 @@ use std::{fmt, io};
 
 use aws_lc_rs::hmac;
 use parking_lot::Mutex;
-use quinn::{AsyncTimer, AsyncUdpSocket, TokioRuntime, TransportConfig, VarInt};
+use quinn::{TransportConfig, VarInt};
 use rustls::pki_types::CertificateDer;
 use strandline_protocol::Uuid;
 use strandline_supervisor::Backoff;
@@ -27,12 +25,17 @@ use crate::handshake::{self, Identity};
 use crate::link::{Incoming, Lane, LaneStatistics, NodeId, Peer, Service};
 use crate::services::Services;
 use crate::socket;
+use crate::threads::LaneRuntime;
 
 /// The stream that carries the handshake.
 const HELLO: Service = Service(0);
 
 /// Time for a handshake and the first frames.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a connection from a socket of its own is tried alone. A firewall that allows only the
+/// listening ports drops its packets.
+const OWN_SOCKET_HEAD_START: Duration = Duration::from_millis(150);
+
 /// Pauses after failed connections.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
@@ -50,6 +53,11 @@ const EXIT_GRACE: Duration = Duration::from_secs(1);
 const STREAMS_MAX: u32 = 1_024;
 
 const MIB: u32 = 1 << 20;
+
+/// A receiver of the bulk lane acknowledges after this many packets, or this delay. Records do not
+/// wait for that: their acknowledgements are frames of their own.
+const PACKETS_PER_ACK: u32 = 64;
+const ACK_DELAY_MAX: Duration = Duration::from_millis(2);
 
 /// Larger datagrams stall: ten of them exceed what one UDP send with segmentation can carry.
 const DATAGRAM_BYTES_MAX: u16 = 6_500;
@@ -132,6 +140,11 @@ pub(crate) struct Endpoint {
     shared: Arc<Shared>,
     lane: Lane,
     endpoint: quinn::Endpoint,
+    /// At least one. The listening socket is on the first.
+    threads: Arc<[Handle]>,
+    /// The sockets of the connections after the first, by their numbers. Each is another UDP flow, so
+    /// they use more queues of the network card and more threads.
+    own_sockets: Arc<Mutex<HashMap<u8, quinn::Endpoint>>>,
     outgoing: Connections,
     traffic: Arc<Traffic>,
     is_closed: Arc<AtomicBool>,
@@ -212,27 +225,29 @@ impl fmt::Debug for Endpoint {
 }
 
 impl Endpoint {
-    /// Listens on `address`; everything that quinn does in the background runs on `runtime`.
+    /// Listens on `address`, and spreads the connections over `threads`.
     pub(crate) fn open(
         shared: Arc<Shared>,
         lane: Lane,
         address: SocketAddr,
-        runtime: Handle,
+        threads: Arc<[Handle]>,
     ) -> io::Result<Self> {
-        let loaded = shared.certificates.current();
-        let reset_key = hmac::Key::new(hmac::HMAC_SHA256, &loaded.reset_key);
-        let mut config = quinn::EndpointConfig::new(Arc::new(reset_key));
-        config.max_udp_payload_size(DATAGRAM_BYTES_MAX).map_err(io::Error::other)?;
-        let server = server_config(lane, &loaded);
-        let socket = socket::bind(address, lane)?;
-        let background = Arc::new(HandleRuntime(runtime.clone()));
-        let endpoint = quinn::Endpoint::new(config, Some(server), socket, background)?;
-        let (outgoing, traffic, is_closed) = Default::default();
-        let this = Self { shared, lane, endpoint, outgoing, traffic, is_closed };
+        let (loaded, runtime) = (shared.certificates.current(), threads[0].clone());
+        let endpoint =
+            bind(&loaded, lane, address, Some(server_config(lane, &loaded)), runtime.clone())?;
+
+        let (own_sockets, outgoing, traffic, is_closed) = Default::default();
+        let this =
+            Self { shared, lane, endpoint, threads, own_sockets, outgoing, traffic, is_closed };
         runtime.spawn(this.clone().accept());
         let connected = this.shared.connected.subscribe();
         runtime.spawn(this.outgoing.clone().close_all_former(connected));
         Ok(this)
+    }
+
+    /// The thread of the connections with this number.
+    pub(crate) fn thread(&self, number: usize) -> &Handle {
+        &self.threads[number % self.threads.len()]
     }
 
     /// Begins a stream on the connection with this number to `node`.
@@ -257,7 +272,7 @@ impl Endpoint {
         }
         let connected = async {
             let address = self.shared.addresses.resolve(node, self.lane).await?;
-            self.connect(address, Some(node)).await
+            Box::pin(self.connect_numbered(address, node, number)).await
         };
         match connected.await {
             Ok((connection, peer)) => {
@@ -287,15 +302,46 @@ impl Endpoint {
 
     /// Connects to an address and keeps its node's address.
     pub(crate) async fn find(&self, address: &str) -> Result<NodeId, LinkError> {
-        let (connection, peer) = self.connect(resolve(address, self.lane).await?, None).await?;
+        let (connection, peer) =
+            self.connect(&self.endpoint, resolve(address, self.lane).await?, None).await?;
         self.shared.addresses.found(peer.node, address);
         let outgoing = self.outgoing.to(peer.node, 0);
         *outgoing.0.lock().await = State { open: Some((connection, peer)), failed: None };
         Ok(peer.node)
     }
 
+    /// Connects from the socket of this number, or from the listening one if that gets no response.
+    async fn connect_numbered(
+        &self,
+        address: SocketAddr,
+        node: NodeId,
+        number: u8,
+    ) -> Result<(quinn::Connection, Peer), LinkError> {
+        let from_listener = self.connect(&self.endpoint, address, Some(node));
+        let Some(own) = self.own_socket(number) else { return from_listener.await };
+        let fallback = async {
+            tokio::time::sleep(OWN_SOCKET_HEAD_START).await;
+            from_listener.await
+        };
+        tokio::select! {
+            Ok(connected) = self.connect(&own, address, Some(node)) => Ok(connected),
+            connected = fallback => connected,
+        }
+    }
+
+    fn own_socket(&self, number: u8) -> Option<quinn::Endpoint> {
+        let mut sockets = self.own_sockets.lock();
+        if number > 0 && !sockets.contains_key(&number) && !self.is_closed.load(Ordering::Relaxed) {
+            let address = SocketAddr::new(self.endpoint.local_addr().ok()?.ip(), 0);
+            let (loaded, thread) = (self.shared.certificates.current(), self.thread(number.into()));
+            sockets.insert(number, bind(&loaded, self.lane, address, None, thread.clone()).ok()?);
+        }
+        sockets.get(&number).cloned()
+    }
+
     async fn connect(
         &self,
+        from: &quinn::Endpoint,
         address: SocketAddr,
         expected: Option<NodeId>,
     ) -> Result<(quinn::Connection, Peer), LinkError> {
@@ -305,7 +351,7 @@ impl Endpoint {
             let mut config = quinn::ClientConfig::new(Arc::clone(&loaded.client) as _);
             config.transport_config(Arc::new(transport(self.lane)));
             let name = cluster_name(cluster_id);
-            let connecting = self.endpoint.connect_with(config, address, &name);
+            let connecting = from.connect_with(config, address, &name);
             let connection = connecting.map_err(LinkError::lost)?.await;
             let connection = connection.map_err(|error| refused(address, error))?;
             let name = peer_name(&connection, cluster_id)?;
@@ -335,9 +381,11 @@ impl Endpoint {
     }
 
     async fn accept(self) {
+        let mut accepted = 0_usize;
         while let Some(incoming) = self.endpoint.accept().await {
             let this = self.clone();
-            spawn_owned(async move {
+            accepted = accepted.wrapping_add(1);
+            self.thread(accepted).spawn(async move {
                 let address = incoming.remote_address();
                 if let Err(error) = this.serve(incoming).await {
                     match error {
@@ -398,7 +446,8 @@ impl Endpoint {
                     return;
                 };
                 let stream = Stream { sender, receiver: Receiver::quic(receiver) };
-                shared.services.deliver(service, Incoming { peer, stream });
+                let runtime = Handle::current();
+                shared.services.deliver(service, Incoming { peer, stream, runtime });
             });
         }
     }
@@ -413,12 +462,33 @@ impl Endpoint {
 
     pub(crate) fn close(&self) {
         self.is_closed.store(true, Ordering::Relaxed);
-        self.endpoint.close(VarInt::from_u32(0), b"the node stops");
+        for endpoint in self.own_sockets.lock().values().chain([&self.endpoint]) {
+            endpoint.close(VarInt::from_u32(0), b"the node stops");
+        }
     }
 
     pub(crate) async fn idle(&self) {
         self.endpoint.wait_idle().await;
     }
+}
+
+fn bind(
+    loaded: &Loaded,
+    lane: Lane,
+    address: SocketAddr,
+    server: Option<quinn::ServerConfig>,
+    home: Handle,
+) -> io::Result<quinn::Endpoint> {
+    let reset_key = hmac::Key::new(hmac::HMAC_SHA256, &loaded.reset_key);
+    let mut config = quinn::EndpointConfig::new(Arc::new(reset_key));
+    config.max_udp_payload_size(DATAGRAM_BYTES_MAX).map_err(io::Error::other)?;
+
+    quinn::Endpoint::new(
+        config,
+        server,
+        socket::bind(address, lane)?,
+        Arc::new(LaneRuntime { lane, home }),
+    )
 }
 
 /// Classifies a failed handshake: mismatched certificates are a refusal, anything else a broken
@@ -484,28 +554,13 @@ fn transport(lane: Lane) -> TransportConfig {
         let mut discovery = quinn::MtuDiscoveryConfig::default();
         discovery.upper_bound(DATAGRAM_BYTES_MAX);
         config.mtu_discovery_config(Some(discovery));
+        let mut acknowledgements = quinn::AckFrequencyConfig::default();
+        acknowledgements
+            .ack_eliciting_threshold(VarInt::from_u32(PACKETS_PER_ACK))
+            .max_ack_delay(Some(ACK_DELAY_MAX));
+        config.ack_frequency_config(Some(acknowledgements));
     }
     config
-}
-
-/// Runs quinn on a given tokio runtime. quinn's own `TokioRuntime` takes the one of the caller.
-#[derive(Debug)]
-struct HandleRuntime(Handle);
-
-impl quinn::Runtime for HandleRuntime {
-    fn new_timer(&self, at: std::time::Instant) -> Pin<Box<dyn AsyncTimer>> {
-        let _entered = self.0.enter();
-        TokioRuntime.new_timer(at)
-    }
-
-    fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        self.0.spawn(future);
-    }
-
-    fn wrap_udp_socket(&self, socket: std::net::UdpSocket) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-        let _entered = self.0.enter();
-        TokioRuntime.wrap_udp_socket(socket)
-    }
 }
 
 /// Counts what all connections carry.

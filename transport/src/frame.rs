@@ -8,7 +8,8 @@
 //!
 //! Numbers are big endian.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut as _, Bytes, BytesMut};
+use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
 use crate::error::LinkError;
@@ -168,14 +169,14 @@ async fn receive(stream: &mut quinn::RecvStream) -> Result<Option<Bytes>, LinkEr
             "the announced length of {length} bytes exceeds the limit"
         )));
     }
-    let mut frame = BytesMut::with_capacity(length.min(GROWTH_STEP_BYTES));
+    let mut frame = BytesMut::new();
     while frame.len() < length {
-        let chunk = stream.read_chunk(length - frame.len(), true).await.map_err(LinkError::lost)?;
-        let chunk = chunk.ok_or_else(|| LinkError::Frame("it is truncated".to_owned()))?;
-        if frame.is_empty() && chunk.bytes.len() == length {
-            return Ok(Some(chunk.bytes));
+        let left = length - frame.len();
+        frame.reserve(left.min(GROWTH_STEP_BYTES));
+        // One call copies all packets that have arrived.
+        if stream.read_buf(&mut (&mut frame).limit(left)).await.map_err(LinkError::lost)? == 0 {
+            return Err(LinkError::Frame("it is truncated".to_owned()));
         }
-        frame.extend_from_slice(&chunk.bytes);
     }
     Ok(Some(frame.freeze()))
 }

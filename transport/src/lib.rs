@@ -5,8 +5,8 @@
 //! another node. There are two implementations: [`QuicLink`], and [`MemoryNetwork`] for tests.
 //!
 //! Each [`Lane`] has its own connections and its own UDP socket: what a lane carries never waits
-//! for the other one. The control lane has a thread of its own, too. The bulk lane can have several
-//! connections to a node ([`Link::open_bulk`]), because one connection uses only one core.
+//! for the other one. Each lane has its own threads, too. The bulk lane can have several
+//! connections to a node ([`Link::open_bulk`]), because one connection stays on one thread.
 //!
 //! An additional idle TCP connection detects immediately when the other process exits
 //! (`process_watch`).
@@ -28,6 +28,7 @@ mod quic;
 mod records;
 mod services;
 mod socket;
+mod threads;
 
 pub use authority::{AUTHORITY_FILE, Authority, NODE_FILE};
 pub use certificates::Certificates;

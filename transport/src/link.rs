@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use strandline_protocol::Uuid;
 use strandline_supervisor::spawn_owned;
+use tokio::runtime::Handle;
 use tokio::sync::{broadcast, mpsc};
 
 use crate::error::LinkError;
@@ -47,6 +48,8 @@ pub struct Incoming {
     pub peer: Peer,
     /// Carries its requests and our answers.
     pub stream: Stream,
+    /// Where its connection runs. A task that moves much data through it is cheapest there.
+    pub runtime: Handle,
 }
 
 /// Counters of one lane, over all its connections since the start.
@@ -96,6 +99,11 @@ pub trait Link: Debug + Send + Sync {
         connection: u8,
         service: Service,
     ) -> Result<Stream, LinkError>;
+
+    /// Where the bulk connections with this number run. A task that opens one belongs there too.
+    fn bulk_runtime(&self, _connection: u8) -> Handle {
+        Handle::current()
+    }
 
     /// Streams that peers open to `service` from now on. A second call takes them from the first
     /// receiver.
@@ -159,7 +167,7 @@ where
     F: Future<Output = Result<Bytes, LinkError>> + Send,
 {
     let mut requests = link.serve(service);
-    while let Some(Incoming { peer, mut stream }) = requests.recv().await {
+    while let Some(Incoming { peer, mut stream, .. }) = requests.recv().await {
         let answer = answer.clone();
         spawn_owned(async move {
             let answered = async {

@@ -199,7 +199,10 @@ impl Link for MemoryLink {
         let (sender, requests) = network.pipe(own, node);
         let (answers, receiver) = network.pipe(node, own);
         let stream = Stream { sender: answers, receiver: requests };
-        services.deliver(service, Incoming { peer: self.own, stream });
+        services.deliver(
+            service,
+            Incoming { peer: self.own, stream, runtime: tokio::runtime::Handle::current() },
+        );
         Ok(Stream { sender, receiver })
     }
 

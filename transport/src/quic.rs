@@ -11,14 +11,14 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+
 use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use strandline_protocol::Uuid;
 use tokio::runtime::Handle;
-use tokio::sync::{broadcast, mpsc, oneshot};
+use tokio::sync::{broadcast, mpsc};
 use tokio::time::timeout;
 
 use crate::certificates::Certificates;
@@ -29,6 +29,7 @@ use crate::handshake::Identity;
 use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, ProcessEvent, Service};
 use crate::process_watch::{ProcessWatch, refuses};
 use crate::services::Services;
+use crate::threads::LaneThread;
 
 /// How long a stopping process waits until its peers have acknowledged the close.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
@@ -48,6 +49,8 @@ pub struct QuicOptions {
     pub certificates: Certificates,
     /// The identity that it sends in the handshake.
     pub identity: Identity,
+    /// The number of threads of the bulk lane.
+    pub bulk_threads: usize,
 }
 
 /// The links of this node to the others of its cluster.
@@ -57,26 +60,29 @@ pub struct QuicLink {
     control: Endpoint,
     bulk: Endpoint,
     processes: Arc<ProcessWatch>,
+    /// Those of both lanes, until the link is closed.
+    threads: Mutex<Vec<LaneThread>>,
     /// The runtime of the control lane.
-    thread: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
     handle: Handle,
 }
 
 impl QuicLink {
-    /// Listens on both ports. The bulk lane runs on the runtime of the caller, the control lane on
-    /// a thread of its own.
+    /// Listens on both ports, and starts the threads of the lanes.
     ///
     /// # Errors
     /// If a port is in use.
     pub fn start(options: QuicOptions) -> Result<Self, LinkError> {
-        let QuicOptions { listen, certificates, identity } = options;
+        let QuicOptions { listen, certificates, identity, bulk_threads } = options;
         let failed = |address: SocketAddr, error: io::Error| LinkError::Listen {
             address: address.to_string(),
             reason: error.to_string(),
         };
         let mut next = listen;
         next.set_port(listen.port().wrapping_add(1));
-        let (handle, thread) = control_thread().map_err(|error| failed(listen, error))?;
+        let lanes = [vec![Lane::Control], vec![Lane::Bulk; bulk_threads.max(1)]].concat();
+        let threads = lanes.into_iter().map(LaneThread::start).collect::<io::Result<Vec<_>>>();
+        let threads = threads.map_err(|error| failed(listen, error))?;
+        let handle = threads[0].handle.clone();
         let shared = Arc::new(Shared {
             certificates,
             identity,
@@ -84,16 +90,17 @@ impl QuicLink {
             addresses: Addresses::default(),
             connected: broadcast::channel(CONNECTED_MAX).0,
         });
-        let open = |lane, address, runtime| {
-            let endpoint = Endpoint::open(Arc::clone(&shared), lane, address, runtime);
+        let open = |lane, address, threads: &[LaneThread]| {
+            let handles = threads.iter().map(|thread| thread.handle.clone()).collect();
+            let endpoint = Endpoint::open(Arc::clone(&shared), lane, address, handles);
             endpoint.map_err(|error| failed(address, error))
         };
-        let control = open(Lane::Control, listen, handle.clone())?;
-        let bulk = open(Lane::Bulk, next, Handle::current())?;
+        let control = open(Lane::Control, listen, &threads[..1])?;
+        let bulk = open(Lane::Bulk, next, &threads[1..])?;
         let processes = ProcessWatch::start(Arc::clone(&shared), listen, handle.clone());
         let lanes = [control.connections(), bulk.connections()];
         handle.spawn(close_connections_to_ended(lanes, processes.events()));
-        Ok(Self { shared, control, bulk, processes, thread: Mutex::new(Some(thread)), handle })
+        Ok(Self { shared, control, bulk, processes, threads: Mutex::new(threads), handle })
     }
 
     /// The cluster that this node's certificate is for.
@@ -126,20 +133,6 @@ async fn close_connections_to_ended(
     }
 }
 
-/// Starts a runtime with one thread that runs until the sender is used or dropped.
-#[expect(clippy::type_complexity, reason = "used once")]
-fn control_thread() -> io::Result<(Handle, (oneshot::Sender<()>, JoinHandle<()>))> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let handle = runtime.handle().clone();
-    let (stop, stopped) = oneshot::channel();
-    let thread = thread::Builder::new().name("control".to_owned()).spawn(move || {
-        // An error is a dropped sender, which means the same.
-        let _ = runtime.block_on(stopped);
-        runtime.shutdown_background();
-    })?;
-    Ok((handle, (stop, thread)))
-}
-
 #[async_trait]
 impl Link for QuicLink {
     async fn open(&self, node: NodeId, lane: Lane, service: Service) -> Result<Stream, LinkError> {
@@ -153,6 +146,10 @@ impl Link for QuicLink {
         service: Service,
     ) -> Result<Stream, LinkError> {
         self.bulk.open_stream(node, connection, service).await
+    }
+
+    fn bulk_runtime(&self, connection: u8) -> Handle {
+        self.bulk.thread(connection.into()).clone()
     }
 
     fn serve(&self, service: Service) -> mpsc::Receiver<Incoming> {
@@ -196,15 +193,10 @@ impl Link for QuicLink {
         self.processes.close();
         self.bulk.close();
         self.control.close();
-        let Some((stop, thread)) = self.thread.lock().take() else {
-            return;
-        };
-        let control = self.control.clone();
+        let (threads, control) = (std::mem::take(&mut *self.threads.lock()), self.control.clone());
         self.handle.spawn(async move {
             let _ = timeout(CLOSE_TIMEOUT, control.idle()).await;
-            let _ = stop.send(());
+            drop(threads);
         });
-        // The thread exits by itself within `CLOSE_TIMEOUT`.
-        drop(thread);
     }
 }

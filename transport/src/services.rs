@@ -27,7 +27,9 @@ impl Services {
     /// busy.
     pub(crate) fn deliver(&self, service: Service, incoming: Incoming) {
         let sender = self.by_number.lock().get(&service).cloned();
-        if let Some(Err(error)) = sender.map(|sender| sender.try_send(incoming)) {
+        if let Some(sender) = sender
+            && let Err(error) = sender.try_send(incoming)
+        {
             tracing::debug!(service = service.0, %error, "refused a stream of another node");
         }
     }

@@ -45,7 +45,11 @@ pub(crate) fn bind(address: SocketAddr, lane: Lane) -> io::Result<UdpSocket> {
     let granted = request_buffers(&socket, BUFFER_BYTES)?;
     socket.bind(&address.into())?;
     // A cluster on loopback is for development, where the warning would be noise.
-    if granted < BUFFER_BYTES && lane == Lane::Bulk && !address.ip().is_loopback() {
+    if granted < BUFFER_BYTES
+        && lane == Lane::Bulk
+        && address.port() != 0
+        && !address.ip().is_loopback()
+    {
         tracing::warn!(
             "the kernel limits UDP buffers to {granted} bytes, so fast replication will lose \
              packets: raise net.core.rmem_max and net.core.wmem_max to {BUFFER_BYTES}"

@@ -3,7 +3,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::net::SocketAddr;
+use std::collections::HashMap;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -31,8 +32,7 @@ fn address() -> SocketAddr {
         let port = start + NEXT.fetch_add(2, Ordering::Relaxed);
         let is_free = |port| {
             let address = ("127.0.0.1", port);
-            std::net::UdpSocket::bind(address).is_ok()
-                && std::net::TcpListener::bind(address).is_ok()
+            UdpSocket::bind(address).is_ok() && std::net::TcpListener::bind(address).is_ok()
         };
         if is_free(port) && is_free(port + 1) {
             return SocketAddr::from(([127, 0, 0, 1], port));
@@ -56,7 +56,7 @@ fn try_start_at(
         levels: level..=level,
     };
     let certificates = Certificates::open(dir).unwrap();
-    let options = QuicOptions { listen, certificates, identity };
+    let options = QuicOptions { listen, certificates, identity, bulk_threads: 2 };
     let link: Arc<dyn Link> = Arc::new(QuicLink::start(options)?);
     let mut streams = link.serve(ECHO);
     spawn_owned(async move {
@@ -108,6 +108,56 @@ async fn bulk_connections_are_made_on_demand_and_reused() {
     for _ in 0..2 {
         echo_on_three_connections(&one).await;
         assert_eq!(connections(), [3, 3]);
+    }
+}
+
+/// Relays datagrams from the bulk port of `front` to that of `target`, and reports each new sender. With `only`, it
+/// is a firewall that drops those of other senders.
+fn relay(
+    front: SocketAddr,
+    target: SocketAddr,
+    only: Option<u16>,
+) -> std::sync::mpsc::Receiver<u16> {
+    let bulk = |address: SocketAddr| SocketAddr::new(address.ip(), address.port() + 1);
+    let (front, (report, senders)) =
+        (Arc::new(UdpSocket::bind(bulk(front)).unwrap()), std::sync::mpsc::channel());
+    std::thread::spawn(move || {
+        let (mut paths, mut packet) = (HashMap::new(), vec![0; 65_536]);
+        while let Ok((length, from)) = front.recv_from(&mut packet) {
+            if only.is_some_and(|port| port != from.port()) {
+                continue;
+            }
+            let path = paths.entry(from).or_insert_with(|| {
+                report.send(from.port()).unwrap();
+                let path = UdpSocket::bind("127.0.0.1:0").unwrap();
+                let (back, front, mut packet) =
+                    (path.try_clone().unwrap(), Arc::clone(&front), vec![0; 65_536]);
+                std::thread::spawn(move || {
+                    while let Ok(length) = back.recv(&mut packet) {
+                        front.send_to(&packet[..length], from).unwrap();
+                    }
+                });
+                path
+            });
+            path.send_to(&packet[..length], bulk(target)).unwrap();
+        }
+    });
+    senders
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bulk_connections_are_flows_of_their_own_unless_a_firewall_drops_those() {
+    let dir = tempfile::tempdir().unwrap();
+    authority(dir.path(), cluster(1));
+    let second = address();
+    let _two = start_at(second, &dir.path().join("2"), 2, 1);
+    for (incarnation, has_firewall, flows) in [(1, false, 3), (3, true, 1)] {
+        let (first, front) = (address(), address());
+        let senders = relay(front, second, has_firewall.then_some(first.port() + 1));
+        let one = start_at(first, &dir.path().join("1"), incarnation, 1);
+        one.set_address(2, &front.to_string());
+        echo_on_three_connections(&one).await;
+        assert_eq!(senders.try_iter().count(), flows);
     }
 }
 

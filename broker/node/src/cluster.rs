@@ -16,8 +16,8 @@ use strandline_settings::broker_settings::{
     BROKER_HEARTBEAT_INTERVAL_MS, BROKER_SESSION_TIMEOUT_MS, NODE_ID,
 };
 use strandline_settings::own_settings::{
-    CLUSTER_ADVERTISED, CLUSTER_CERTIFICATES, CLUSTER_LISTENER, METADATA_INITIAL_LEVEL,
-    METADATA_VOTERS,
+    CLUSTER_ADVERTISED, CLUSTER_CERTIFICATES, CLUSTER_LISTENER, CLUSTER_REPLICATION_CONNECTIONS,
+    METADATA_INITIAL_LEVEL, METADATA_VOTERS,
 };
 use strandline_settings::{Settings, split_host_port};
 use strandline_transport::{
@@ -202,7 +202,8 @@ pub(crate) fn listen(
     let directory_id = strandline_metadata::directory_id(&directory, incarnation)
         .map_err(|source| StartError::Directory { dir: directory, source })?;
     let identity = Identity { incarnation, directory_id, levels: level::MIN..=level::MAX };
-    let link = QuicLink::start(QuicOptions { listen, certificates, identity })?;
+    let bulk_threads = usize::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
+    let link = QuicLink::start(QuicOptions { listen, certificates, identity, bulk_threads })?;
     Ok(Some(ClusterOptions {
         link: Arc::new(link),
         address,
@@ -230,7 +231,7 @@ pub async fn node_at(settings: &Settings, address: &str) -> Result<Option<u64>, 
     let incarnation = random_id();
     let levels = level::MIN..=level::MAX;
     let identity = Identity { incarnation, directory_id: Uuid::ZERO, levels };
-    let link = QuicLink::start(QuicOptions { listen, certificates, identity })?;
+    let link = QuicLink::start(QuicOptions { listen, certificates, identity, bulk_threads: 1 })?;
     let found = link.find(address).await;
     link.close();
     Ok(found.ok())

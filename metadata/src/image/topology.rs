@@ -266,6 +266,11 @@ impl Topology {
         live_broker(&self.brokers, broker_id)
     }
 
+    /// The rack of a registered broker, if it has one.
+    pub fn rack(&self, broker_id: i32) -> Option<&str> {
+        self.brokers.get(&broker_id)?.rack.as_deref()
+    }
+
     /// Whether a broker is registered and not fenced, in this incarnation if one is given.
     pub fn is_live(&self, broker_id: i32, incarnation: Option<Uuid>) -> bool {
         let broker = self.live_broker(broker_id);

@@ -52,6 +52,8 @@ config: {}
 racks:
   # The label of a node that is the rack of its brokers. If empty, brokers do not read nodes.
   label: topology.kubernetes.io/zone
+  # Consumers that set client.rack read from a replica in their own zone.
+  localReads: true
   # Leave a pod pending rather than put it on a node with another broker, or in a crowded zone.
   strict: false
 

@@ -181,6 +181,8 @@ routes! {
             needs [Describe Cluster], audit [], errors [NoStore];
         ListJobCosts: Get "/v1/tier/job-costs" => 200 Page<JobCost>,
             needs [Describe Cluster], audit [], errors [NoStore, NotFound];
+        ListZoneCosts: Get "/v1/tier/zone-costs" => 200 Page<ZoneCost>,
+            needs [Describe Cluster], audit [], errors [NotFound];
         GetFootprint: Get "/v1/tier/footprint" => 200 Footprint,
             needs [Describe Cluster], audit [], errors [NoStore], seconds 600;
         GetPrices: Get "/v1/tier/prices" => 200 Prices,

@@ -130,6 +130,12 @@ pub const DECLARED: &[Declared] = &[
         "",
         "Bytes of record batches sent to consumers from partitions that this broker follows",
     ),
+    counter(
+        "zone_traffic_bytes",
+        "kind",
+        "Bytes of records from leaders in other racks (`replication`), to consumers in other racks \
+         (`consumers`), and of clients whose rack is unknown (`consumers_without_rack`, `producers`)",
+    ),
     gauge("journal_files", "state", "Journal files by state"),
     gauge("journal_live_bytes", "", "Bytes in the journal that a partition still needs"),
     gauge(

@@ -14,6 +14,7 @@ mod metrics;
 mod samples;
 mod snapshot;
 mod tenants;
+mod zones;
 
 pub use declared::{DECLARED, Declared, Kind, markdown};
 pub use histogram::Distribution;
@@ -22,3 +23,4 @@ pub use metrics::{ApiMetrics, Metrics, TopicMetrics, topic_label};
 pub use samples::{MetricsSource, Sample};
 pub use snapshot::{Reading, Snapshot};
 pub use tenants::TenantMetrics;
+pub use zones::ZoneTraffic;

@@ -20,6 +20,7 @@ use super::meter::{Measure, Meter, Meters};
 use super::samples::{MetricsSource, Sources};
 use super::snapshot::{Reading, Snapshot};
 use super::tenants::{TenantMetrics, Tenants};
+use super::zones::ZoneTraffic;
 
 type Labels = [(&'static str, String); 1];
 type HistogramFamily = Family<Labels, Histogram, fn() -> Histogram>;
@@ -187,6 +188,7 @@ pub struct Metrics {
     pub share_archived_records: Counter,
     /// Bytes that consumers got from partitions that this broker follows.
     pub follower_out_bytes: Counter,
+    pub zones: ZoneTraffic,
     pub journal_groups: JournalGroups,
     sources: Arc<Sources>,
 }
@@ -225,6 +227,8 @@ impl Metrics {
         let topics_max = series_max / TOPIC_SHARE / TOPIC_SERIES;
         let tenants = Tenants::new(TENANTS_MAX);
         sources.add(Box::new(Arc::clone(&tenants)));
+        let zones = ZoneTraffic::default();
+        sources.add(Box::new(zones.clone()));
         let topic_names =
             ["topic_in_bytes", "topic_in_records", "topic_out_bytes", "topic_out_records"];
         let topic_families: [Family<Labels, Counter>; 4] = Default::default();
@@ -249,12 +253,8 @@ impl Metrics {
             share_archived_records.clone(),
         );
         registry.register("group_rebalances", help("group_rebalances"), group_rebalances.clone());
-        let follower_out_bytes = Counter::default();
-        registry.register(
-            "follower_out_bytes",
-            help("follower_out_bytes"),
-            follower_out_bytes.clone(),
-        );
+        let (name, follower_out_bytes) = ("follower_out_bytes", Counter::default());
+        registry.register(name, help(name), follower_out_bytes.clone());
         let journal_groups = JournalGroups::new();
         for (name, histogram) in [
             ("journal_group_write_seconds", &journal_groups.seconds),
@@ -279,6 +279,7 @@ impl Metrics {
             group_rebalances,
             share_archived_records,
             follower_out_bytes,
+            zones,
             journal_groups,
             sources,
         }

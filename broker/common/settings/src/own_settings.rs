@@ -175,8 +175,8 @@ settings! {
         };
     CLUSTER_REPLICATION_CONNECTIONS: i32 = BrokerStatic "cluster.replication.connections",
         "Number of connections over which this broker replicates from each other broker. \
-         Partitions are spread over them by a hash. Each connection can use another CPU, and \
-         buffers up to 16 MiB." {
+         Partitions are spread over them by a hash. It is also the number of threads for \
+         replication. Each connection stays on one of them, and buffers up to 16 MiB." {
             default: Fallback::Derived(
                 "half of the CPUs, but at most one for each GiB of the machine's memory, and 1 to 8",
                 replication_connections,
@@ -402,8 +402,8 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     TIER_COMPRESSION: String = BrokerStatic "tier.compression",
-        "How new segments are compressed in the object store, from level 5 on. Clients get the \
-         original bytes, and retention, limits and bills count those." {
+        "How new objects are compressed in the object store: segments from level 5 on, and tails \
+         from level 6 on. Clients get the original bytes, and retention, limits and bills count those." {
             default: Fallback::Text("zstd"),
             validator: Validator::OneOf(&["zstd", "none"]),
         };
@@ -475,6 +475,12 @@ settings! {
         "The price of storing one gigabyte for a month in the object store, for `strandline tier \
          cost`." {
             default: Fallback::Text("0.023"),
+            validator: PRICE,
+        };
+    TIER_PRICE_TRANSFER: f64 = BrokerStatic "tier.price.transfer",
+        "The price of a gigabyte that crosses between zones, for `strandline tier cost`. AWS bills \
+         half of it on each side." {
+            default: Fallback::Text("0.02"),
             validator: PRICE,
         };
     TIER_READ_ONLY: bool = BrokerStatic "tier.read.only",

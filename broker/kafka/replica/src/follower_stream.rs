@@ -70,7 +70,7 @@ pub(super) struct FollowerStream {
 impl FollowerStream {
     /// Serves a follower until its stream ends.
     pub(super) async fn serve(replication: Arc<Replication>, incoming: Incoming) {
-        let Incoming { peer, stream: Stream { sender, receiver } } = incoming;
+        let Incoming { peer, stream: Stream { sender, receiver }, .. } = incoming;
         let this = Arc::new(Self {
             replication,
             peer,

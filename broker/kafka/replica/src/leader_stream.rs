@@ -241,6 +241,7 @@ impl LeaderStream {
         sessions: &Arc<Sessions>,
     ) -> Result<(), LinkError> {
         while let Some(frame) = receiver.receive().await? {
+            replication.count_zones(self.leader, frame.len());
             match Frame::decode(frame)? {
                 Frame::FollowAnswer(answer) => {
                     self.handle_answer(replication, answer.partitions, sessions);

@@ -11,6 +11,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use strandline_metadata::records::DisputeLeader;
 use strandline_metadata::{Metadata, ProposeError};
+use strandline_metrics::ZoneTraffic;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::Settings;
@@ -51,6 +52,7 @@ pub struct Replication {
     clock: Arc<dyn Clock>,
     loads: BrokerLoads,
     throttles: Throttles,
+    zones: ZoneTraffic,
     /// Number of connections to each leader.
     connections: u8,
     /// By leader and connection.
@@ -67,7 +69,7 @@ impl Replication {
         partitions: Arc<Partitions>,
         metadata: Metadata,
         clock: Arc<dyn Clock>,
-        loads: BrokerLoads,
+        (loads, zones): (BrokerLoads, ZoneTraffic),
         supervisor: Supervisor,
     ) -> Arc<Self> {
         let connections = u8::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
@@ -80,6 +82,7 @@ impl Replication {
             clock,
             loads,
             throttles: Throttles::default(),
+            zones,
             connections,
             leader_streams: Mutex::default(),
             last_session: AtomicI32::new(0),
@@ -138,6 +141,18 @@ impl Replication {
         &self.partitions
     }
 
+    /// Counts the bytes from a leader, if it is in another rack.
+    pub(super) fn count_zones(&self, leader: i32, bytes: usize) {
+        let topology = self.metadata.topology();
+        if topology
+            .rack(leader)
+            .zip(topology.rack(self.node_id))
+            .is_some_and(|(its, own)| its != own)
+        {
+            self.zones.replication.inc_by(bytes as u64);
+        }
+    }
+
     /// The registered process of a broker.
     pub(super) fn incarnation(&self, broker_id: i32) -> Option<Uuid> {
         let topology = self.metadata.topology();
@@ -173,6 +188,8 @@ impl Replication {
         let mut all = self.leader_streams.lock();
         let leader_stream = all.entry((leader, connection)).or_insert_with(|| {
             let leader_stream = Arc::new(LeaderStream::new(leader, connection));
+            let runtime = self.link.bulk_runtime(connection);
+            let _there = runtime.enter();
             self.spawn("leader_stream", Arc::clone(&leader_stream).run(Arc::clone(self)));
             leader_stream
         });
@@ -182,6 +199,8 @@ impl Replication {
     async fn serve(self: Arc<Self>) {
         let mut followers = self.link.serve(REPLICATION);
         while let Some(incoming) = followers.recv().await {
+            let runtime = incoming.runtime.clone();
+            let _there = runtime.enter();
             self.spawn("follower_stream", FollowerStream::serve(Arc::clone(&self), incoming));
         }
     }

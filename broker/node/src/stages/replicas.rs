@@ -64,7 +64,7 @@ impl Replicas {
                 all(),
                 metadata(),
                 clock,
-                loads.clone(),
+                (loads.clone(), metrics.zones.clone()),
                 supervisor.clone(),
             )
         });

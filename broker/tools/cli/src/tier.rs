@@ -40,6 +40,9 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         TierCommand::Cost { by_job: true, admin, .. } => {
             tier_cost::by_job(&bootstrap.admin(admin).await?, format).await
         }
+        TierCommand::Cost { zones: true, admin, .. } => {
+            tier_cost::zones(&bootstrap.admin(admin).await?, format).await
+        }
         TierCommand::Cost { retention, admin, .. } => {
             tier_cost::run(&bootstrap.admin(admin).await?, format, retention).await
         }

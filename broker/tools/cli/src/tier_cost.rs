@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use strandline_admin::tier_cost::GIGABYTE;
 use strandline_admin_api::Code;
 use strandline_admin_api::types::{
-    Footprint, GetFootprint, GetPrices, JobCost, ListCosts, ListJobCosts, StoredKind, TopicCost,
+    Footprint, GetFootprint, GetPrices, JobCost, ListCosts, ListJobCosts, ListZoneCosts,
+    StoredKind, TopicCost, ZoneCost,
 };
 
 use super::admin::AdminPort;
@@ -86,9 +87,18 @@ pub(super) async fn run(
                 gigabytes * price
             ));
         }
+        note_zones(admin).await;
     }
     footprint.uncounted.iter().for_each(|reason| note(format!("The bill is higher: {reason}")));
     Ok(())
+}
+
+async fn note_zones(admin: &AdminPort) {
+    // Brokers of an older version do not count it.
+    let zones = admin.all(ListZoneCosts::default()).await.unwrap_or_default();
+    if let Some(cost) = zones.iter().map(|traffic| traffic.cost).reduce(|sum, one| sum + one) {
+        note(format!("traffic between zones adds {cost:.2} a month; see --zones"));
+    }
 }
 
 /// `strandline tier cost --by-job`
@@ -98,6 +108,24 @@ pub(super) async fn by_job(admin: &AdminPort, format: DataFormat) -> Result<()> 
         |of: &JobCost| vec![json!(of.job), json!(of.puts), json!(of.gets), rounded(of.requests)];
     let rows: Vec<_> = jobs.iter().map(row).collect();
     Ok(table(format, &["JOB", "PUTS-PER-MONTH", "GETS-PER-MONTH", "REQUESTS"], &rows)?)
+}
+
+/// `strandline tier cost --zones`
+pub(super) async fn zones(admin: &AdminPort, format: DataFormat) -> Result<()> {
+    let kinds = admin.all(ListZoneCosts::default()).await?;
+    if kinds.is_empty() {
+        note("The brokers are not in several zones (broker.rack).");
+    }
+    let row = |kind: &ZoneCost| {
+        vec![
+            json!(kind.traffic),
+            rounded(kind.bytes as f64 / GIGABYTE),
+            json!(kind.estimated),
+            rounded(kind.cost),
+        ]
+    };
+    let rows: Vec<_> = kinds.iter().map(row).collect();
+    Ok(table(format, &["TRAFFIC", "GB-PER-MONTH", "ESTIMATED", "COST"], &rows)?)
 }
 
 /// The rows that, together with `topics`, add up to the whole store. Their names have parentheses,

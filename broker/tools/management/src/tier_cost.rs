@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_admin_api::types::{JobCost, Prices, StoredKind, TopicCost};
+use strandline_admin_api::types::{JobCost, Prices, StoredKind, TopicCost, ZoneCost};
 
 pub const GIGABYTE: f64 = 1e9;
 const MONTH: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -70,9 +70,31 @@ pub fn job_cost(job: &str, puts: f64, gets: f64, prices: &Prices) -> JobCost {
     JobCost { job: job.to_owned(), puts, gets, requests }
 }
 
+/// What a kind of traffic costs, from its `bytes` in `time`. Unless they are known to cross zones, the
+/// clients are taken to be evenly spread over the `zones`.
+pub fn zone_cost(
+    (traffic, bytes, is_known): (&str, u64, bool),
+    time: Duration,
+    zones: usize,
+    price: f64,
+) -> ZoneCost {
+    let crossing = if is_known { 1.0 } else { 1.0 - 1.0 / zones as f64 };
+    let bytes = bytes as f64 * crossing * MONTH.div_duration_f64(time.max(Duration::from_secs(1)));
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole bytes")]
+    let (bytes, cost) = (bytes.round() as u64, bytes / GIGABYTE * price);
+    ZoneCost { traffic: traffic.to_owned(), bytes, estimated: !is_known, cost }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn two_of_three_clients_are_taken_to_be_in_another_zone() {
+        let cost = |is_known| zone_cost(("any", 1_000_000_000, is_known), MONTH / 30, 3, 0.02);
+        assert_eq!((cost(true).bytes, cost(false).bytes), (30_000_000_000, 20_000_000_000));
+        assert!((cost(false).cost - 0.4).abs() < 1e-9 && cost(false).estimated);
+    }
 
     #[test]
     fn a_terabyte_that_is_written_in_a_month_costs_what_s3_asks() {

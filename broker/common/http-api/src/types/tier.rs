@@ -29,6 +29,13 @@ lists! {
         broker: Option<i32>,
     }
 
+    /// Lists what the traffic between zones (`broker.rack`) costs, at the rate that the brokers have
+    /// counted since their start. It is empty for a cluster in one zone.
+    struct ListZoneCosts {
+        /// Only the traffic of this broker.
+        broker: Option<i32>,
+    }
+
     /// Lists the times to which the cluster can be restored, oldest first.
     struct ListRestorePoints {}
 }
@@ -205,6 +212,18 @@ objects! {
         gets: u64,
         /// Their cost.
         requests: f64,
+    }
+
+    /// One kind of traffic between zones in a month.
+    struct ZoneCost {
+        /// `replication`, `consumers`, `consumers_without_rack` or `producers`.
+        traffic: String,
+        /// The bytes of its records.
+        bytes: u64,
+        /// Whether the zones of the clients are unknown, and taken to be evenly spread.
+        estimated: bool,
+        /// Its cost, at `tier.price.transfer`.
+        cost: f64,
     }
 
     /// The prices of the object store.

@@ -121,7 +121,7 @@ impl BrokerParts {
             clock: Arc::clone(&self.clock),
             whole: Shares {
                 memory: self.memory.clone(),
-                blocking: Blocking::new((threads * 2).clamp(4, 16)),
+                blocking: Blocking::new((threads * 2).max(4)),
                 decompression: Decompression::new(threads, &self.memory),
                 read_ahead: None,
             },

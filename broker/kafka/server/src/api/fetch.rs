@@ -100,7 +100,17 @@ pub async fn handle(
         // Brokers know each other.
         response.node_endpoints.clear();
     }
-    Fetched { response, memory }
+    let fetched = Fetched { response, memory };
+    count_zones(broker, &request.rack_id, fetched.record_bytes() as u64);
+    fetched
+}
+
+fn count_zones(broker: &Broker, rack: &str, bytes: u64) {
+    if rack.is_empty() {
+        broker.metrics.zones.unknown_consumers.inc_by(bytes);
+    } else if broker.metadata.topology().rack(broker.node_id).is_some_and(|own| own != rack) {
+        broker.metrics.zones.consumers.inc_by(bytes);
+    }
 }
 
 /// The lower one of `bytes_max` and what the rate of the client's tenant allows for one response.

@@ -254,6 +254,7 @@ impl<'a> Append<'a> {
         let appended = self.append(&partition, &valid).await;
         let appended = appended.map_err(|code| Rejected::new(code, error_message(code)))?;
         self.metered.add((&partition, &appended), (self.wait, self.slot), bytes);
+        self.broker.metrics.zones.producers.inc_by(bytes);
         if !appended.duplicate {
             partition.topic().metrics.appended(bytes, valid.records.into());
         }

@@ -128,6 +128,7 @@ handlers! {
     InjectStoreFault => store_fault::inject,
     ListCosts => tier::costs,
     ListJobCosts => tier::job_costs,
+    ListZoneCosts => tier::zone_costs,
     GetPrices => tier::prices,
     VerifyTier => backup::verify,
     AdoptStore => tier::adopt,

@@ -1,20 +1,23 @@
 //! The object store.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_admin::tier_cost::{self, Bound};
 use strandline_admin_api::types::{
     AdoptStore, CancelOperation, CancelTierMove, Footprint, GetFootprint, GetPrices, JobCost,
-    ListCosts, ListJobCosts, ListObjects, ListOperations, MoveTier, ObjectUse, Operation,
-    OperationKind, Outcome, Prices, Progress, StoredCost, StoredKind, StoredObject, TopicCost,
+    ListCosts, ListJobCosts, ListObjects, ListOperations, ListZoneCosts, MoveTier, ObjectUse,
+    Operation, OperationKind, Outcome, Prices, Progress, StoredCost, StoredKind, StoredObject,
+    TopicCost, ZoneCost,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_backup::{TierMove, TierMoveError};
 use strandline_metrics::topic_label;
 use strandline_replica::tier::{ObjectCursor, StoredTopic, TierInventory};
-use strandline_settings::own_settings::{TIER_PRICE_GET, TIER_PRICE_PUT, TIER_PRICE_STORAGE};
+use strandline_settings::own_settings::{
+    TIER_PRICE_GET, TIER_PRICE_PUT, TIER_PRICE_STORAGE, TIER_PRICE_TRANSFER,
+};
 use strandline_tiering::footprint::{Amount, Kind};
 use strandline_tiering::transfer::Copied;
 use strandline_tiering::{ErrorKind, TierError};
@@ -121,6 +124,28 @@ pub(super) async fn job_costs(cx: &Session, request: ListJobCosts) -> Result<Pag
             (sum.puts + puts, sum.gets + gets, sum.requests + requests);
     }
     Ok(request.page(sums.into_values(), |of| of.job.clone()))
+}
+
+pub(super) async fn zone_costs(cx: &Session, request: ListZoneCosts) -> Result<Page<ZoneCost>> {
+    let (process, topology) = (&cx.process, cx.metadata()?.topology());
+    let zones: BTreeSet<_> = topology.brokers.keys().filter_map(|id| topology.rack(*id)).collect();
+    let costs = if zones.len() < 2 {
+        Vec::new()
+    } else if request.broker == Some(process.node_id) {
+        let uptime = process.clock.monotonic().saturating_sub(process.started);
+        let price = process.settings.get(&TIER_PRICE_TRANSFER);
+        let cost = |kind| tier_cost::zone_cost(kind, uptime, zones.len(), price);
+        process.metrics.zones.kinds().map(cost).into()
+    } else {
+        let request_for = |broker| ListZoneCosts { broker: Some(broker), ..Default::default() };
+        cx.gather(request.broker, request_for).await?
+    };
+    let mut sums = BTreeMap::<String, ZoneCost>::new();
+    for one in costs {
+        let sum = sums.entry(one.traffic.clone()).or_default();
+        *sum = ZoneCost { bytes: sum.bytes + one.bytes, cost: sum.cost + one.cost, ..one };
+    }
+    Ok(request.page(sums.into_values(), |sum| sum.traffic.clone()))
 }
 
 pub(super) async fn footprint(cx: &Session, _: GetFootprint) -> Result<Footprint> {
