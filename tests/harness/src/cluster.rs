@@ -13,7 +13,7 @@ use crate::http;
 use crate::minio::Minio;
 use crate::ports::{free_pair, free_port, free_ports};
 use crate::process::Process;
-use crate::workspace;
+use crate::{tools, workspace};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const STOP_TIMEOUT: Duration = Duration::from_secs(40);
@@ -32,6 +32,8 @@ pub const NODES: [i32; 3] = [1, 2, 3];
 pub struct Cluster {
     /// What brokers are started with from now on.
     program: PathBuf,
+    /// Takes its place for the second broker.
+    second_program: Option<PathBuf>,
     data: PathBuf,
     all: Process,
     bootstrap: String,
@@ -61,7 +63,17 @@ impl Cluster {
     /// # Errors
     /// When they do not become ready.
     pub fn start(data: &Path, settings: &[(&str, &str)]) -> Result<Self> {
-        Self::start_with(&workspace::broker_program()?, data, settings)
+        let program = workspace::broker_program()?;
+        let Some(previous) = tools::mixed_program()? else {
+            return Self::start_with(&program, data, settings);
+        };
+        let level = tools::PREVIOUS_LEVEL.to_string();
+        let settings = [&[("metadata.initial.level", &*level)], settings].concat();
+        let mut cluster = Self::start_with(&program, data, &settings)?;
+        cluster.stop_one(NODES[1])?;
+        cluster.second_program = Some(previous);
+        cluster.start_again(NODES[1])?;
+        Ok(cluster)
     }
 
     /// The same with another build of the program.
@@ -95,6 +107,7 @@ impl Cluster {
         };
         Ok(Self {
             program: program.to_owned(),
+            second_program: None,
             data: data.to_owned(),
             bootstrap,
             admin: NODES.into_iter().zip(admin).collect(),
@@ -193,7 +206,9 @@ impl Cluster {
     /// The command that starts one broker again.
     #[must_use]
     pub fn start_command(&self, node: i32) -> Cmd {
-        let command = command_of(&self.program).args(["dev", "--node", &node.to_string()]);
+        let program = self.second_program.as_ref().filter(|_| node == NODES[1]);
+        let command =
+            command_of(program.unwrap_or(&self.program)).args(["dev", "--node", &node.to_string()]);
         command.arg("--data").arg(&self.data)
     }
 

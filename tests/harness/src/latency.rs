@@ -26,6 +26,9 @@ struct Delay {
     rate: AtomicU64,
     /// When the bytes so far have passed at that rate.
     busy_until: Mutex<Option<Instant>>,
+    /// The connections that are being delayed, and the most at once so far.
+    waiting: AtomicU64,
+    most_waiting: AtomicU64,
 }
 
 impl Delay {
@@ -36,7 +39,10 @@ impl Delay {
             *round_trips = (round_trips.0 + 1, Some(now + delay));
         }
         drop(round_trips);
+        self.most_waiting
+            .fetch_max(self.waiting.fetch_add(1, Ordering::Relaxed) + 1, Ordering::Relaxed);
         std::thread::sleep(delay + self.transfer_time(bytes, now));
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
     }
 
     fn transfer_time(&self, bytes: usize, now: Instant) -> Duration {
@@ -79,6 +85,12 @@ impl LatencyProxy {
     /// Limits the bytes per second that all clients together send; 0 for no limit.
     pub fn set_rate(&self, rate: u64) {
         self.delay.rate.store(rate, Ordering::Relaxed);
+    }
+
+    /// The most requests that were delayed at once.
+    #[must_use]
+    pub fn most_in_flight(&self) -> u64 {
+        self.delay.most_waiting.load(Ordering::Relaxed)
     }
 
     /// The round trips in a row so far. Requests that begin while another one is delayed count with it.

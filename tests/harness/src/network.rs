@@ -13,6 +13,12 @@ use crate::command::Cmd;
 use crate::needs::Need;
 use crate::tools;
 
+/// On the way in: a sender whose packets are dropped on the way out is told.
+const HOOK: &str = "{ type filter hook input priority 0; }";
+
+/// Linux's default for sockets that are bound to port 0.
+const FIRST_ASSIGNED_PORT: u16 = 32_768;
+
 /// Connections between brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lanes {
@@ -32,13 +38,21 @@ pub struct Network {
 }
 
 impl Network {
-    /// The network between the brokers of `cluster`, without a cut.
+    /// The network between the brokers of `cluster`, without a cut. Like a firewall without state, it passes
+    /// replication only between listening ports, by which the cuts tell the brokers apart.
     ///
     /// # Errors
     /// When the packet filter cannot be installed or refuses the rules.
     pub fn of(cluster: &Cluster) -> Result<Self> {
         let ports = NODES.into_iter().map(|node| Ok((node, cluster.cluster_port(node)?)));
-        Self::between(ports.collect::<Result<_>>()?)
+        let network = Self::between(ports.collect::<Result<_>>()?)?;
+        let bulk: Vec<_> = network.ports.values().map(|port| (port + 1).to_string()).collect();
+        let bulk = bulk.join(", ");
+        network.nft(&["add", "chain", "inet", &network.table, "firewall", HOOK])?;
+        // Brokers that are added later have ports below those that the kernel assigns, too.
+        let rule = format!("udp dport {{ {bulk} }} udp sport >= {FIRST_ASSIGNED_PORT} drop");
+        network.nft(&["add", "rule", "inet", &network.table, "firewall", &rule])?;
+        Ok(network)
     }
 
     /// The same for brokers with these ids and ports of `cluster.listener`.
@@ -55,9 +69,7 @@ impl Network {
             ports,
         };
         network.nft(&["add", "table", "inet", &network.table])?;
-        // On the way in: a sender whose packets are dropped on the way out is told.
-        let hook = "{ type filter hook input priority 0; }";
-        network.nft(&["add", "chain", "inet", &network.table, "cuts", hook])?;
+        network.nft(&["add", "chain", "inet", &network.table, "cuts", HOOK])?;
         Ok(network)
     }
 

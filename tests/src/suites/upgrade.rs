@@ -28,7 +28,7 @@ pub(crate) const SUITE: Suite = Suite {
 const TOPIC: &str = "upgrade";
 
 /// The level that the current version finalizes.
-const LEVEL: i32 = 5;
+const LEVEL: i32 = 6;
 
 fn run(run: &mut Run) -> Result<()> {
     for client in [Client::Java, Client::Confluent] {

@@ -37,7 +37,7 @@ pub use operations::{
     aws_provider, curl, deployment, ip, minio_client, prometheus, seaweedfs, terraform,
 };
 pub use portability::{actionlint, check_for_macos, image_builder};
-pub use previous::previous_program;
+pub use previous::{PREVIOUS_LEVEL, mixed_program, previous_program};
 pub use scripts::{
     azurite, browser, cargo_fuzz, javascript_checker, node_client, openapi_tool, python,
     python_client,

@@ -9,7 +9,10 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-const COMMIT: &str = "3d9bda2bfd3afb0622950051c0c7c179092648f8";
+const COMMIT: &str = "68aff1a12668fd73c423090093af378af9dcb105";
+
+/// The highest level that it supports.
+pub const PREVIOUS_LEVEL: i32 = 5;
 
 /// A program that supports only the former level.
 ///
@@ -34,4 +37,12 @@ pub fn previous_program() -> Result<PathBuf> {
         Ok(std::fs::remove_dir_all(tree)?)
     })?;
     Ok(folder.join("strandline"))
+}
+
+/// With `STRANDLINE_TEST_MIXED` set, that program, which the second broker of each cluster then runs.
+///
+/// # Errors
+/// As [`previous_program`].
+pub fn mixed_program() -> Result<Option<PathBuf>> {
+    std::env::var_os("STRANDLINE_TEST_MIXED").map(|_| previous_program()).transpose()
 }

@@ -67,6 +67,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("a second snapshot notices lost segments", promises::lost_segments),
     ("a broker that waits for its cluster says so", clusters::waiting),
     ("a damaged tail costs only its own records", promises::restore_with_damage),
+    ("a tail that follows an unfinished one is not restored", promises::unfinished_tail),
     ("tier verify finds a damaged tail", |site| promises::finds_damage(site, "tier verify")),
     ("tier drill finds a damaged tail", |site| promises::finds_damage(site, "tier drill")),
 ];

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use strandline_harness::batch::batch_at;
 use strandline_harness::command::Finished;
 use strandline_harness::latency::LatencyProxy;
 use strandline_harness::minio::Minio;
@@ -12,6 +13,7 @@ use super::node::Node;
 use super::site::Site;
 use super::topic::{NOT_TIERED, SEALED, Topic};
 use crate::records::Record;
+use crate::suites::model::now;
 
 const DAMAGED: &str = "a record that is damaged";
 
@@ -186,5 +188,32 @@ pub(super) fn lost_segments(site: &mut Site) -> Result<()> {
     node.start()?;
     let report = node.json("status")?["health"]["findings"].to_string();
     ensure!(report.contains("damaged_objects"), "a restart has hidden the damage: {report}");
+    Ok(())
+}
+
+/// Three tails of one partition are in flight when the cluster is destroyed, and the second has not arrived.
+pub(super) fn unfinished_tail(site: &mut Site) -> Result<()> {
+    site.set("memory", "4GiB");
+    site.set("tier.tail.interval", "3600000");
+    let mut node = site.node()?;
+    site.start_until_point(&mut node)?;
+    let topic = Topic::create(&node, "orders", &[])?;
+    topic.write(&node, "first")?;
+    node.snapshot()?;
+    let (points, mut wire) = (site.objects("point")?, node.wire()?);
+    for seed in 0..40 {
+        wire.produce_anywhere(topic.0, 0, &batch_at(now(), 1, 1_000_000, seed))?;
+        if seed == 20 {
+            topic.append(&node, "in the second tail")?;
+        }
+    }
+    node.snapshot()?;
+    node.destroy()?;
+    let second = site.find("in the second tail")?.into_iter().map(|(path, _)| path);
+    second.chain(&site.objects("point")? - &points).try_for_each(std::fs::remove_file)?;
+    let node = site.start_restored(None)?;
+    // The first batch, and as many as fill the first object.
+    let end = eventually(|| node.wire()?.list_offset(topic.0, 0, -1))?;
+    ensure!(end == 20 + 17, "the topic ends at {end}");
     Ok(())
 }

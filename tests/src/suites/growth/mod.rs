@@ -3,8 +3,10 @@
 //! It compares counts, never times: requests, round trips in a row, bytes written and bytes held.
 //! The tests `growth` of the tiering crate cover the sweep of a clone and the pages of retention.
 
+mod current;
 mod memory;
 mod store;
+mod tails;
 
 use std::time::Duration;
 
@@ -44,9 +46,22 @@ fn run(run: &mut Run) -> Result<()> {
     compare("bytes that compaction writes, by keys", 20_000, 12.0, &store::compacted_bytes);
     let collect = |run: &Run, partitions| store::collector_round_trips(run, &minio, partitions);
     compare("round trips of the collector, by partitions", 20, 5.0, &collect);
+    compare("fetches of a replay, by partitions", 10, 4.0, &store::replay_fetches);
+    compare(
+        "bytes for the current value of a key, by thousands of records",
+        10,
+        1.1,
+        &current::fetched_bytes,
+    );
     compare("bytes of the tail index, by partitions", 50, 11.0, &memory::tail_index_bytes);
     compare("bytes of lag samples, by groups", 30, 10.0, &memory::lag_sample_bytes);
     compare("bytes of producers, by producers", 2_000, 11.0, &memory::producer_bytes);
+    run.check("16 tails are in flight", tails::in_flight(run, &minio, 4_096, 16..=18));
+    run.check("fewer are with less memory", tails::in_flight(run, &minio, 1_024, 4..=6));
+    run.check(
+        "elections and restarts upload no record again",
+        tails::uploaded_once(&run.dir().join("once")),
+    );
     run.check("a flood of producers is slowed down", memory::flood(run));
     Ok(())
 }

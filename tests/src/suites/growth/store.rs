@@ -91,15 +91,39 @@ pub(super) fn idle_requests(run: &Run, partitions: i32) -> Result<f64> {
     Ok(requests(&jobs)? - before)
 }
 
-pub(super) fn collector_round_trips(run: &Run, minio: &Minio, partitions: i32) -> Result<f64> {
+/// Gives a broker a new bucket behind a proxy.
+pub(super) fn behind_proxy(
+    options: BrokerOptions,
+    minio: &Minio,
+    bucket: &str,
+) -> Result<(BrokerOptions, LatencyProxy)> {
     let address = minio.endpoint().replace("http://", "");
-    let (proxy, bucket) = (LatencyProxy::start(address.parse()?)?, format!("growth-{partitions}"));
-    let url = minio.tier(&bucket, "tier").replace(&address, &proxy.address().to_string());
-    let options = broker(run, "collector", partitions).tier(url).set("tier.create.bucket", true);
+    let proxy = LatencyProxy::start(address.parse()?)?;
+    let url = minio.tier(bucket, "tier").replace(&address, &proxy.address().to_string());
+    let options = options.tier(url).set("tier.create.bucket", true);
+    Ok((
+        Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value)),
+        proxy,
+    ))
+}
+
+/// The fetches of `strandline replay`. Each waits for the store.
+pub(super) fn replay_fetches(run: &Run, partitions: i32) -> Result<f64> {
+    let broker = broker(run, "replay", partitions).start()?;
+    write_segments(&broker, TOPIC, partitions, "-1")?;
+    command(&broker, &format!("tier offload {TOPIC} --admin {}", broker.admin()))?;
+    let out = broker.data().with_file_name("replayed");
+    command(&broker, &format!("replay {TOPIC} --out {}", out.display()))?;
+    ensure!(std::fs::read_to_string(out)?.lines().count() == usize::try_from(partitions)?);
+    metric(&broker, "request_duration_seconds_count", &["\"Fetch\""])
+}
+
+pub(super) fn collector_round_trips(run: &Run, minio: &Minio, partitions: i32) -> Result<f64> {
+    let bucket = format!("growth-{partitions}");
+    let (options, proxy) = behind_proxy(broker(run, "collector", partitions), minio, &bucket)?;
     let options = options.set("log.retention.check.interval.ms", 500);
-    let options = options.set("tier.trash.retention", "4s").set("tier.restore.interval", "2s");
-    let login = Minio::credentials().into_iter();
-    let broker = login.fold(options, |it, (name, value)| it.env(name, value)).start()?;
+    let broker =
+        options.set("tier.trash.retention", "4s").set("tier.restore.interval", "2s").start()?;
     write_segments(&broker, TOPIC, partitions, "-1")?;
     command(&broker, &format!("topic delete {TOPIC}"))?;
     let deleted = || metric(&broker, "tier_job_requests_total", &["collection"]);

@@ -10,6 +10,7 @@ use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::bulk::commit_all;
 use strandline_harness::cluster::NODES;
 use strandline_harness::command::Cmd;
+use strandline_harness::http::metric_sum;
 use strandline_harness::minio::Minio;
 use strandline_harness::network::Network;
 use strandline_harness::process::Process;
@@ -176,4 +177,31 @@ pub(super) fn silent_store(dir: &Path) -> Result<()> {
     reported?;
     wait_for_health(&api, |health| health["is_healthy"] == true)?;
     broker.stop()
+}
+
+/// The leader shares its zone with one follower.
+pub(super) fn zone_traffic(dir: &Path) -> Result<()> {
+    let mut site = Site::start(dir, &[("broker.rack", "a")])?;
+    let costs = |site: &Site| site.api()?.get("/v1/tier/zone-costs");
+    ensure!(costs(&site)?["items"] == json!([]), "one zone has traffic to others");
+    site.restart(3, &[("broker.rack", "b")])?;
+    site.create(&[])?;
+    site.write(10, 50_000)?;
+    for rack in ["", "a", "b", "b"] {
+        Wire::connect(&site.cluster.address(1)?)?.fetch_in_rack(TOPIC, 0, rack)?;
+    }
+    let bytes = |node, kind: &str| {
+        let (metrics, label) = (site.cluster.admin(node, "/metrics")?, format!("\"{kind}\""));
+        anyhow::Ok(metric_sum(&metrics, "strandline_zone_traffic_bytes_total", &[&label]))
+    };
+    let (produced, fetched) = (bytes(1, "producers")?, bytes(1, "consumers_without_rack")?);
+    ensure!(produced >= 1e6 && fetched > 0.0 && bytes(1, "consumers")? == 2.0 * fetched);
+    ensure!(
+        bytes(2, "replication")? == 0.0
+            && (produced..1.1 * produced).contains(&bytes(3, "replication")?)
+    );
+    let costs = costs(&site)?;
+    let kinds = costs["items"].as_array().into_iter().flatten();
+    ensure!(kinds.filter(|kind| kind["cost"].as_f64() > Some(0.0)).count() == 4, "{costs}");
+    site.cluster.stop()
 }

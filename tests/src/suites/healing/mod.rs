@@ -44,6 +44,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("discard", damage::discard),
     ("blocked port", advice::blocked_port),
     ("crowded zone", advice::crowded_zone),
+    ("traffic between zones", advice::zone_traffic),
     ("groups after a recovery", advice::groups_after_a_recovery),
     ("two snapshots", advice::two_snapshots),
     ("silent store", advice::silent_store),

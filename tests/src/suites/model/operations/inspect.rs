@@ -34,6 +34,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         let mut found: Vec<_> = printed.lines().collect();
         found.sort_unstable();
         ensure!(found == records, "`{words}` finds {found:?} instead of {records:?}");
+        check_current(world, &name, &key)?;
         for group in
             GROUPS.into_iter().filter(|group| topic.offsets.keys().any(|(of, _)| of == group))
         {
@@ -58,6 +59,19 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         Ok(())
     })?;
     Ok(Done::Yes)
+}
+
+/// `--current` prints the last committed record of `key` in the first partition, unless that is a tombstone.
+fn check_current(world: &World, name: &str, key: &str) -> Result<()> {
+    let (session, local) = world.cluster.address().owner_of(name)?;
+    let records = session.read_log(local, 0)?.committed.records;
+    let last = records.iter().rfind(|(_, record)| record.key == key);
+    let expected =
+        last.filter(|(_, record)| record.value.is_some()).map(|(offset, _)| offset.to_string());
+    let words = format!("consume {local} --key {key} --partition 0 --current --format %o");
+    let found = world.client_of(name, &words)?.output().ok();
+    ensure!(found == expected, "`{words}` finds {found:?} instead of {expected:?}");
+    Ok(())
 }
 
 /// The start and the end of a partition.

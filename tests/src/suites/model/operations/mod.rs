@@ -29,6 +29,7 @@ mod expire;
 mod follow;
 mod grant;
 mod health;
+mod inherit_tails;
 mod inspect;
 mod kill;
 mod limit;
@@ -129,6 +130,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     lose_last::OPERATION,
     lose_majority::OPERATION,
     slow_store::OPERATION,
+    inherit_tails::OPERATION,
     health::OPERATION,
     // Checks.
     follow::OPERATION,

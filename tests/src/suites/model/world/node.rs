@@ -9,6 +9,7 @@ use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::minio::Minio;
 use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
+use strandline_harness::tools;
 
 use super::{Address, TIMEOUT};
 
@@ -62,8 +63,12 @@ pub(crate) struct Node {
 
 /// The program with words that are separated by spaces.
 pub(crate) fn strandline(words: &str) -> Result<Cmd> {
-    let command = Broker::command_line()?.args(words.split(' ')).timeout(2 * TIMEOUT);
-    Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
+    Ok(with_words(Broker::command_line()?, words))
+}
+
+fn with_words(program: Cmd, words: &str) -> Cmd {
+    let command = program.args(words.split(' ')).timeout(2 * TIMEOUT);
+    Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value))
 }
 
 /// The options for settings, each written `NAME=VALUE`.
@@ -72,7 +77,9 @@ pub(crate) fn set(settings: &[impl AsRef<str>]) -> impl Iterator<Item = &str> {
 }
 
 pub(super) fn write_settings(dir: &Path) -> Result<()> {
-    Ok(std::fs::write(dir.join(SETTINGS_FILE), SETTINGS)?)
+    let level = tools::mixed_program()?
+        .map(|_| format!("metadata.initial.level = {}", tools::PREVIOUS_LEVEL));
+    Ok(std::fs::write(dir.join(SETTINGS_FILE), [SETTINGS, &level.unwrap_or_default()].concat())?)
 }
 
 impl Ports {
@@ -122,7 +129,12 @@ impl Node {
             format!("cluster.replication.connections={}", self.id.rem_euclid(3) + 1),
         ];
         let shared = self.dir.with_file_name(SETTINGS_FILE);
-        Ok(strandline(words)?.arg("--config").arg(shared).args(set(&own)))
+        let command =
+            match tools::mixed_program()?.filter(|_| words == "server" && self.id % 2 == 0) {
+                Some(previous) => with_words(Broker::command_of(&previous), words),
+                None => strandline(words)?,
+            };
+        Ok(command.arg("--config").arg(shared).args(set(&own)))
     }
 
     /// Starts the process without waiting for it. Its log is next to its data directory.
