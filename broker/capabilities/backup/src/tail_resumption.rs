@@ -44,7 +44,12 @@ impl TailResumption {
         let of_point = self.point.as_ref().and_then(|point| {
             let then = point.metadata.topology().partition(&tp.topic_id, tp.partition)?;
             let end = point.ends.get(&tp).filter(|end| end.is_tiered)?;
-            Some((then.leader_epoch, 0..end.end_offset))
+            // Its tails begin where its manifest ended, which the topic may have given up since.
+            let state = point.metadata.tables().partition_state(&tp);
+            Some((
+                then.leader_epoch,
+                state.log_start_offset.max(state.tiered_end_offset)..end.end_offset,
+            ))
         });
         let later =
             self.later.of(&tp).map(|(_, it)| (it.leader_epoch, it.start_offset..it.end_offset));
