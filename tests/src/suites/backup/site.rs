@@ -13,7 +13,7 @@ use super::topic::Topic;
 
 /// Files and memory are small, because many brokers run side by side. Apart from the first one
 /// after a start, restore points are made only on request, and so are drills.
-const SETTINGS: [(&str, &str); 13] = [
+const SETTINGS: [(&str, &str); 14] = [
     ("journal.file.size", "4MiB"),
     ("journal.prealloc", "16MiB"),
     ("metadata.reserve", "16MiB"),
@@ -27,6 +27,8 @@ const SETTINGS: [(&str, &str); 13] = [
     ("tier.tail.interval", "500"),
     ("tier.restore.interval", "3600000"),
     ("tier.drill.interval", "0"),
+    // The checks find records in the objects by their text.
+    ("tier.compression", "none"),
 ];
 
 /// Paths of objects.
