@@ -139,6 +139,10 @@ impl PartitionLog {
         producers.mark_seen(core.store.now_ms());
         extents.shrink_to_fit();
         segments.shrink_to_fit();
+        // Recovery may date the active segment by its records. One from the future must not delay its upload.
+        if let Some(active) = segments.last_mut().filter(|it| it.created_ms == it.max_timestamp) {
+            active.created_ms = active.created_ms.min(core.store.now_ms());
+        }
         let inner = Inner {
             options,
             log_start: bounds.log_start_offset,

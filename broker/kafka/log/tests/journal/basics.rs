@@ -264,3 +264,15 @@ fn batches_that_are_written_together_may_span_more_than_32_bits() {
         assert_eq!(read, [(START, START + 1, 7)]);
     }
 }
+
+#[test]
+fn a_record_from_the_future_does_not_delay_sealing_after_a_restart() {
+    let (disk, now_ms) = (SimDisk::new(1, 8 << 20), 1_700_000_000_000);
+    let (journal, _) = open(&disk, sim_options());
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    let spec = Spec { timestamp: now_ms + 3_600_000, ..Spec::default() };
+    log.append(batch(spec), 1, AppendOrigin::Client, None).unwrap();
+    journal.close().unwrap();
+    let (journal, _) = open(&disk, sim_options());
+    assert_eq!(journal.log(&tp(0)).unwrap().segments()[0].created_ms, now_ms);
+}
