@@ -339,9 +339,11 @@ impl Image {
 }
 
 fn former(topic: &Topic, level: i32) -> FormerTopic {
+    let partitions = topic.partitions.iter().filter(|_| level::allows(level, level::SIXTH));
     FormerTopic {
         configs: topic.configs.clone(),
         leader_epochs: topic.partitions.iter().map(|partition| partition.leader_epoch).collect(),
+        unclean_epochs: partitions.map(|partition| partition.unclean_epoch).collect(),
         replication_factor: topic.replication_factor(),
         table: topic.table.clone().filter(|_| level::allows(level, level::FIFTH)),
     }

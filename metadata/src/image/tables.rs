@@ -64,6 +64,8 @@ pub struct FormerTopic {
     pub configs: Arc<BTreeMap<String, String>>,
     /// The last leader epoch of each partition.
     pub leader_epochs: Vec<i32>,
+    /// From level 6: the epoch in which the history of each partition began, or -1.
+    pub unclean_epochs: Vec<i32>,
     /// Replicas of a partition.
     pub replication_factor: usize,
     /// From level 5: the state of its Iceberg table, if it ever had one.

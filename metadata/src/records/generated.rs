@@ -7856,6 +7856,7 @@ pub struct SnapshotDeletedTopic {
     pub leader_epochs: Vec<i32>,
     pub replication_factor: i32,
     pub table_state: TableStateRecord,
+    pub unclean_epochs: Vec<i32>,
 }
 
 impl SnapshotDeletedTopic {
@@ -7875,6 +7876,7 @@ impl SnapshotDeletedTopic {
                     2 => s.leader_epochs = r.array(f, "leader_epochs", |r| Ok(r.i32()?))?,
                     3 => s.replication_factor = r.i32()?,
                     4 => s.table_state = TableStateRecord::read(r, v)?,
+                    5 => s.unclean_epochs = r.array(f, "unclean_epochs", |r| Ok(r.i32()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -7892,12 +7894,13 @@ impl SnapshotDeletedTopic {
         w.i64(s.deleted_timestamp);
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(!s.configs.is_empty()) + u32::from(!s.leader_epochs.is_empty()) + u32::from(s.replication_factor != 0) + u32::from(s.table_state != TableStateRecord::default()));
+            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(!s.configs.is_empty()) + u32::from(!s.leader_epochs.is_empty()) + u32::from(s.replication_factor != 0) + u32::from(s.table_state != TableStateRecord::default()) + u32::from(!s.unclean_epochs.is_empty()));
             if !s.origins.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.origins, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
             if !s.configs.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.configs, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if !s.leader_epochs.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.leader_epochs, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
             if s.replication_factor != 0 { w.tagged_field(3, |w| { w.i32(s.replication_factor); Ok(()) })?; }
             if s.table_state != TableStateRecord::default() { w.tagged_field(4, |w| { s.table_state.write(w, v)?; Ok(()) })?; }
+            if !s.unclean_epochs.is_empty() { w.tagged_field(5, |w| { w.array(f, &s.unclean_epochs, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -7917,6 +7920,7 @@ impl SnapshotDeletedTopic {
         s.leader_epochs = (0..g.count()).map(|_| g.i32()).collect();
         s.replication_factor = g.i32();
         s.table_state = TableStateRecord::sample(g, v);
+        s.unclean_epochs = (0..g.count()).map(|_| g.i32()).collect();
         let _ = (g, v);
         s
     }

@@ -458,6 +458,7 @@ impl Builder {
         let former = FormerTopic {
             configs: Arc::new(config_map(&record.configs)),
             leader_epochs: record.leader_epochs,
+            unclean_epochs: record.unclean_epochs,
             replication_factor: usize::try_from(record.replication_factor).unwrap_or(0),
             table: (record.table_state.version > 0).then(|| Arc::new(record.table_state)),
         };

@@ -424,6 +424,7 @@ fn deleted_record(topic: &DeletedTopic) -> SnapshotDeletedTopic {
         origins: topic.origins.to_vec(),
         configs: former.map_or_else(Vec::new, |former| config_values(&former.configs)),
         leader_epochs: former.map_or_else(Vec::new, |former| former.leader_epochs.clone()),
+        unclean_epochs: former.map_or_else(Vec::new, |former| former.unclean_epochs.clone()),
         replication_factor: former
             .map_or(0, |former| i32::try_from(former.replication_factor).unwrap_or(i32::MAX)),
         table_state: former.and_then(|former| former.table.as_deref()).cloned().unwrap_or_default(),

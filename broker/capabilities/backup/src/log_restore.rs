@@ -110,6 +110,14 @@ impl LogRestore {
     ) -> Result<(), TierError> {
         let tails = point.list_tails(&self.backup, catalog, with_later).await?;
         self.tails.update(&self.backup, &tails.listed).await?;
+        // An object that another partition needs may hold discarded records of these. Their leaders
+        // have uploaded all that counts.
+        for tp in point.ends.keys() {
+            if let Some(partition) = point.metadata.topology().partition(&tp.topic_id, tp.partition)
+            {
+                self.tails.discard(*tp, partition.unclean_epoch);
+            }
+        }
         let missing = tails.missing.iter().map(|tail| format!("`{}` is missing", tail.key));
         let unreadable = self.tails.unreadable().map(|(_, reason)| reason.clone());
         self.damaged.get_mut().extend(missing.chain(unreadable));

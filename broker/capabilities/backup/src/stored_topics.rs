@@ -440,6 +440,9 @@ impl StoredTopics {
             self.logs(dir, tables, index, RestoredTransactions::of_undeleted).await?;
         let undeleted = async {
             self.index_newest(&mut logs).await.map_err(RestoreError::from)?;
+            for (source, unclean_epoch) in sources.iter().zip(&former.unclean_epochs) {
+                logs.tails.discard(source.wanted.tp, *unclean_epoch);
+            }
             let is_tiered = self.points.settings.topic(&former.configs).tiered;
             let has_any = sources.iter().any(|source| {
                 source.version > 0 || logs.tails.of(&source.wanted.tp).next().is_some()

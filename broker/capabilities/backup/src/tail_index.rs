@@ -128,6 +128,13 @@ impl TailIndex {
         self.of(tp).filter(move |(_, range)| survives(range, unclean_epoch))
     }
 
+    /// Forgets the ranges of a partition that an unclean election in `unclean_epoch` has discarded.
+    pub(crate) fn discard(&mut self, tp: TopicPartition, unclean_epoch: i32) {
+        if let Some(ranges) = self.ranges.get_mut(&tp) {
+            ranges.retain(tp, |_, range| survives(range, unclean_epoch));
+        }
+    }
+
     /// The ranges of some partitions, each [since its last unclean election](Self::since_election).
     pub(crate) fn select(&self, partitions: impl Iterator<Item = (TopicPartition, i32)>) -> Self {
         let ranges = |(tp, unclean_epoch)| {

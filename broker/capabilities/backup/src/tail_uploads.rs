@@ -89,7 +89,7 @@ impl TailUploads {
     }
 
     async fn run(self: Arc<Self>, interval: Duration, job: Job) {
-        // What the broker had at its start is uploaded too, and everything again for a new store.
+        // What the broker had at its start is uploaded too.
         let (mut written, mut stored) = (0, None);
         let check_interval = interval / SIZE_CHECKS_PER_INTERVAL;
         let mut due = tokio::time::Instant::now() + interval;
@@ -97,7 +97,8 @@ impl TailUploads {
             job.pause(check_interval).await;
             let began = tokio::time::Instant::now();
 
-            let now = (self.host.journal_bytes(), self.metadata.topology().tier_store_id);
+            // The metadata may have named a new store, or made this broker a leader.
+            let now = (self.host.journal_bytes(), self.metadata.topology().index);
             if stored == Some(now) {
                 job.succeeded();
                 continue;
@@ -108,6 +109,7 @@ impl TailUploads {
             }
             let bytes_min = if is_early { EARLY_BYTES_MIN } else { 0 };
             let scope = Scope { bytes_min, compression: interval / COMPRESSION_DIVISOR };
+            self.host.roles_applied().await;
             // Records above a high watermark need another upload, even if nothing more is written.
             let is_committed = |led: Arc<Partition>| {
                 let end_offset = led.log().log_end_offset();

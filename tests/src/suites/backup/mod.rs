@@ -68,6 +68,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("a broker that waits for its cluster says so", clusters::waiting),
     ("a damaged tail costs only its own records", promises::restore_with_damage),
     ("a tail that follows an unfinished one is not restored", promises::unfinished_tail),
+    ("an undelete does not bring back discarded tails", promises::discarded_tails),
     ("tier verify finds a damaged tail", |site| promises::finds_damage(site, "tier verify")),
     ("tier drill finds a damaged tail", |site| promises::finds_damage(site, "tier drill")),
 ];

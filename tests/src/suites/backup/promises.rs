@@ -217,3 +217,34 @@ pub(super) fn unfinished_tail(site: &mut Site) -> Result<()> {
     ensure!(end == 20 + 17, "the topic ends at {end}");
     Ok(())
 }
+
+/// The first of three tails never arrives. An undelete discards the others, also for the next one.
+pub(super) fn discarded_tails(site: &mut Site) -> Result<()> {
+    site.set("memory", "4GiB");
+    site.set("tier.tail.interval", "3600000");
+    let mut node = site.node()?;
+    site.start_until_point(&mut node)?;
+    let topic = Topic::create(&node, "orders", &[])?;
+    topic.write(&node, "first")?;
+    node.snapshot()?;
+    let (points, mut wire) = (site.objects("point")?, node.wire()?);
+    topic.append(&node, "in the unfinished tail")?;
+    for seed in 0..40 {
+        wire.produce_anywhere(topic.0, 0, &batch_at(now(), 10, 100_000, seed))?;
+    }
+    node.snapshot()?;
+    let unfinished = site.find("in the unfinished tail")?.into_iter().map(|(path, _)| path);
+    unfinished.chain(&site.objects("point")? - &points).try_for_each(std::fs::remove_file)?;
+    // Otherwise the deletion would upload a segment with all records.
+    node.client("topic alter orders --set remote.log.copy.disable=true")?.output()?;
+    let delete_and_undelete = || {
+        node.client("topic delete orders")?.output()?;
+        node.admin("topic undelete orders")?.output()?;
+        eventually(|| node.wire()?.list_offset(topic.0, 0, -1))
+    };
+    ensure!(delete_and_undelete()? == 20, "records after the unfinished tail have returned");
+    let end = node.wire()?.produce_anywhere(topic.0, 0, &batch_at(now(), 280, 10, 0))? + 280;
+    topic.delete_records(&node)?;
+    ensure!(delete_and_undelete()? == end, "discarded records have returned");
+    Ok(())
+}
