@@ -81,11 +81,8 @@ pub(super) async fn run(
         let saved = costs.iter().filter_map(|topic| topic.saved_bytes).sum::<u64>();
         if saved > 0 {
             let gigabytes = saved as f64 / GIGABYTE;
-            note(format!(
-                "compression saves {} GB, or {:.2} a month",
-                rounded(gigabytes),
-                gigabytes * price
-            ));
+            let (gigabytes, amount) = (rounded(gigabytes), gigabytes * price);
+            note(format!("compression saves {gigabytes} GB, or {amount:.2} a month"));
         }
         note_zones(admin).await;
     }
@@ -125,7 +122,9 @@ pub(super) async fn zones(admin: &AdminPort, format: DataFormat) -> Result<()> {
         ]
     };
     let rows: Vec<_> = kinds.iter().map(row).collect();
-    Ok(table(format, &["TRAFFIC", "GB-PER-MONTH", "ESTIMATED", "COST"], &rows)?)
+    table(format, &["TRAFFIC", "GB-PER-MONTH", "ESTIMATED", "COST"], &rows)?;
+    note("Each running broker has counted since its start. Brokers that are down are left out.");
+    Ok(())
 }
 
 /// The rows that, together with `topics`, add up to the whole store. Their names have parentheses,

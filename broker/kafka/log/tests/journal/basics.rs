@@ -1,5 +1,6 @@
 //! Append, read, reopen.
 
+use strandline_log::disk::sim::SimDisk;
 use strandline_log::{AppendError, AppendOrigin, LogError, OsDisk, PartitionLogOptions, ReadError};
 
 use crate::support::*;

@@ -18,7 +18,7 @@ fn write(log: &PartitionLog, batches: i32) {
     }
 }
 
-/// The disk operations for the first uploads after a restart, of three segments that wait.
+/// The disk operations for the first uploads after a restart, of segments that wait.
 fn operations(files: i32) -> u64 {
     let (disk, mut options) = (SimDisk::new(1, 64 << 20), sim_options());
     options.footer_cache_bytes = 0;
@@ -36,7 +36,8 @@ fn operations(files: i32) -> u64 {
     }
     log.flush().unwrap();
     let (before, segments) = (disk.steps(), log.sealed_segments());
-    assert_eq!(segments.len(), 3);
+    // The first append has closed the old segment too.
+    assert_eq!(segments.len(), 4);
     for segment in segments {
         assert_eq!(
             i64::from(segment.producers().unwrap()[0].last_sequence()),

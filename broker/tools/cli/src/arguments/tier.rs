@@ -63,7 +63,7 @@ pub(crate) enum TierCommand {
         /// Show the requests that the brokers have counted, by job
         #[arg(long, conflicts_with = "retention")]
         by_job: bool,
-        /// Show the cost of the traffic between zones
+        /// Show the cost of the traffic between zones, as the running brokers have counted it
         #[arg(long, conflicts_with_all = ["retention", "by_job"])]
         zones: bool,
         /// Admin port of any broker [default: 127.0.0.1:9644]
