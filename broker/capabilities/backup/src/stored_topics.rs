@@ -439,10 +439,7 @@ impl StoredTopics {
         let (scratch, mut logs) =
             self.logs(dir, tables, index, RestoredTransactions::of_undeleted).await?;
         let undeleted = async {
-            self.index_newest(&mut logs).await.map_err(RestoreError::from)?;
-            for (source, unclean_epoch) in sources.iter().zip(&former.unclean_epochs) {
-                logs.tails.discard(source.wanted.tp, *unclean_epoch);
-            }
+            self.index_newest(&mut logs, &note).await.map_err(RestoreError::from)?;
             let is_tiered = self.points.settings.topic(&former.configs).tiered;
             let has_any = sources.iter().any(|source| {
                 source.version > 0 || logs.tails.of(&source.wanted.tp).next().is_some()
@@ -477,14 +474,24 @@ impl StoredTopics {
         note.cloned()
     }
 
-    /// Reads the directories of the tails that may have the newest records of deleted topics.
-    async fn index_newest(&self, logs: &mut LogRestore) -> Result<(), TierError> {
+    /// Reads the directories of the tails that may have the newest records of a deleted topic.
+    async fn index_newest(
+        &self,
+        logs: &mut LogRestore,
+        note: &DeletedTopic,
+    ) -> Result<(), TierError> {
         // An empty mount point must not be mistaken for a topic without records.
         self.tier.claim().await?;
         self.tier.confirm().await?;
         let backup = self.tier.backup();
         let last = Point::last_of(&backup, &backup.catalog().await?, backup.store_id()).await?;
-        logs.tails.update(&backup, &newest_tails(&backup, last.as_ref()).await?).await
+        logs.tails.update(&backup, &newest_tails(&backup, last.as_ref()).await?).await?;
+        let unclean_epochs = note.former.iter().flat_map(|former| &former.unclean_epochs);
+        for (partition, unclean_epoch) in (0..).zip(unclean_epochs) {
+            logs.tails
+                .discard(TopicPartition { topic_id: note.topic_id, partition }, *unclean_epoch);
+        }
+        Ok(())
     }
 
     /// Checks that a deleted topic has not expired by the clock of the controller either.
