@@ -67,7 +67,7 @@ fn a_second_broker_on_the_directory_is_told_who_has_it() {
 
 #[test]
 fn reads_stop_at_limits_and_say_where_the_log_is() {
-    let disk = strandline_log::disk::sim::SimDisk::new(1, 64 << 20);
+    let disk = SimDisk::new(1, 64 << 20);
     let (journal, _) = open(&disk, sim_options());
     let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
     for tag in 0..200 {
@@ -105,7 +105,7 @@ fn reads_stop_at_limits_and_say_where_the_log_is() {
 
 #[test]
 fn truncation_is_durable_and_offsets_are_used_again_under_a_new_epoch() {
-    let disk = strandline_log::disk::sim::SimDisk::new(1, 64 << 20);
+    let disk = SimDisk::new(1, 64 << 20);
     let (journal, _) = open(&disk, sim_options());
     let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
     for tag in 0..200 {
@@ -148,7 +148,7 @@ fn truncation_is_durable_and_offsets_are_used_again_under_a_new_epoch() {
 
 #[test]
 fn retries_are_answered_with_the_first_offsets_also_after_a_restart() {
-    let disk = strandline_log::disk::sim::SimDisk::new(1, 64 << 20);
+    let disk = SimDisk::new(1, 64 << 20);
     let (journal, _) = open(&disk, sim_options());
     let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
     let send = |log: &strandline_log::PartitionLog, sequence: i32| {
@@ -174,7 +174,7 @@ fn retries_are_answered_with_the_first_offsets_also_after_a_restart() {
 
 #[test]
 fn a_retry_is_told_the_time_that_the_log_gave_the_first() {
-    let disk = strandline_log::disk::sim::SimDisk::new(1, 64 << 20);
+    let disk = SimDisk::new(1, 64 << 20);
     let (journal, _) = open(&disk, sim_options());
     let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
     let send = |time| {
@@ -217,7 +217,7 @@ fn the_border_of_a_segment_is_announced_when_it_is_stable() {
 
 #[test]
 fn a_batch_may_be_larger_than_a_file() {
-    let disk = strandline_log::disk::sim::SimDisk::new(1, 64 << 20);
+    let disk = SimDisk::new(1, 64 << 20);
     let mut options = sim_options();
     options.file_size_bytes = 1 << 20;
     options.batch_bytes_max = 3 << 20;
@@ -245,7 +245,7 @@ fn a_batch_may_be_larger_than_a_file() {
 fn batches_that_are_written_together_may_span_more_than_32_bits() {
     const START: i64 = 9_000_000_000;
     for is_clean in [false, true] {
-        let disk = strandline_log::disk::sim::SimDisk::new(1, 64 << 20);
+        let disk = SimDisk::new(1, 64 << 20);
         let (journal, _) = open(&disk, sim_options());
         let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
         for gap in strandline_log::compaction::empty_batches(0..START, &[], 1).unwrap() {
