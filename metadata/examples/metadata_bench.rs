@@ -182,7 +182,7 @@ async fn main() {
     let began = Instant::now();
     metadata.propose(create(3, 100_000)).await.unwrap();
     println!("topic of 100,000 partitions: {:?}, {} KiB", began.elapsed(), resident_kib() - before);
-    metadata.propose(DeleteTopic { topic_id: uuid(3) }).await.unwrap();
+    metadata.propose(DeleteTopic { topic_id: uuid(3), is_forced: false }).await.unwrap();
     let began = Instant::now();
     let creating: Vec<_> = (10..1010)
         .map(|id| {

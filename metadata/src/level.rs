@@ -29,7 +29,8 @@ pub const FOURTH: i32 = 4;
 /// operations are in the metadata, and the operator can inspect tenants.
 pub const FIFTH: i32 = 5;
 
-/// Since this level tail objects are compressed, and several of one partition are uploaded at once.
+/// Since this level tail objects are compressed, several of one partition are uploaded at once, and
+/// topics can be protected.
 pub const SIXTH: i32 = 6;
 
 /// The level of a cluster that this build cannot serve.
@@ -51,12 +52,12 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 /// place here, and so does a new value in an existing one.
 pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
+        _ if sets_config(command, protects) => SIXTH,
         _ if has_value_of_fifth(command) => FIFTH,
         // An older broker would accept every record, or delete records that a table has not read.
         _ if sets_config(command, validates) || sets_config(command, makes_table) => FOURTH,
-        Command::RecoverPartition(_) | Command::PutOperation(_) | Command::FencedCommand(_) => {
-            FIFTH
-        }
+        Command::RecoverPartition(_) => FIFTH,
+        Command::PutOperation(_) | Command::FencedCommand(_) => FIFTH,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)
@@ -143,6 +144,11 @@ fn is_of_fifth(name: &str, value: &str) -> bool {
         name.starts_with("table.upsert.") || ["table.envelope", "table.time.type"].contains(&name);
     (is_of_tables && !value.is_empty())
         || (validates(name, value) && value.trim().eq_ignore_ascii_case("strict"))
+}
+
+/// An older broker would not enforce the protection.
+fn protects(name: &str, value: &str) -> bool {
+    name == crate::protection::PROTECTION && !value.is_empty()
 }
 
 fn makes_table(name: &str, value: &str) -> bool {

@@ -54,6 +54,7 @@ pub use fatal::EXIT_STATUS;
 pub use image::link_state::LINK_DELETED_PREFIX;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
 pub use image::operations::StoredOperation;
+pub use image::protection;
 pub use image::schemas::{
     DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, join_subject, qualify_subject,
     split_subject, topic_of_subject,

@@ -174,11 +174,16 @@ pub enum Refusal {
     /// The record of an operation is not what the caller saw, or another operation has its lock.
     #[error("another broker has taken the operation, or a conflicting one is running")]
     OperationConflict,
+    /// The command would delete records of a protected topic.
+    #[error(
+        "the topic is protected; to lift that, set deletion.protection=false on it, in a change of its own"
+    )]
+    TopicProtected,
 }
 
 impl Refusal {
     /// Every refusal, in the order of its stored number. New ones go to the end (lasting).
-    pub(crate) const ALL: [Self; 50] = [
+    pub(crate) const ALL: [Self; 51] = [
         Self::Malformed,
         Self::StaleIncarnation,
         Self::OutOfOrder,
@@ -229,6 +234,7 @@ impl Refusal {
         Self::TenantLimit(Limit::Schemas),
         Self::TableConflict,
         Self::OperationConflict,
+        Self::TopicProtected,
     ];
 
     /// Kafka's code for it.
@@ -262,9 +268,10 @@ impl Refusal {
             Self::InvalidTransactionState => ErrorCode::InvalidTxnState,
             Self::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
             Self::FencedStateEpoch => ErrorCode::FencedStateEpoch,
-            Self::LimitExceeded | Self::TenantLimit(_) | Self::TenantDeleted => {
-                ErrorCode::PolicyViolation
-            }
+            Self::LimitExceeded
+            | Self::TenantLimit(_)
+            | Self::TenantDeleted
+            | Self::TopicProtected => ErrorCode::PolicyViolation,
             Self::TenantConflict
             | Self::SchemaConflict
             | Self::TableConflict

@@ -71,6 +71,7 @@ async fn words_of_a_former_leader_epoch_are_refused() {
     drop(metadata);
     let metadata = start(dir.path(), 2).await;
     let log_start = |leader_epoch| SetLogStart {
+        is_requested: false,
         topic_id: uuid(10),
         partition: 0,
         leader_epoch,

@@ -114,7 +114,7 @@ async fn a_topic_of_a_hundred_thousand_partitions_is_one_command() {
     let metadata = start(dir.path(), 2).await;
     let topology = metadata.topology();
     assert_eq!(topology.partition(&uuid(10), 99_999).unwrap().leader_epoch, 1);
-    metadata.propose(DeleteTopic { topic_id: uuid(10) }).await.unwrap();
+    metadata.propose(DeleteTopic { topic_id: uuid(10), is_forced: false }).await.unwrap();
     assert_eq!(metadata.topology().partition_count(), 0);
     let too_large = metadata.propose(create_topic("larger", 11, 3_000_000)).await.unwrap_err();
     assert!(matches!(too_large, ProposeError::TooLarge { .. }), "{too_large}");

@@ -202,10 +202,10 @@ async fn a_deleted_topic_is_remembered_until_it_is_forgotten() {
         ..CommitTier::default()
     };
     assert_eq!(metadata.propose(tier).await.unwrap(), Reply::Tiered { version: 1 });
-    metadata.propose(DeleteTopic { topic_id: uuid(10) }).await.unwrap();
+    metadata.propose(DeleteTopic { topic_id: uuid(10), is_forced: false }).await.unwrap();
     assert!(metadata.tables().has_group("g") && metadata.tables().offsets("g").is_empty());
     metadata.propose(create_topic("t", 11, 1)).await.unwrap();
-    let untiered = DeleteTopic { topic_id: uuid(11) };
+    let untiered = DeleteTopic { topic_id: uuid(11), is_forced: false };
     metadata.propose(untiered).await.unwrap();
     metadata.shutdown().await;
     drop(metadata);

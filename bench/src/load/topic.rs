@@ -152,7 +152,8 @@ pub(crate) fn set_topic_config(
         resource_name: topic.into(),
         configs: vec![config],
     }];
-    let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+    let request =
+        IncrementalAlterConfigsRequest { resources, validate_only: false, ..Default::default() };
     let answer = connection.call(&request, ALTER_CONFIGS_VERSION)?;
     ensure!(answer.responses[0].error_code == 0, "set {name}: {:?}", answer.responses[0]);
     Ok(())

@@ -9,7 +9,7 @@ use super::Image;
 use crate::image::{ERASURES_OPEN_MAX, Erasure, NO_BROKER, StoreErasure};
 use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::records::{DeleteTopic, Erase, NoteErasure};
+use crate::records::{Erase, NoteErasure};
 
 /// Completed erasures that are remembered.
 const COMPLETED_MAX: usize = 10_000;
@@ -27,13 +27,16 @@ impl Image {
             return Err(Refusal::LimitExceeded);
         }
         let mut topic_ids = self.topology.topics_to_erase(&self.tables, tenant, topic);
+        if !command.is_forced {
+            topic_ids.iter().try_for_each(|id| self.check_unprotected(id))?;
+        }
         // The source of an unfinished clone is unknown, and its objects may have the records.
         let notes = self.tables.deleted_topics();
         let reserved = notes.values().filter(|of| *of.tenant == *tenant && of.is_reservation());
         topic_ids.extend(reserved.map(|note| note.topic_id));
         for topic_id in &topic_ids {
             if self.topology.topic(topic_id).is_some() {
-                self.delete_topic(&DeleteTopic { topic_id: *topic_id })?;
+                self.delete_topic(topic_id)?;
             }
         }
         topic_ids.extend(self.abandoned_origins(&topic_ids));

@@ -19,6 +19,7 @@
 //! | `CreateStoredTopic` | as `CreateTopic`; the id is that of a deleted topic, or reserved |
 //! | `CreateTopic` | name, id, `.` against `_`, replicas registered and distinct |
 //! | `CreatePartitions` | the number of partitions is what the caller saw |
+//! | `DeleteTopic`, `Erase`, `SetConfigs`, `SetLogStart` | the protection of the topic |
 //! | `AllocateProducerIds` | count in range |
 //! | `AlterScramCredentials` | number and length |
 //! | `RotatePassword` | the password is the one that the caller saw |
@@ -206,7 +207,7 @@ impl Image {
             Command::InitCluster(c) => self.init_cluster(&c),
             Command::RegisterBroker(c) => self.register_broker(index, c),
             Command::CreateTopic(c) => self.create_topic(index, c),
-            Command::DeleteTopic(c) => self.delete_topic(&c),
+            Command::DeleteTopic(c) => self.delete_unless_protected(&c),
             Command::CreatePartitions(c) => self.create_partitions(c),
             Command::SetConfigs(c) => self.set_configs(c),
             Command::AlterScramCredentials(c) => self.alter_scram_credentials(&c),

@@ -20,7 +20,7 @@ use crate::records::{
     PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart, TableStateRecord,
 };
 use crate::resource_type;
-use crate::{Limit, level};
+use crate::{Limit, level, protection};
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
@@ -138,11 +138,25 @@ impl Image {
         fits.then_some(()).ok_or(Refusal::InvalidReplicaAssignment)
     }
 
+    pub(super) fn delete_unless_protected(&mut self, command: &DeleteTopic) -> Outcome {
+        if !command.is_forced {
+            self.check_unprotected(&command.topic_id)?;
+        }
+        self.delete_topic(&command.topic_id)
+    }
+
+    pub(super) fn check_unprotected(&self, topic_id: &Uuid) -> Result<(), Refusal> {
+        match self.topology.topic(topic_id).is_some_and(|topic| topic.is_protected()) {
+            true => Err(Refusal::TopicProtected),
+            false => Ok(()),
+        }
+    }
+
     /// Removes the topic, every group's offsets for it, and the state of its partitions. The
     /// deletion is remembered until it is forgotten by a command: a broker that crashed before it
     /// deleted its logs knows by the note that it may (I21), and the tier what it still holds.
-    pub(crate) fn delete_topic(&mut self, command: &DeleteTopic) -> Outcome {
-        let topic = self.topology.topics.remove(&command.topic_id).ok_or(Refusal::UnknownTopic)?;
+    pub(crate) fn delete_topic(&mut self, topic_id: &Uuid) -> Outcome {
+        let topic = self.topology.topics.remove(topic_id).ok_or(Refusal::UnknownTopic)?;
         self.topology.names.remove(&TopicKey::new(&topic.tenant, &topic.name));
         self.topology.count_deleted(&topic.tenant, topic.partitions.len());
         self.topology_changed = true;
@@ -273,6 +287,7 @@ impl Image {
     pub(super) fn forget_topic(&mut self, command: &ForgetTopic) -> Outcome {
         // A repeat finds nothing, which is what it wanted.
         self.tables.change_deleted(|topics| topics.remove(&command.topic_id));
+        self.topology_changed |= self.topology.forget_predecessors(&command.topic_id);
         Ok(Reply::Done)
     }
 
@@ -280,11 +295,16 @@ impl Image {
         self.check_tenant_link(&command)?;
         if command.resource_type == resource_type::TOPIC {
             let topic = self.topology.topic_by_name(&command.tenant, &command.resource_name);
-            let topic_id = topic.ok_or(Refusal::UnknownTopic)?.id;
+            let topic = topic.ok_or(Refusal::UnknownTopic)?;
+            let (topic_id, mut configs) = (topic.id, BTreeMap::clone(&topic.configs));
+            change_configs(&mut configs, &command.changes);
+            if protection::violation(&topic.configs, &configs).is_some() {
+                return Err(Refusal::TopicProtected);
+            }
             let topic = self.topology.topics.get_mut(&topic_id).expect("it was just found");
             let topic = Arc::make_mut(topic);
             let min_isr = topic.configs.get(MIN_INSYNC_REPLICAS).cloned();
-            change_configs(Arc::make_mut(&mut topic.configs), &command.changes);
+            topic.configs = Arc::new(configs);
             if topic.configs.get(MIN_INSYNC_REPLICAS) != min_isr.as_ref() {
                 // A lower minimum applies at once. The leaders register the new one.
                 topic.partitions.iter_mut().for_each(|it| controller::set_min_isr(it, 1));
@@ -311,6 +331,9 @@ impl Image {
 
     pub(super) fn set_log_start(&mut self, command: &SetLogStart) -> Outcome {
         let key = self.led_partition(&command.topic_id, command.partition, command.leader_epoch)?;
+        if command.is_requested {
+            self.check_unprotected(&command.topic_id)?;
+        }
         if command.log_start_offset < 0 {
             return Err(Refusal::OffsetOutOfRange);
         }

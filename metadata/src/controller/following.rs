@@ -7,6 +7,7 @@ use strandline_protocol::codec::{StrBytes, Uuid};
 
 use crate::command::Command;
 use crate::image::{Limit, TenantEntry, TenantState, Topic, Topology};
+use crate::protection;
 use crate::records::{
     AclRecord, AddAcls, AlterScramCredentials, ConfigChange, CreatePartitions, CreateTopic,
     DeleteTopic, PartitionAssignment, QuotaChange, RaiseLeaderEpoch, RemoveAcls,
@@ -51,7 +52,9 @@ pub fn follow(
     quotas(own, original, &mut commands);
     // Before others take their names.
     let gone = own.topics().filter(|topic| !followed.contains(&topic.id));
-    commands.extend(gone.map(|topic| Command::from(DeleteTopic { topic_id: topic.id })));
+    commands.extend(
+        gone.map(|topic| Command::from(DeleteTopic { topic_id: topic.id, is_forced: true })),
+    );
     for wanted in original.topics().filter(|topic| followed.contains(&topic.id)) {
         topic(own.topic(&wanted.id).map(|own| &**own), wanted, broker_id, &mut commands);
     }
@@ -98,7 +101,7 @@ fn topic(own: Option<&Topic>, original: &Topic, broker_id: i32, commands: &mut V
     configs.extend(FIXED.map(|name| (name.to_owned(), "true".to_owned())));
     // A restore to an earlier time can remove partitions.
     if own.is_some_and(|own| own.partitions.len() > count) {
-        commands.push(DeleteTopic { topic_id }.into());
+        commands.push(DeleteTopic { topic_id, is_forced: true }.into());
     }
     let own = own.filter(|own| own.partitions.len() <= count);
     let has = own.map_or(0, |own| own.partitions.len());
@@ -115,8 +118,16 @@ fn topic(own: Option<&Topic>, original: &Topic, broker_id: i32, commands: &mut V
             };
             let changes = names.into_iter().map(change).collect();
             let resource_type = resource_type::TOPIC;
-            commands
-                .push(SetConfigs { resource_type, tenant, resource_name: name, changes }.into());
+            let set = SetConfigs { resource_type, tenant, resource_name: name, changes };
+            // The original has lifted the protection between two restore points.
+            if protection::violation(&own.configs, &configs).is_some() {
+                let lift = ConfigChange {
+                    name: protection::PROTECTION.into(),
+                    value: Some("false".into()),
+                };
+                commands.push(SetConfigs { changes: vec![lift], ..set.clone() }.into());
+            }
+            commands.push(set.into());
         }
         Some(_) => {}
     }

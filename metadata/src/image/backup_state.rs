@@ -25,6 +25,12 @@ const REPLICAS: &str = "replicas";
 /// The resource with the broker settings that decide what is deleted.
 const RETENTION: &str = "retention";
 
+/// The resource with the ids that restored topics had before, by topic id.
+const PREDECESSORS: &str = "predecessors";
+
+/// The resource with the changes of configs that delete most of a topic, by topic id.
+const SHORTENED: &str = "shortened";
+
 /// The result of a restore drill, or of a verification of the objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DrillRecord {
@@ -98,6 +104,27 @@ impl Topology {
         factors.insert(topic_id.to_string(), factor.to_string());
     }
 
+    /// The ids that a topic had before restores of its tenant.
+    pub fn predecessors(&self, topic_id: &Uuid) -> impl Iterator<Item = Uuid> {
+        let ids = self.backup_value(PREDECESSORS, &topic_id.to_string());
+        ids.into_iter().flat_map(|ids| ids.split(',')).filter_map(|id| id.parse().ok())
+    }
+
+    /// Returns whether the topic had any.
+    pub(crate) fn forget_predecessors(&mut self, topic_id: &Uuid) -> bool {
+        let name = topic_id.to_string();
+        self.backup_value(PREDECESSORS, &name).is_some()
+            && self.configs_mut(resource_type::BACKUP, PREDECESSORS).remove(&name).is_some()
+    }
+
+    /// What brokers have noted about changes of configs that delete most of a topic.
+    pub fn shortenings(&self) -> impl Iterator<Item = (Uuid, &str)> {
+        let notes = self.configs(resource_type::BACKUP, "", SHORTENED).into_iter();
+        notes
+            .flat_map(|notes| notes.iter())
+            .filter_map(|(id, note)| Some((id.parse().ok()?, &**note)))
+    }
+
     /// The configs of a resource without a tenant, for a restore to change.
     pub(crate) fn configs_mut(
         &mut self,
@@ -151,6 +178,17 @@ impl SetConfigs {
             (id.to_string(), factor.map(|factor| factor.to_string()))
         };
         Self::of_backup(REPLICAS, factors.into_iter().map(text))
+    }
+
+    /// Sets the [predecessors](Topology::predecessors) of a topic.
+    pub fn predecessors(topic_id: Uuid, former_ids: &[Uuid]) -> Self {
+        let ids: Vec<String> = former_ids.iter().map(Uuid::to_string).collect();
+        Self::of_backup(PREDECESSORS, [(topic_id.to_string(), Some(ids.join(",")))])
+    }
+
+    /// Sets or removes [shortenings](Topology::shortenings).
+    pub fn shortenings(notes: impl IntoIterator<Item = (Uuid, Option<String>)>) -> Self {
+        Self::of_backup(SHORTENED, notes.into_iter().map(|(id, note)| (id.to_string(), note)))
     }
 
     fn of_backup(

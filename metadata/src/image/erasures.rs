@@ -83,12 +83,14 @@ impl Topology {
         let named = all.iter().filter(|(_, owner, name, _)| {
             ***owner == *tenant && topic.is_none_or(|topic| *topic == ***name)
         });
-        let mut ids: BTreeSet<Uuid> = named.map(|(id, ..)| *id).collect();
+        // Clones name their source by the id that it had when they were made.
+        let mut ids: BTreeSet<Uuid> =
+            named.flat_map(|(id, ..)| self.predecessors(id).chain([*id])).collect();
         loop {
             let before = ids.len();
             for (id, _, _, origins) in &all {
                 if origins.iter().any(|origin| ids.contains(origin)) {
-                    ids.insert(*id);
+                    ids.extend(self.predecessors(id).chain([*id]));
                 }
             }
             if ids.len() == before {

@@ -11,6 +11,7 @@ pub(crate) mod offset_expiration;
 pub(crate) mod operations;
 pub(crate) mod pending_offsets;
 mod plans;
+pub mod protection;
 pub(crate) mod quotas;
 pub(crate) mod reassignment;
 pub(crate) mod schemas;

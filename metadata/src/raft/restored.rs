@@ -31,7 +31,7 @@ use crate::image::{
 use crate::level;
 use crate::outcome::Refusal;
 use crate::records::{
-    CreateStoredTopic, DeleteTopic, GroupRecord, PartitionAssignment, ReserveTopic, SnapshotHeader,
+    CreateStoredTopic, GroupRecord, PartitionAssignment, ReserveTopic, SnapshotHeader,
 };
 use crate::resource_type;
 use crate::snapshot::reserve::AvailableSpace;
@@ -171,7 +171,7 @@ impl RestoredMetadata {
                 let slash = if topic.tenant.is_empty() { "" } else { "/" };
                 erased.push(format!("topic {}{slash}{}", topic.tenant, topic.name));
                 // It exists, so that nothing speaks against it.
-                let _ = self.image.delete_topic(&DeleteTopic { topic_id });
+                let _ = self.image.delete_topic(&topic_id);
             }
             if self.tables().deleted_topics().contains_key(&topic_id) {
                 self.image.tables.change_deleted(|topics| topics.remove(&topic_id));
@@ -198,6 +198,20 @@ impl RestoredMetadata {
         if level.max(self.topology().level) >= level::FOURTH {
             for change in skip_schema_ids(&self.tables().registries(), &registries, lives) {
                 self.image.tables.change_registries(|registries| registries.change(&change));
+            }
+        }
+    }
+
+    /// Protects the topics that are protected in `newest`, the newest state in the store.
+    pub fn inherit_protection(&mut self, newest: &Self) {
+        if self.topology().level < level::SIXTH {
+            return;
+        }
+        for present in newest.topology().topics().filter(|topic| topic.is_protected()) {
+            let id = self.topology().topic_by_name(&present.tenant, &present.name).map(|it| it.id);
+            if let Some(topic) = id.and_then(|id| self.image.topology.topics.get_mut(&id)) {
+                let configs = Arc::make_mut(&mut Arc::make_mut(topic).configs);
+                crate::protection::inherit(configs, &present.configs);
             }
         }
     }

@@ -379,6 +379,7 @@ impl CreateTopic {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct DeleteTopic {
     pub topic_id: Uuid,
+    pub is_forced: bool,
 }
 
 impl DeleteTopic {
@@ -386,7 +387,15 @@ impl DeleteTopic {
         let f = true;
         let mut s = Self::default();
         s.topic_id = r.uuid()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.is_forced = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -394,7 +403,10 @@ impl DeleteTopic {
         let f = true;
         let s = self;
         w.uuid(s.topic_id);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.is_forced));
+            if s.is_forced { w.tagged_field(0, |w| { w.bool(s.is_forced); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -404,6 +416,7 @@ impl DeleteTopic {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.topic_id = g.uuid();
+        s.is_forced = g.bool();
         let _ = (g, v);
         s
     }
@@ -1186,6 +1199,7 @@ pub struct SetLogStart {
     pub partition: i32,
     pub leader_epoch: i32,
     pub log_start_offset: i64,
+    pub is_requested: bool,
 }
 
 impl SetLogStart {
@@ -1196,7 +1210,15 @@ impl SetLogStart {
         s.partition = r.i32()?;
         s.leader_epoch = r.i32()?;
         s.log_start_offset = r.i64()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.is_requested = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -1207,7 +1229,10 @@ impl SetLogStart {
         w.i32(s.partition);
         w.i32(s.leader_epoch);
         w.i64(s.log_start_offset);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.is_requested));
+            if s.is_requested { w.tagged_field(0, |w| { w.bool(s.is_requested); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -1220,6 +1245,7 @@ impl SetLogStart {
         s.partition = g.i32();
         s.leader_epoch = g.i32();
         s.log_start_offset = g.i64();
+        s.is_requested = g.bool();
         let _ = (g, v);
         s
     }
@@ -9204,6 +9230,7 @@ pub struct Erase {
     pub topic: Option<StrBytes>,
     pub deadline_ms: i64,
     pub requested_by: StrBytes,
+    pub is_forced: bool,
 }
 
 impl Erase {
@@ -9215,7 +9242,15 @@ impl Erase {
         s.topic = r.nullable_string(f)?;
         s.deadline_ms = r.i64()?;
         s.requested_by = r.string(f, "requested_by")?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.is_forced = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -9227,7 +9262,10 @@ impl Erase {
         w.nullable_string(f, s.topic.as_deref())?;
         w.i64(s.deadline_ms);
         w.string(f, &s.requested_by)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.is_forced));
+            if s.is_forced { w.tagged_field(0, |w| { w.bool(s.is_forced); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -9241,6 +9279,7 @@ impl Erase {
         s.topic = if g.null() { None } else { Some(g.string()) };
         s.deadline_ms = g.i64();
         s.requested_by = g.string();
+        s.is_forced = g.bool();
         let _ = (g, v);
         s
     }

@@ -3,6 +3,7 @@
 //! Replays that are killed again and again, clones, deleted topics that come back, damaged objects, the records of one object,
 //! and the costs.
 
+mod region;
 mod replays;
 
 use std::collections::BTreeMap;
@@ -72,6 +73,11 @@ fn run(run: &mut Run) -> Result<()> {
     let shared = clone_and_undelete(run, &mut broker, &source);
     run.check("clones and deleted topics share objects", shared);
     run.check("a time range has every record in it", replays::time_range(run, &broker));
+    run.check(
+        "a transaction outside a time range holds nothing back",
+        replays::open_transaction(run, &broker),
+    );
+    run.check("a bucket that is replicated in any order is restored", region::replicated(run));
     run.check("another replay does not take over", replays::other_request(run, &broker));
     run.check("the commands of docs/operations/replay.md", replays::manual(run, &broker, &store));
     run.check("the commands of docs/operations/backup.md", manual(run, &mut broker, &store));
@@ -293,6 +299,7 @@ fn manual(run: &Run, broker: &mut Broker, store: &Path) -> Result<()> {
             ["server", _] => serve(run_it.args(data)),
             ["cluster", _] => run_it.arg("--yes").args(data).output().map(drop),
             [_, "delete" | "cat"] => run_it.output().map(drop),
+            ["tier", "drill"] if words.contains(&"--from") => run_it.output().map(drop),
             _ => run_it.args(["--admin", broker.admin()]).output().map(drop),
         };
         done.with_context(|| line.clone())?;

@@ -39,7 +39,7 @@ fn run(run: &mut Run) -> Result<()> {
     let records = run.amount(10_000, 100_000);
     let tools = Tools { bootstrap: server.bootstrap(), dir: run.dir().to_owned(), records };
 
-    let steps: [(&str, Step); 16] = [
+    let steps: [(&str, Step); 17] = [
         ("kafka-broker-api-versions", Tools::api_versions),
         ("kafka-cluster", Tools::cluster),
         ("kafka-topics", Tools::topics),
@@ -50,6 +50,7 @@ fn run(run: &mut Run) -> Result<()> {
         ("kafka-consumer-groups: reset, delete", Tools::groups_change),
         ("kafka-consumer-groups: members with epochs", Tools::groups_next),
         ("kafka-delete-records", Tools::delete_records),
+        ("a protected topic", Tools::protected),
         ("kafka-producer-perf-test", Tools::producer_perf),
         ("kafka-consumer-perf-test", Tools::consumer_perf),
         ("kafka-transactions", Tools::transactions),
@@ -286,6 +287,48 @@ impl Tools {
         let command = self.at_broker("GetOffsetShell")?;
         let text = command.args(["--topic-partitions", "tools:0", "--time", "-2"]).output()?;
         contains(&text, "tools:0:3")
+    }
+
+    /// Only the response to DeleteRecords has no message for the remedy.
+    fn protected(&self) -> Result<()> {
+        self.topic_command(&[
+            "--create",
+            "--topic",
+            "kept",
+            "--partitions",
+            "1",
+            "--config",
+            "deletion.protection=true",
+        ])?;
+        let alter = |change: [&str; 2]| {
+            anyhow::Ok(
+                self.at_broker("ConfigCommand")?.args(["--alter", "--topic", "kept"]).args(change),
+            )
+        };
+        let delete =
+            || anyhow::Ok(self.at_broker("TopicCommand")?.args(["--delete", "--topic", "kept"]));
+        for command in [
+            delete()?,
+            alter(["--add-config", "retention.ms=1"])?,
+            alter(["--delete-config", "deletion.protection"])?,
+        ] {
+            let said = command.finish()?.all();
+            contains(&said, "PolicyViolationException")?;
+            contains(&said, "set deletion.protection=false")?;
+        }
+        let file = self.dir.join("kept.json");
+        write_json(
+            &file,
+            r#"{"partitions":[{"topic":"kept","partition":0,"offset":-1}],"version":1}"#,
+        )?;
+        let said = self
+            .at_broker("DeleteRecordsCommand")?
+            .arg("--offset-json-file")
+            .arg(&file)
+            .finish()?;
+        contains(&said.all(), "PolicyViolationException")?;
+        alter(["--add-config", "deletion.protection=false"])?.output()?;
+        delete()?.output().map(drop)
     }
 
     fn producer_perf(&self) -> Result<()> {

@@ -1,6 +1,8 @@
 //! Finds what has expired in the history of a partition. A merged object expires part by part, as
 //! its sources would have.
 
+use std::ops::Range;
+
 use strandline_protocol::TopicPartition;
 
 use super::Tier;
@@ -100,6 +102,38 @@ impl Tier {
             }
         }
         Ok(crate::retention::start_after_retention(scan, local).or(start))
+    }
+
+    /// The tiered segments among `offsets`, or the parts of merged ones, each with its earliest
+    /// timestamp.
+    ///
+    /// # Errors
+    /// `Store` or `Corrupt` if a manifest page cannot be read.
+    pub async fn parts_within(
+        &self,
+        tp: TopicPartition,
+        offsets: Range<i64>,
+    ) -> Result<Vec<(i64, RetainedSegment)>, TierError> {
+        let manifests = self.reader.manifests();
+        let manifest = manifests.manifest(tp)?;
+        let (mut next, mut found) = (offsets.start.max(manifest.first_offset()), Vec::new());
+        while next < offsets.end
+            && let Some(entry) = manifests.entry_at(&manifest, next).await?
+        {
+            let is_whole = next == entry.base_offset && entry.end_offset <= offsets.end;
+            let parts = match is_whole {
+                true => vec![entry.as_part()],
+                false => self.live_parts(tp, &entry, next).await?,
+            };
+            for part in parts.iter().filter(|part| part.end_offset <= offsets.end) {
+                let is_first = next == entry.base_offset && entry.min_timestamp >= 0;
+                let earliest = if is_first { entry.min_timestamp } else { part.timestamp };
+                found.push((earliest, part.retained(next)));
+                next = part.end_offset;
+            }
+            next = entry.end_offset;
+        }
+        Ok(found)
     }
 
     /// The parts of an object that end above the log start, and at least one. Without a readable

@@ -317,7 +317,10 @@ async fn missing_if_tiered(logs: &LogRestore, wanted: &WantedLog) -> Result<i64,
 }
 
 /// Reads all segments of a manifest, and returns the number of offsets in those that are damaged.
-async fn damaged_in_manifest(logs: &LogRestore, tp: TopicPartition) -> Result<i64, RestoreError> {
+pub(crate) async fn damaged_in_manifest(
+    logs: &LogRestore,
+    tp: TopicPartition,
+) -> Result<i64, RestoreError> {
     let log_start = logs.tables.partition_state(&tp).log_start_offset;
     let (mut pages, mut damaged) = (logs.tier.segment_pages(tp), 0);
     while let Some(entries) = logs.readable(pages.next().await)?.flatten() {

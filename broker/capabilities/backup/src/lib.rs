@@ -21,6 +21,7 @@ mod cluster_copy;
 mod collection;
 mod comparison;
 mod completeness;
+mod copy_drill;
 mod deleted_tails;
 mod drill;
 mod erased_topics;
@@ -63,6 +64,7 @@ pub use admission::Admission;
 pub use bucket_watch::{BucketWatch, transitions};
 pub use collection::Collection;
 pub use completeness::Completeness;
+pub use copy_drill::CopyDrill;
 pub use drill::{DrillWatch, Drills};
 pub use error::{RestoreError, RestorePointError};
 pub use health::StoreHealth;
@@ -77,7 +79,7 @@ pub use retention::{FormerSetting, Retention};
 pub use store_eraser::{StoreEraser, StoreErasure};
 pub use store_service::StoreService;
 pub use stored_topics::{
-    StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName,
+    StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName, undo_period,
 };
 use strandline_metadata::EPOCHS_PER_LIFE;
 pub use tail_copies::TailCopies;

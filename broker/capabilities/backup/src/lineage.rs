@@ -321,6 +321,7 @@ impl LineageCheck {
                 topic: entry.topic.clone(),
                 deadline_ms: entry.deadline_at_ms.saturating_sub(entry.requested_at_ms),
                 requested_by: entry.requested_by.clone(),
+                is_forced: true,
             };
             self.metadata.propose(erase).await?;
         }

@@ -251,6 +251,9 @@ impl Restore {
         let (life, now) = (catalog.next_life(metadata.life()), self.clock.unix_millis());
         let newest = Point::newest_unless(&logs.backup, catalog, &object, now).await?;
         metadata.skip_schema_ids(newest.as_ref().map(|point| &point.metadata), life);
+        if let Some(newest) = &newest {
+            metadata.inherit_protection(&newest.metadata);
+        }
         backup.put_life(life, (object.store_id, object.metadata_index), now).await?;
         let index = (metadata.topology().level >= level::FOURTH).then_some(object.metadata_index);
         carry_over(logs, &backup, index).await?;

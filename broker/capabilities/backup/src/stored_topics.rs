@@ -20,7 +20,10 @@ use strandline_metadata::controller::{clone_schemas, place_on_live};
 use strandline_metadata::records::{
     CreateStoredTopic, CreateTopic, ReserveTopic, SetConfigs, StoredHistory, config_values,
 };
-use strandline_metadata::{DeletedTopic, Metadata, ProposeError, Refusal, Tables, Topic, Topology};
+use strandline_metadata::{
+    DeletedTopic, FormerTopic, Metadata, ProposeError, Refusal, Tables, Topic, Topology, level,
+    protection,
+};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -43,6 +46,12 @@ const CONCURRENT_PARTITIONS: usize = 8;
 
 /// Maximum safety margin: objects that may be deleted this soon are not used for a new topic.
 const MARGIN_MAX: Duration = Duration::from_secs(600);
+
+/// How long after a deletion it can be undone, if the store keeps deleted objects for `retention`.
+#[must_use]
+pub fn undo_period(retention: Duration) -> Duration {
+    retention.saturating_sub(MARGIN_MAX.min(retention / 4))
+}
 
 /// Why a topic was not created.
 #[derive(Debug, Error)]
@@ -132,6 +141,8 @@ pub(crate) struct Target {
     configs: BTreeMap<String, String>,
     replication_factor: usize,
     origins: Vec<Uuid>,
+    /// The ids that it had before, if it replaces a topic.
+    predecessors: Vec<Uuid>,
     table_may_differ: bool,
 }
 
@@ -150,7 +161,35 @@ impl Target {
             configs: clone_configs(&topic.configs),
             replication_factor: point.metadata.topology().wanted_replication_factor(topic),
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
+            predecessors: Vec::new(),
             table_may_differ,
+        }
+    }
+
+    /// The topic that takes the place of a topic of `point`, when its tenant is restored.
+    pub(crate) fn of_restored(point: &Point, topic: &Topic, present: &Topology) -> Self {
+        let mut target = Self::of_clone(point, topic, &topic.name, true);
+        if level::allows(present.level, level::SIXTH) {
+            target.predecessors =
+                point.metadata.topology().predecessors(&topic.id).chain([topic.id]).collect();
+        }
+        if let Some(present) = present.topic_by_name(&topic.tenant, &topic.name) {
+            protection::inherit(&mut target.configs, &present.configs);
+        }
+        target
+    }
+
+    fn of_deleted(note: &DeletedTopic, former: &FormerTopic, present: &Topology) -> Self {
+        let pending = present.pending_replication_factor(&note.topic_id);
+        Self {
+            tenant: note.tenant.to_string(),
+            name: note.name.to_string(),
+            id: note.topic_id,
+            configs: BTreeMap::clone(&former.configs),
+            table_may_differ: false,
+            replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
+            origins: note.origins.to_vec(),
+            predecessors: Vec::new(),
         }
     }
 
@@ -159,8 +198,15 @@ impl Target {
         partitions: usize,
         admission: &dyn Admission,
     ) -> Result<Self, StoredTopicError> {
+        let own = self.configs.clone();
         let admitted = admission.admit(&mut self.configs, partitions, self.replication_factor);
-        admitted.map(|()| self).map_err(StoredTopicError::NotAdmitted)
+        admitted.map_err(StoredTopicError::NotAdmitted)?;
+        match protection::violation(&own, &self.configs) {
+            None => Ok(self),
+            Some(name) => Err(StoredTopicError::NotAdmitted(format!(
+                "the topic is protected, and the plan no longer allows its {name}; ask the operator to run this command"
+            ))),
+        }
     }
 }
 
@@ -187,6 +233,9 @@ impl WrittenTopic {
             // The balancer adds the other replicas when there are brokers for them.
             let pending = SetConfigs::pending_replication_factors([(target.id, Some(factor))]);
             metadata.propose(pending).await?;
+        }
+        if !target.predecessors.is_empty() {
+            metadata.propose(SetConfigs::predecessors(target.id, &target.predecessors)).await?;
         }
         let topic = CreateTopic {
             tenant: StrBytes::from(target.tenant.as_str()),
@@ -406,16 +455,7 @@ impl StoredTopics {
         let note = self.deleted(topic, at_ms).ok_or_else(unknown)?;
         let former = note.former.as_ref().ok_or_else(unknown)?;
         self.check_age(note.deleted_timestamp)?;
-        let pending = self.metadata.topology().pending_replication_factor(&note.topic_id);
-        let target = Target {
-            tenant: topic.tenant.to_owned(),
-            name: topic.name.to_owned(),
-            id: note.topic_id,
-            configs: BTreeMap::clone(&former.configs),
-            table_may_differ: false,
-            replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
-            origins: note.origins.to_vec(),
-        };
+        let target = Target::of_deleted(&note, former, &self.metadata.topology());
         let target = target.admitted(former.leader_epochs.len(), admission)?;
         let tables = Tables::of_deleted(&note);
         let sources = former.leader_epochs.iter().zip(0..).map(|(leader_epoch, partition)| {
@@ -499,7 +539,7 @@ impl StoredTopics {
         let retention = self.options.retention;
         let age = self.points.now_ms().saturating_sub(since_ms);
         let age = Duration::from_millis(u64::try_from(age).unwrap_or(0));
-        if age + MARGIN_MAX.min(retention / 4) < retention {
+        if age < undo_period(retention) {
             return Ok(());
         }
         let retention = humantime::format_duration(retention);

@@ -15,6 +15,7 @@ use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use strandline_admin::offsets::{Target, range};
 use strandline_admin::record_filter::RecordFilter;
+use strandline_admin::time_range::TimeRange;
 use strandline_protocol::record_batch::RecordView;
 use strandline_registry::Decoder;
 use strandline_schema::Part;
@@ -187,6 +188,14 @@ impl Search<'_> {
             let scan = self.fetch(self.scan(reader, reader.low)).await?;
             (reader.low, reader.found) = (scan.offset.min(reader.high), scan.found);
             reader.time = scan.times.map(|(_, last)| last).or(reader.time);
+            let has_missed = reader.time.is_some_and(|time| !self.filter.includes_time(time));
+            if let Some(times) =
+                self.filter.times.clone().filter(|_| has_missed && reader.low < reader.high)
+            {
+                let range = TimeRange { client: &self.cx.client, topic: self.topic, times };
+                let next = range.skip(reader.partition, reader.low).await?;
+                reader.low = next.map_or(reader.high, |next| next.min(reader.high));
+            }
             return Ok(());
         }
         let mut low = reader.high.saturating_sub(reader.window).max(reader.low);

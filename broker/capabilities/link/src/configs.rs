@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use strandline_metadata::protection;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use strandline_settings::registry::topic_setting;
 use strandline_settings::topic_settings::{self as topic, LINK_NAME};
@@ -26,8 +27,9 @@ const EFFECTIVE: [&str; 11] = [
     "retention.ms",
 ];
 
-/// Prefixes of the configs that say where a cluster stores records. They are copied once.
-const STORAGE: [&str; 4] = ["local.", "remote.", "table.", "tier."];
+/// Prefixes of the configs that say where and how safely a cluster stores records. They are copied
+/// once.
+const STORAGE: [&str; 5] = ["deletion.", "local.", "remote.", "table.", "tier."];
 
 const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 
@@ -143,15 +145,35 @@ impl<'a> Defaults<'a> {
     /// then does not follow that of the source, where retention and DeleteRecords look the same.
     pub(crate) fn keeps_more(&self, own: &Configs, source: &Configs) -> bool {
         let mut names = RETENTION.into_iter().chain([topic::CLEANUP_POLICY.name]);
-        names.any(|name| {
-            source.get(name).is_none_or(|there| deletes_more(name, there, self.value(own, name)))
-        })
+        protection::is_protected(own)
+            || names.any(|name| {
+                source
+                    .get(name)
+                    .is_none_or(|there| deletes_more(name, there, self.value(own, name)))
+            })
     }
 
     pub(crate) fn is_valid(&self, name: &str, value: &str) -> bool {
         let one = Configs::from([(name.to_owned(), value.to_owned())]);
         rules::check_topic(self.settings, None, &one).is_ok()
     }
+}
+
+/// Drops the changes that a protected copy with the overrides `own` would refuse.
+pub(crate) fn keep_protected(own: &Configs, changes: &mut BTreeMap<String, Option<String>>) {
+    let mut after = own.clone();
+    changes.retain(|name, value| {
+        let mut changed = after.clone();
+        match value {
+            Some(value) => changed.insert(name.clone(), value.clone()),
+            None => changed.remove(name),
+        };
+        let is_allowed = protection::violation(own, &changed).is_none();
+        if is_allowed {
+            after = changed;
+        }
+        is_allowed
+    });
 }
 
 /// A number for which a negative value means no limit.

@@ -415,7 +415,7 @@ impl Fetcher {
             *linked.complete_at.lock() = Some(Instant::now());
         }
         if linked.position.log_start > log.log_start_offset() {
-            self.move_log_start(linked).await?;
+            self.move_log_start(linked, !is_empty).await?;
         }
         Ok(Position { is_checked, epoch, ..Position::default() })
     }
@@ -479,9 +479,20 @@ impl Fetcher {
     }
 
     /// Moves the log start to that of the source, which may lie within the first batch.
-    async fn move_log_start(&self, linked: &LinkedPartition) -> Result<(), FetchError> {
+    /// A protected copy that `had_records` keeps them, with a gap behind them.
+    async fn move_log_start(
+        &self,
+        linked: &LinkedPartition,
+        had_records: bool,
+    ) -> Result<(), FetchError> {
         let start = linked.position.log_start;
+        let (topology, log) = (self.inner.options.metadata.topology(), linked.partition.log());
+        let is_protected =
+            topology.topic(&log.topic_partition().topic_id).is_some_and(|it| it.is_protected());
         self.fill_gap(linked, start, NO_TIMESTAMP).await?;
+        if is_protected && had_records {
+            return Ok(());
+        }
         let epoch = linked.partition.leader_epoch().ok_or(FetchError::Moved)?;
         // Wait until the batches that fill the gap are below the high watermark.
         while linked.partition.high_watermark() < start {

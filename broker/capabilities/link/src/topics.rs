@@ -8,7 +8,7 @@ use strandline_metadata::controller::place_partitions;
 use strandline_metadata::records::{
     ConfigChange, CreatePartitions, CreateTopic, PartitionAssignment, SetConfigs, config_values,
 };
-use strandline_metadata::{LinkNoteKind, ProposeError, Topic, resource_type};
+use strandline_metadata::{LinkNoteKind, ProposeError, Topic, level, protection, resource_type};
 use strandline_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
@@ -18,12 +18,12 @@ use strandline_protocol::messages::{DeleteRecordsRequest, DescribeConfigsRequest
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Isolation;
 use strandline_resources::random_id;
-use strandline_security::check_topic_name;
+use strandline_security::{check_topic_name, pin_retention};
 use strandline_settings::broker_settings::DEFAULT_REPLICATION_FACTOR;
 use strandline_settings::rules;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME};
 
-use crate::configs::{Defaults, SourceConfigs};
+use crate::configs::{Defaults, SourceConfigs, keep_protected};
 use crate::ends::{self, Leaders};
 use crate::failback;
 use crate::problems::check_answer;
@@ -172,6 +172,7 @@ impl Session {
         let mut changes =
             defaults.changes(&topic.configs, &state.source_configs, &configs.followed);
         self.inner.conform_changes(&topic.configs, &mut changes);
+        keep_protected(&topic.configs, &mut changes);
         let existing = topic.partitions.len();
         let differs = !changes.is_empty() || existing < source.partitions;
         if differs && !Box::pin(self.continues_copy(&topic)).await? {
@@ -237,13 +238,17 @@ impl Session {
         defaults: &Defaults<'_>,
     ) -> Result<CreateTopic> {
         let given = source.configs.as_ref().map_err(|reason| anyhow!("{reason}"))?;
-        let (mut configs, skipped) = defaults.initial(given);
+        let (mut configs, mut skipped) = defaults.initial(given);
+        if !level::allows(self.inner.options.metadata.topology().level, level::SIXTH) {
+            skipped.extend(configs.remove_entry(protection::PROTECTION).map(|(name, _)| name));
+        }
         if !skipped.is_empty() {
             tracing::warn!(topic = local, configs = ?skipped, "skipped configs of a linked topic that this cluster does not support");
         }
         self.inner.conform_new(&mut configs, given, defaults);
         configs.insert(LINK_NAME.name.to_owned(), self.definition.name.clone());
         rules::tier_by_default(&self.inner.options.settings, &mut configs);
+        pin_retention(&self.inner.options.settings, &mut configs);
         Ok(CreateTopic {
             tenant: self.inner.tenant.name().into(),
             name: local.into(),

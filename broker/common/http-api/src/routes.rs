@@ -31,6 +31,7 @@ routes! {
             needs [DescribeConfigs Topic(name)], audit [name], errors [NotFound];
         AlterTopicConfigs: Patch "/v1/topics/{name}/configs" => 204 (),
             needs [AlterConfigs Topic(name)], audit [name], errors [NotFound, Conflict];
+        PreviewDeletion: Post "/v1/topics/{name}/preview" => 200 DeletionPreview, needs [Describe Topic(name)], audit [name, change], errors [NotFound, Conflict];
         CloneTopic: Post "/v1/topics/{source}/clone" => 201 StoredTopic,
             needs [Alter Namespace, Read Topic(source), Create Topic(name)], audit [source, name],
             errors [NotFound, Conflict, NoStore], seconds 600;
@@ -120,7 +121,7 @@ routes! {
         ResumeTenant: Post "/v1/tenants/{tenant}/resume" => 204 (),
             needs [Alter Cluster], audit [tenant], errors [NotFound, Conflict];
         DeleteTenant: Delete "/v1/tenants/{tenant}" => 202 Erasure,
-            needs [Alter Cluster], audit [tenant], errors [NotFound, Conflict];
+            needs [Alter Cluster], audit [tenant, erase_protected], errors [NotFound, Conflict];
         ListUsage: Get "/v1/usage" => 200 Page<Usage>,
             needs [Describe Cluster], audit [], errors [Conflict], seconds 600;
         ListTenantUsage: Get "/v1/tenants/{tenant}/usage" => 200 Page<Usage>,

@@ -189,6 +189,18 @@ impl Settings {
         self.dynamic.store(Arc::new(dynamic));
     }
 
+    /// A copy in which these are the values that were set at run time.
+    #[must_use]
+    pub fn assuming(
+        &self,
+        cluster: &BTreeMap<String, String>,
+        broker: &BTreeMap<String, String>,
+    ) -> Self {
+        let copy = Self::new(self.profile, self.machine, self.given.clone());
+        copy.apply_dynamic(cluster, broker);
+        copy
+    }
+
     /// The effective configuration of a topic with these `overrides`. It changes with the overrides
     /// and with [`Settings::apply_dynamic`].
     pub fn topic(&self, overrides: &BTreeMap<String, String>) -> TopicConfig {

@@ -368,6 +368,13 @@ settings! {
          `strandline link` can set it. It is empty for a topic that was linked in the past." {
             stored_data: UNCHANGED,
         };
+    DELETION_PROTECTION: bool = Topic "deletion.protection",
+        "Whether the brokers refuse to delete the topic or its records, to shorten its retention, to \
+         turn on compaction and to turn off tiering. The topic keeps the retention that it has then, \
+         whatever the defaults become. Only setting it to `false` lifts the protection." {
+            default: Fallback::Text("false"),
+            stored_data: UNCHANGED,
+        };
     TIER_LOCAL_COPY: bool = Topic "tier.local.copy",
         "Whether all replicas of a tiered topic also keep its whole history on their local disks. \
          When it is turned on, data that is only in the object store is downloaded, newest first, \

@@ -119,7 +119,7 @@ async fn a_deletion_that_a_crash_interrupted_is_finished_and_unknown_logs_are_ke
     let options = PartitionLogOptions::default();
     world.journal.create_log(unknown, options).unwrap();
     // The process exits between the commit and the deletion of the log.
-    metadata.propose(DeleteTopic { topic_id }).await.unwrap();
+    metadata.propose(DeleteTopic { topic_id, is_forced: false }).await.unwrap();
     world.start().await;
     assert!(world.journal.log(&tp(topic_id)).is_none());
     assert!(world.journal.log(&unknown).is_some(), "I21");

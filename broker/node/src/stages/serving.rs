@@ -9,6 +9,7 @@ use strandline_broker::api::{Broker, BrokerParts, Forwarding, Identity};
 use strandline_broker::server::Acceptor;
 use strandline_client::{Client, ClientError, Forwarder};
 use strandline_console::{Console, ConsoleOptions, Login, Usages, User};
+use strandline_deletion::{PreviewOptions, Previews};
 use strandline_erasure::{Completion, DataDirectory, ErasureStatus, LocalEraser};
 use strandline_health::AlertWatch;
 use strandline_link::{Forwarders, Links, LinksOptions};
@@ -145,6 +146,17 @@ fn start_broker(
     if !process.is_read_only {
         Arc::clone(&recovery).start(&process.supervisor);
     }
+    let options = PreviewOptions {
+        settings: Arc::clone(&process.settings),
+        metadata: joined.metadata.clone(),
+        partitions: Arc::clone(&replicas.partitions),
+        tier: replicas.tier.clone(),
+        restore_points: store.map(|store| Arc::clone(&store.restore_points)),
+        link: joined.link.clone(),
+        clock: Arc::clone(&process.clock),
+    };
+    let previews = Previews::start(options, &process.supervisor);
+    joined.health.add(Arc::clone(&previews) as _);
     let parts = BrokerParts {
         settings: Arc::clone(&process.settings),
         clock: Arc::clone(&process.clock),
@@ -160,6 +172,7 @@ fn start_broker(
         authorizer: Arc::clone(&joined.access.authorizer),
         audit: Arc::clone(&joined.access.audit),
         recovery,
+        previews,
         repairer: start_repairer(process, joined, replicas, store),
         exporter,
     };

@@ -74,7 +74,11 @@ fn alter(rows: &[Row<'_>], validate_only: bool) -> IncrementalAlterConfigsReques
         resource_name: StrBytes::from(*name),
         configs: configs.iter().map(config).collect(),
     };
-    IncrementalAlterConfigsRequest { resources: rows.iter().map(resource).collect(), validate_only }
+    IncrementalAlterConfigsRequest {
+        resources: rows.iter().map(resource).collect(),
+        validate_only,
+        ..Default::default()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

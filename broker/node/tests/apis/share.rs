@@ -47,7 +47,11 @@ async fn set_config(node: &Node, name: &str, value: &str) {
         resource_name: GROUP.into(),
         configs: vec![config],
     };
-    let request = IncrementalAlterConfigsRequest { resources: vec![group], validate_only: false };
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![group],
+        validate_only: false,
+        ..Default::default()
+    };
     let altered = node.ask(1, &request).await;
     assert_eq!(altered.responses[0].error_code, 0, "{altered:?}");
 }

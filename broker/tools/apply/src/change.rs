@@ -4,7 +4,8 @@ use std::fmt::{self, Display};
 
 use serde::Serialize;
 use serde_json::Value;
-use strandline_admin_api::{Client, Endpoint, Problem, Route};
+use strandline_admin_api::types::{Loss, PreviewDeletion};
+use strandline_admin_api::{Client, Code, Endpoint, Problem, Route};
 
 use crate::order::Stage;
 use crate::schemas;
@@ -29,6 +30,14 @@ pub struct Change {
     pub details: Vec<String>,
     /// Where the file declares the resource.
     pub line: Option<u64>,
+    /// The records that it deletes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<Loss>,
+    /// Whether it resumes a tenant.
+    #[serde(skip)]
+    pub resumes: bool,
+    #[serde(skip)]
+    pub(crate) preview: Option<PreviewDeletion>,
     #[serde(skip)]
     pub(crate) stage: Stage,
     /// The partitions that it adds, at least.
@@ -61,6 +70,9 @@ impl Change {
             line,
             stage,
             partitions: 0,
+            losses: Vec::new(),
+            resumes: false,
+            preview: None,
             requests: Vec::new(),
             checks: Vec::new(),
         }
@@ -74,7 +86,15 @@ impl Change {
         self.checks.push((E::ROUTE, request.encode()));
     }
 
-    pub(crate) async fn check(&self, admin: &Client) -> Result<(), Problem> {
+    /// Fails where the change would, and finds its losses.
+    pub(crate) async fn check(&mut self, admin: &Client) -> Result<(), Problem> {
+        if let Some(request) = self.preview.take() {
+            match admin.call(request).await {
+                // An older broker has no previews.
+                Err(problem) if problem.code == Code::NotFound => {}
+                preview => self.losses = preview?.losses,
+            }
+        }
         for (route, request) in &self.checks {
             admin.send(route, request.clone()).await?;
         }

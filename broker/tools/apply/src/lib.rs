@@ -57,8 +57,8 @@ pub struct Target<'a> {
 /// The changes that make the cluster match the file, in the order in which they can be made. It
 /// fails if the broker would refuse one, as far as that can be known without making the others.
 pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
-    let changes = compare(target, file).await?;
-    validation::validate(target, file, &changes).await?;
+    let mut changes = compare(target, file).await?;
+    validation::validate(target, file, &mut changes).await?;
     Ok(changes)
 }
 

@@ -42,6 +42,12 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
     for entry in declared.iter() {
         let Entry { line, name, value } = entry;
         let old = existing.remove(name);
+        if !strandline_security::Tenant::is_valid(name) {
+            return Err(file.error(
+                *line,
+                "the name of a tenant has 1 to 253 letters, digits, `.`, `-` and `_`",
+            ));
+        }
         let mut change = Change::set(old.is_some(), KIND, name, *line);
         let (password, initial) = (value.password.as_ref(), value.initial_password.as_ref());
         let source = SecretSource::choose(password, initial, old.is_some());
@@ -73,23 +79,33 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         changes.extend(change.at(Stage::PlansAndTenants).if_needed());
     }
     let erasure = |tenant: types::Tenant| {
-        Change::new(Action::Erase, KIND, &tenant.name, None)
-            .with(DeleteTenant { tenant: tenant.name })
+        let types::Tenant { name, protected_topics, .. } = tenant;
+        if !protected_topics.is_empty() {
+            bail!(
+                "{} omits the tenant {name}, which has protected topics: {}. To erase them, run `strandline tenant delete {name} --erase-protected`",
+                file.place(None),
+                protected_topics.join(", ")
+            );
+        }
+        Ok(Change::new(Action::Erase, KIND, &name, None)
+            .with(DeleteTenant { tenant: name, erase_protected: None }))
     };
     // A tenant that exists only through the names of its users was never declared.
     let omitted = existing.into_values().filter(|it| target.prune && it.created_ms.is_some());
-    changes.extend(omitted.map(erasure));
+    changes.extend(omitted.map(erasure).collect::<Result<Vec<_>>>()?);
     Ok(changes)
 }
 
 pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
     let exported = |(name, tenant): (String, types::Tenant)| {
-        let content = json!({
-            "plan": tenant.plan,
-            "limits": own_limits(&tenant),
-            "administrators": tenant.administrators,
-            "suspended": tenant.state == TenantState::Suspended,
+        let mut content = json!({ "plan": tenant.plan,
+        "limits": own_limits(&tenant),
+        "administrators": tenant.administrators,
         });
+        // With `false`, the file would resume a tenant that is suspended later.
+        if tenant.state == TenantState::Suspended {
+            content["suspended"] = true.into();
+        }
         (name, content)
     };
     Ok(list(target).await?.into_iter().map(exported).collect())
@@ -164,6 +180,7 @@ fn alter(
     let was_suspended = old.state == TenantState::Suspended;
     if let Some(suspended) = wanted.suspended.filter(|suspended| *suspended != was_suspended) {
         change.note("suspended", Some(was_suspended), suspended);
+        change.resumes = !suspended;
         match suspended {
             true => change.request(SuspendTenant { tenant }),
             false => change.request(ResumeTenant { tenant }),

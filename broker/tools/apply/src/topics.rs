@@ -8,12 +8,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::configs::plain_value;
 use strandline_admin_api::types::{
-    self, AddPartitions, AlterTopicConfigs, CheckTopic, CreateTopic, DeleteTopic, LinkedState,
-    ListLinkedTopics, ListTopicConfigs, ListTopics,
+    self, AddPartitions, AlterTopicConfigs, CheckTopic, CreateTopic, DeleteTopic, DeletingChange,
+    LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics, PreviewDeletion,
 };
 use strandline_security::check_topic_name;
 use strandline_settings::registry::{nearest, topic_setting};
-use strandline_settings::topic_settings::{REMOTE_STORAGE_ENABLE, TOPIC};
+use strandline_settings::topic_settings::{DELETION_PROTECTION, REMOTE_STORAGE_ENABLE, TOPIC};
 
 use crate::links::Selections;
 use crate::order::Stage;
@@ -65,9 +65,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         let mut kept = linked(target).await?;
         kept.extend(target.caller.audit_topic.clone());
         let omitted = existing.keys().filter(|name| !declared.has(name) && !kept.contains(*name));
-        changes.extend(
-            omitted.map(|name| Change::delete(KIND, name, DeleteTopic { name: name.clone() })),
-        );
+        changes.extend(omitted.map(|name| delete(name)));
     }
     Ok(changes)
 }
@@ -97,6 +95,16 @@ fn wanted_configs(file: &Declaration, topic: &Topic) -> Result<BTreeMap<String, 
         Ok((name.clone(), parsed.map(|value| value.to_string())))
     };
     topic.configs.iter().flat_map(|configs| configs.iter()).map(wanted).collect()
+}
+
+fn delete(name: &str) -> Change {
+    let mut change = Change::delete(KIND, name, DeleteTopic { name: name.to_owned() });
+    change.preview = Some(PreviewDeletion {
+        name: name.to_owned(),
+        change: DeletingChange::Delete,
+        ..Default::default()
+    });
+    change
 }
 
 fn create(entry: &Entry<Topic>, wanted: BTreeMap<String, Option<String>>) -> Change {
@@ -170,8 +178,10 @@ fn configure(
     SetConfigs { values, of_policy }: &SetConfigs,
     prune: bool,
 ) {
-    let is_kept =
-        |name: &String| name == REMOTE_STORAGE_ENABLE.name || of_policy.contains_key(name);
+    let is_kept = |name: &String| {
+        [REMOTE_STORAGE_ENABLE.name, DELETION_PROTECTION.name].contains(&&**name)
+            || of_policy.contains_key(name)
+    };
     for name in values.keys().filter(|name| prune && !is_kept(name)) {
         configs.entry(name.clone()).or_default();
     }
@@ -182,6 +192,11 @@ fn configure(
         change.note(name, Some(old), value.as_deref().unwrap_or("default"));
     }
     if !configs.is_empty() {
+        change.preview = Some(PreviewDeletion {
+            name: change.name.clone(),
+            change: DeletingChange::Alter,
+            configs: configs.clone(),
+        });
         let request = AlterTopicConfigs { name: change.name.clone(), configs, dry_run: false };
         change.add_check(AlterTopicConfigs { dry_run: true, ..request.clone() });
         change.request(request);

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin_api::Secret;
-use strandline_admin_api::types::{CheckPassword, DeleteUser, ListUsers, SetUser};
+use strandline_admin_api::types::{CheckPassword, DeleteUser, Identity, ListUsers, SetUser};
 
 use crate::order::Stage;
 use crate::secret::SecretSource;
@@ -64,7 +64,11 @@ pub(crate) async fn compare(
         }
     }
     let is_kept = |name: &String| {
-        is_of_tenant(name) || is_own(target, name) || target.caller.super_users.contains(name)
+        let Identity { super_users, administrators, .. } = target.caller;
+        is_of_tenant(name)
+            || is_own(target, name)
+            || super_users.contains(name)
+            || administrators.contains(name)
     };
     let omitted =
         existing.iter().filter(|name| target.prune && !declared.has(name) && !is_kept(name));

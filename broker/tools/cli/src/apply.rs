@@ -4,18 +4,19 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use strandline_admin::previews::describe;
 use strandline_apply::{Action, Change, Declaration, Target, identify};
 
 use super::admin::AdminPort;
 use super::arguments::{Apply, DataFormat, Export};
 use super::output::{self, changed, confirm, line};
-use super::text_file;
+use super::{preview, text_file};
 
 /// What to do with a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
     DryRun,
-    /// Tenants are erased only after a confirmation.
+    /// Tenants are erased only after a confirmation. On a terminal, it also asks before other losses.
     Confirm,
     Unconfirmed,
 }
@@ -43,6 +44,8 @@ pub(super) async fn apply(
     let changes = strandline_apply::plan(target, &file).await?;
     // A closed pipe must not end the command as a success before the changes are made.
     show(&changes, format).map_err(|error| anyhow::anyhow!("cannot print the plan: {error}"))?;
+    let losses = || changes.iter().flat_map(|change| &change.losses);
+    losses().map(describe).for_each(output::note);
     if changes.is_empty() {
         return Ok(changed(format, "nothing to change: the cluster matches the file")?);
     }
@@ -60,6 +63,14 @@ pub(super) async fn apply(
             "nothing was changed: the file omits the tenants {names}. To erase them, use `strandline \
              tenant delete`, confirm at a terminal, or pass --yes"
         );
+    }
+    if mode == Mode::Confirm {
+        if losses().next().is_some() {
+            preview::ask("Delete these records?")?;
+        }
+        for change in changes.iter().filter(|change| change.resumes) {
+            preview::ask(&format!("Resume the suspended tenant {}?", change.name))?;
+        }
     }
     strandline_apply::execute(target, &file, &changes).await?;
     Ok(changed(format, format!("changes made: {}; the cluster matches the file", changes.len()))?)

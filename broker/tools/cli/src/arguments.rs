@@ -183,6 +183,17 @@ pub(super) enum ProfileCommand {
 pub(super) const BOOTSTRAP: &str = "127.0.0.1:9092";
 pub(super) const ADMIN: &str = "127.0.0.1:9644";
 
+/// Whether a change that can delete records is made.
+#[derive(Debug, Clone, Copy, Args)]
+pub(super) struct Consent {
+    /// Only show what would be changed or deleted
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Do not ask before records are deleted
+    #[arg(long)]
+    pub(super) yes: bool,
+}
+
 /// The address of a broker.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Bootstrap {
@@ -332,27 +343,24 @@ pub(super) enum TopicCommand {
         /// Reset a config to its default
         #[arg(long = "unset", value_name = "NAME")]
         unset: Vec<String>,
-        /// Only show what would be changed
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete all records of topics, and keep the topics, their configs and their offsets
     Empty {
         /// Topics; each is a name or a pattern such as 'logs-*'
         #[arg(required = true)]
         names: Vec<String>,
-        /// Only show what would be deleted
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete topics with all their data
     Delete {
         /// Topics; each is a name or a pattern such as 'logs-*'
         #[arg(required = true)]
         names: Vec<String>,
-        /// Only show what would be deleted
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        consent: Consent,
         #[command(flatten)]
         erase: Erase,
     },

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 use serde_json::json;
+use strandline_admin_api::types::DeletingChange;
 
 use super::arguments::BrokerConfig;
 use super::configs::{self, Owner, source_name};
@@ -11,19 +12,26 @@ use super::output::{report, table};
 use super::topic::changes;
 
 pub(super) async fn run(arguments: BrokerConfig) -> Result<()> {
-    let BrokerConfig { bootstrap, output, broker, set, unset } = arguments;
+    let BrokerConfig { bootstrap, output, broker, set, unset, consent } = arguments;
     let (changes, client) = (changes(&set, &unset)?, bootstrap.connect().await?);
     if !changes.is_empty() {
         let names: Vec<String> = changes.iter().map(|(name, _)| name.clone()).collect();
-        configs::alter_humane(&client, Owner::Broker(broker), changes, false).await?;
+        let owner = Owner::Broker(broker);
+        let losses =
+            super::preview::show(&client, &[owner], (DeletingChange::Alter, &changes), consent)
+                .await?
+                .losses;
+        configs::alter_humane(&client, owner, changes, consent.dry_run).await?;
         let place = broker.map_or_else(|| "all brokers".to_owned(), |id| format!("broker {id}"));
-        let mut text = format!("changed {} on {place}", names.join(", "));
-        if broker.is_none() {
+        let verb = if consent.dry_run { "would change" } else { "changed" };
+        let mut text = format!("{verb} {} on {place}", names.join(", "));
+        if broker.is_none() && !consent.dry_run {
             let checked = configs::overridden(&client, &names).await;
             let checked = checked.context("the change was made, but a broker cannot be checked")?;
             text.extend(checked.map(|exceptions| format!(". {exceptions}")));
         }
-        return Ok(report(output.output, &json!({ "broker": broker, "changed": names }), text)?);
+        let result = json!({ "broker": broker, "changed": names, "losses": losses, "dry_run": consent.dry_run });
+        return Ok(report(output.output, &result, text)?);
     }
     let first = client.metadata(Some(&[])).await?.brokers.iter().map(|of| of.node_id).min();
     let broker = broker.or(first).context("no broker is up")?;

@@ -2,6 +2,7 @@
 
 mod current;
 mod printer;
+mod times;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -17,6 +18,7 @@ use strandline_client::{Client, ClientError, EARLIEST, Fetched, GroupConsumer, I
 
 use self::printer::Printed;
 pub(super) use self::printer::Printer;
+use self::times::Times;
 use super::answer::check_partition;
 use super::arguments::{Consume, Short};
 use super::group::within;
@@ -203,6 +205,7 @@ async fn print_partitions(
         _ => Duration::ZERO,
     };
     let (mut is_unavailable, mut slow) = (false, SlowRead::new(arguments.follow));
+    let mut times = Times::new(client, arguments);
     while !positions.is_empty() {
         let (mut has_printed, mut undelivered) = (false, None);
         let (mut finished, mut held) = (Vec::new(), Vec::new());
@@ -224,13 +227,16 @@ async fn print_partitions(
                 None => undelivered = Some((reading, *offset)),
                 Some(fetched) if fetched.records.is_empty() => {
                     held.extend(
-                        (*offset < fetched.high_watermark).then_some((*partition, *offset)),
+                        (*offset < fetched.high_watermark)
+                            .then_some((*partition, *offset..fetched.high_watermark)),
                     );
                 }
                 Some(fetched) => {
                     let printed = print(printer, reading, *offset, &fetched).await?;
-                    (*offset, has_printed) = (printed.next, true);
-                    finished.extend(printed.is_finished.then_some(*partition));
+                    let next =
+                        Box::pin(times.after(*partition, &printed, fetched.high_watermark)).await?;
+                    (*offset, has_printed) = (next.unwrap_or(printed.next), true);
+                    finished.extend(next.is_none().then_some(*partition));
                 }
             }
             if printer.left == 0 {
@@ -241,14 +247,7 @@ async fn print_partitions(
         match undelivered.filter(|_| !has_printed) {
             Some((reading, offset)) => slow.check(&reading, offset).await?,
             None if has_printed || arguments.follow => slow.reset(),
-            None => {
-                for (partition, offset) in held {
-                    note(format!(
-                        "partition {partition} was read up to offset {offset}, where a transaction is open"
-                    ));
-                }
-                return Ok(());
-            }
+            None => return Box::pin(times.note_transactions(held)).await,
         }
     }
     Ok(())

@@ -4,12 +4,16 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
+use strandline_admin::previews::describe_records;
 use strandline_admin_api::Client;
-use strandline_admin_api::types::{EraseTopic, Erasure, ErasureState, GetErasure, ListErasures};
+use strandline_admin_api::types::{
+    DeletingChange, EraseTopic, Erasure, ErasureState, GetErasure, ListErasures, PreviewDeletion,
+};
 
 use super::admin::AdminPort;
-use super::arguments::{self, DataFormat, Erase, ErasureCommand};
+use super::arguments::{self, Consent, DataFormat, Erase, ErasureCommand};
 use super::output::{self, confirm, line, note, table};
+use super::preview;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -31,7 +35,7 @@ pub(super) async fn run(arguments: arguments::Erasure) -> Result<()> {
 pub(super) async fn erase_topics(
     admin: &Client,
     names: &[String],
-    (options, dry_run): (&Erase, bool),
+    (options, Consent { dry_run, yes }): (&Erase, Consent),
     format: DataFormat,
 ) -> Result<()> {
     let (mut requests, mut planned) = (Vec::new(), Vec::new());
@@ -42,14 +46,20 @@ pub(super) async fn erase_topics(
             true => name.clone(),
             false => format!("{name} and its clones {}", clones.join(", ")),
         };
+        let has_records = show_losses(admin, [name].into_iter().chain(&clones)).await;
         if dry_run {
             planned.push((json!({ "topic": name, "clones": clones, "dry_run": true }), subject));
             continue;
         }
-        ensure!(
-            clones.is_empty() || options.yes || confirm(&format!("Erase {subject}?")),
-            "nothing was changed; add --yes to erase {subject}"
-        );
+        let question = format!("Erase {subject}?");
+        match clones.is_empty() {
+            true if has_records && !yes => preview::ask(&question)?,
+            true => {}
+            false => ensure!(
+                yes || confirm(&question),
+                "nothing was changed; add --yes to erase {subject}"
+            ),
+        }
         requests.push(EraseTopic { clones, dry_run: false, ..request });
     }
     if dry_run {
@@ -77,6 +87,23 @@ pub(super) async fn erase_topics(
         _ => started.iter().try_for_each(|erasure| print(erasure, format))?,
     }
     outcome.and_then(|()| started.iter().filter(|_| waits).try_for_each(check_completed))
+}
+
+/// Returns whether any of the topics has records. Those that are deleted already have no preview.
+async fn show_losses(admin: &Client, names: impl Iterator<Item = &String>) -> bool {
+    let mut has_records = false;
+    for name in names {
+        let request = PreviewDeletion {
+            name: name.clone(),
+            change: DeletingChange::Delete,
+            ..Default::default()
+        };
+        for loss in admin.call(request).await.unwrap_or_default().losses {
+            note(format!("{} An erasure cannot be undone.", describe_records(&loss)));
+            has_records = true;
+        }
+    }
+    has_records
 }
 
 /// Prints an erasure. With `wait` it does so at its end, and fails unless it was completed.

@@ -16,6 +16,7 @@ use strandline_resources::random_bytes;
 
 use super::answer::check_partition;
 use super::arguments::{Bootstrap, DataFormat, Produce};
+use super::expiry::Expiry;
 use super::lines::{Format, LineRecord, Lines};
 use super::output::{self, assignment, note};
 use super::progress::Progress;
@@ -47,6 +48,7 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     let own_headers = own_headers.collect::<Result<Vec<_>>>()?;
     let mut pace = arguments.rate.map(Pace::new);
     let mut progress = Progress::new(false);
+    let mut expiry = Expiry::of(&client, topic, arguments.input == DataFormat::Json).await?;
     loop {
         // The next read may wait for a person to type: send what is complete.
         if lines.may_wait() && batches.send_all().await? {
@@ -80,6 +82,7 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
         let batch = &mut batches.open[index];
         batch.append(timestamp, key, value, &headers)?;
         sent += 1;
+        expiry.add(timestamp);
         progress.add(1);
         if batch.len() >= BATCH_BYTES {
             batches.send(index).await?;
@@ -92,18 +95,19 @@ pub(super) async fn run(arguments: Produce) -> Result<()> {
     }
     batches.send_all().await?;
     drop(progress);
-    report(&arguments, sent, lines.uncommitted)
+    report(&arguments, sent, lines.uncommitted, &expiry)
 }
 
-fn report(arguments: &Produce, sent: u64, uncommitted: u64) -> Result<()> {
+fn report(arguments: &Produce, sent: u64, uncommitted: u64, expiry: &Expiry) -> Result<()> {
     let topic = &arguments.topic;
     note(format!("{sent} records written to {topic}"));
+    expiry.warn(topic, &arguments.bootstrap.suggested());
     if uncommitted > 0 {
         note(format!("{uncommitted} records of aborted or open transactions were left out"));
     }
     Ok(output::result(
         arguments.output.output,
-        &json!({ "topic": topic, "records": sent, "left_out": uncommitted }),
+        &json!({ "topic": topic, "records": sent, "left_out": uncommitted, "expired": expiry.expired }),
     )?)
 }
 

@@ -54,7 +54,7 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
             offsets.start = offset;
         }
     }
-    wait_for_transactions(&client, topic, &offsets).await?;
+    wait_for_transactions(&client, &request, &mut offsets).await?;
     let mut history = History::new(&client, topic, offsets, request.times());
     let mut progress = Progress::new(false);
     let mut pace = Pace::new(arguments.speed);

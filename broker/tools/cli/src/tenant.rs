@@ -46,11 +46,16 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
         }
         TenantCommand::Usage(usage) => super::tenant_usage::run(&admin, usage).await,
         TenantCommand::Restore(restore) => super::tenant_restore::run(&admin, restore).await,
-        TenantCommand::Delete { name, yes, wait, output } => {
+        TenantCommand::Delete { name, yes, erase_protected, wait, output } => {
             if !yes {
                 confirm_deletion(&admin, &name).await?;
             }
-            let erasure = admin.call(DeleteTenant { tenant: name }).await?;
+            let erasure = admin
+                .call(DeleteTenant {
+                    tenant: name,
+                    erase_protected: erase_protected.then_some(true),
+                })
+                .await?;
             super::erasure::report(&admin, erasure, wait, output.output).await
         }
     }
@@ -145,6 +150,9 @@ pub(super) fn show_policy(policy: &BTreeMap<String, String>) -> Result<()> {
 async fn confirm_deletion(admin: &AdminPort, name: &str) -> Result<()> {
     let tenant = admin.call(GetTenant { tenant: name.to_owned() }).await?;
     let topics = tenant.limits.iter().find(|of| of.name == "topics").and_then(|of| of.used);
+    if !tenant.protected_topics.is_empty() {
+        note(format!("These topics are protected: {}.", tenant.protected_topics.join(", ")));
+    }
     let question = format!(
         "Delete {name} with its users, groups and topics ({}), and erase its records from all \
          disks, clones and backups? This cannot be undone.",

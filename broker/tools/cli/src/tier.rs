@@ -61,7 +61,10 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
             offload(&bootstrap.admin(admin).await?, topic, format).await
         }
         TierCommand::Snapshot { admin } => snapshot(&bootstrap.admin(admin).await?, format).await,
-        TierCommand::Drill { at, light, admin } => {
+        TierCommand::Drill { at, light, from: Some(url), .. } => {
+            Box::pin(tier_drill::of_store(&url, at, light, format)).await
+        }
+        TierCommand::Drill { at, light, admin, .. } => {
             tier_drill::run(&bootstrap.admin(admin).await?, at, light, format).await
         }
         TierCommand::Snapshots { admin } => {

@@ -2,14 +2,19 @@
 //! compares with the running cluster.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use strandline_admin_api::types::{DrillReport, StartDrill};
+use strandline_backup::CopyDrill;
+use strandline_log::JournalOptions;
+use strandline_protocol::clock::{Clock, SystemClock};
 
 use super::admin::AdminPort;
 use super::arguments::DataFormat;
 use super::operation::{Interrupt, follow};
 use super::output::{json, line, note};
+use super::restore::open;
 
 pub(super) async fn run(
     admin: &AdminPort,
@@ -22,6 +27,40 @@ pub(super) async fn run(
     let ended = follow(admin, started, Interrupt::Cancels).await?;
     ended.check()?;
     drilled(&ended.drill.context("the operation has no result")?, format)
+}
+
+/// Finds the newest complete restore point in the store at `url`.
+pub(super) async fn of_store(
+    url: &str,
+    at_ms: Option<i64>,
+    is_light: bool,
+    format: DataFormat,
+) -> Result<()> {
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
+    let (store, scratch) = (open(url, &clock).await?, tempfile::tempdir()?);
+    let dir = scratch.path().join("drill");
+    let journal = JournalOptions { direct_io: false, ..JournalOptions::new(dir.clone()) };
+    let report = tokio::select! {
+        report = CopyDrill { store, at_ms, is_light, dir, journal, clock }.run() => report?,
+        _ = tokio::signal::ctrl_c() => bail!("interrupted"),
+    };
+    let (Some(at_ms), DataFormat::Text) = (report.at_ms, format) else {
+        return drilled(&report, format);
+    };
+    report.skipped.iter().for_each(|reason| note(format!("Not complete there: {reason}")));
+    let checked = if is_light {
+        "all their objects exist".to_owned()
+    } else {
+        format!("{} offsets were read", report.offsets)
+    };
+    line(format!(
+        "The newest complete restore point is that of {}: {} topics, {} partitions; {checked}.",
+        report.time, report.topics, report.partitions
+    ))?;
+    list("Not backed up (remote.storage.enable)", &report.not_tiered)?;
+    Ok(line(format!(
+        "To restore it, stop the replication and run: strandline cluster restore --from '{url}' --at {at_ms}"
+    ))?)
 }
 
 /// Prints the result of a drill, and fails unless it has passed.
@@ -42,11 +81,14 @@ fn show(report: &DrillReport) -> Result<()> {
             report.time, report.topics, report.partitions, report.offsets, report.compared_batches
         ))?;
     }
-    let list = |title: &str, topics: &BTreeSet<String>| match topics.is_empty() {
-        true => Ok(()),
-        false => line(format!("{title}: {}", Vec::from_iter(topics.iter().cloned()).join(", "))),
-    };
     list("Not backed up (remote.storage.enable)", &report.not_tiered)?;
     list("Created, deleted or changed since", &report.changed_since)?;
     Ok(report.problems.iter().try_for_each(|problem| line(format!("Problem: {problem}")))?)
+}
+
+fn list(title: &str, topics: &BTreeSet<String>) -> std::io::Result<()> {
+    match topics.is_empty() {
+        true => Ok(()),
+        false => line(format!("{title}: {}", Vec::from_iter(topics.iter().cloned()).join(", "))),
+    }
 }

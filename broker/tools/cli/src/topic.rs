@@ -5,19 +5,20 @@ use std::collections::BTreeMap;
 use anyhow::{Error, Result, ensure};
 use serde_json::{Map, Value, json};
 use strandline_admin::answer::assignment;
-use strandline_admin::topics::{self, SET_ON_TOPIC, delete};
-use strandline_admin_api::types::{CloneTopic, StoredTopic, UndeleteTopic};
+use strandline_admin::previews::Preview;
+use strandline_admin::topics::{self, SET_ON_TOPIC};
+use strandline_admin_api::types::{CloneTopic, DeletingChange, StoredTopic, UndeleteTopic};
 use strandline_client::Client;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::metadata_response::MetadataResponsePartition;
 use strandline_security::check_topic_name;
 
-use super::arguments::{DataFormat, Topic, TopicCommand};
+use super::arguments::{Consent, DataFormat, Topic, TopicCommand};
 use super::configs::{self, Owner};
 use super::erasure::erase_topics;
 use super::output::{json as json_output, line, objects, report, report_each, table};
 use super::patterns::{NameKind, expand, is_pattern, select};
-use super::repair;
+use super::{preview, repair};
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
     let Topic { mut bootstrap, output, mut command } = arguments;
@@ -41,13 +42,13 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
         TopicCommand::Undelete { name, at, admin } => {
             made(bootstrap.admin(admin).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
-        TopicCommand::Delete { mut names, dry_run, erase } if erase.erase => {
+        TopicCommand::Delete { mut names, consent, erase } if erase.erase => {
             // The operator has no Kafka listener for the topics of a tenant.
             if names.iter().any(|name| is_pattern(name)) {
                 names = selected(&bootstrap.connect().await?, &names).await?;
             }
             let admin = bootstrap.admin(erase.admin.clone()).await?;
-            erase_topics(&admin, &names, (&erase, dry_run), format).await
+            erase_topics(&admin, &names, (&erase, consent), format).await
         }
         command => with_brokers(&bootstrap.connect().await?, command, format).await,
     }
@@ -73,35 +74,93 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
         TopicCommand::Describe { names } => {
             describe(client, format, &selected(client, &names).await?).await
         }
-        TopicCommand::Alter { names, partitions, set, unset, dry_run } => {
+        TopicCommand::Alter { names, partitions, set, unset, consent } => {
             let names = selected(client, &names).await?;
-            let change = Change { partitions, configs: changes(&set, &unset)?, dry_run };
+            let change =
+                Change { partitions, configs: changes(&set, &unset)?, dry_run: consent.dry_run };
             change.check()?;
-            report_each(format, names, async |name| change.apply(client, &name).await).await
-        }
-        TopicCommand::Empty { names, dry_run } => {
-            let empty = async |name: String| {
-                let offsets = topics::empty(client, &name, dry_run).await?;
-                let verb = if dry_run { "would delete" } else { "deleted" };
-                let result = json!({ "topic": name, "offsets": offsets, "dry_run": dry_run });
-                Ok((result, format!("{verb} {offsets} offsets of {name}")))
-            };
-            report_each(format, selected(client, &names).await?, empty).await
-        }
-        TopicCommand::Delete { names, dry_run, .. } => {
-            let delete = async |name: String| {
-                if !dry_run {
-                    delete(client, &name).await?;
+            let preview = match change.configs.is_empty() {
+                true => Preview::default(),
+                false => {
+                    show_losses(client, &names, (DeletingChange::Alter, &change.configs), consent)
+                        .await?
                 }
-                let verb = if dry_run { "would delete" } else { "deleted" };
-                Ok((json!({ "topic": name, "dry_run": dry_run }), format!("{verb} {name}")))
             };
-            report_each(format, selected(client, &names).await?, delete).await
+            let alter =
+                async |name: String| Ok(with_loss(change.apply(client, &name).await?, &preview));
+            report_each(format, names, alter).await
+        }
+        TopicCommand::Empty { names, consent } => {
+            empty(client, selected(client, &names).await?, consent, format).await
+        }
+        TopicCommand::Delete { names, consent, .. } => {
+            delete(client, selected(client, &names).await?, consent, format).await
         }
         TopicCommand::Repair { name, partition, execute, force } => {
             repair::run(client, (&name, partition), (execute, force), format).await
         }
     }
+}
+
+async fn empty(
+    client: &Client,
+    names: Vec<String>,
+    consent: Consent,
+    format: DataFormat,
+) -> Result<()> {
+    let (preview, dry_run) = (
+        show_losses(client, &names, (DeletingChange::Empty, &[]), consent).await?,
+        consent.dry_run,
+    );
+    let empty = async |name: String| {
+        let offsets = topics::empty(client, &name, dry_run).await?;
+        let verb = if dry_run { "would delete" } else { "deleted" };
+        let result = json!({ "topic": name, "offsets": offsets, "dry_run": dry_run });
+        Ok(with_loss((result, format!("{verb} {offsets} offsets of {name}")), &preview))
+    };
+    report_each(format, names, empty).await
+}
+
+async fn delete(
+    client: &Client,
+    names: Vec<String>,
+    consent: Consent,
+    format: DataFormat,
+) -> Result<()> {
+    let (mut preview, dry_run) = (
+        show_losses(client, &names, (DeletingChange::Delete, &[]), consent).await?,
+        consent.dry_run,
+    );
+    let delete = async |name: String| {
+        match dry_run {
+            true => preview.refusals.remove(&name).map_or(Ok(()), Err)?,
+            false => topics::delete(client, &name).await?,
+        }
+        let verb = if dry_run { "would delete" } else { "deleted" };
+        Ok(with_loss(
+            (json!({ "topic": name, "dry_run": dry_run }), format!("{verb} {name}")),
+            &preview,
+        ))
+    };
+    report_each(format, names, delete).await
+}
+
+async fn show_losses(
+    client: &Client,
+    names: &[String],
+    change: (DeletingChange, &[(String, Option<String>)]),
+    consent: Consent,
+) -> Result<Preview> {
+    let owners: Vec<_> = names.iter().map(|name| Owner::Topic(name)).collect();
+    preview::show(client, &owners, change, consent).await
+}
+
+/// Adds to the result for a topic what it loses, if anything.
+fn with_loss((mut result, text): (Value, String), preview: &Preview) -> (Value, String) {
+    if let Some(loss) = preview.losses.iter().find(|loss| result["topic"] == loss.topic) {
+        result["loss"] = json!(loss);
+    }
+    (result, text)
 }
 
 /// The topics that names and patterns select. Patterns leave out internal topics.

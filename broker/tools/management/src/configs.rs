@@ -44,7 +44,7 @@ impl Owner<'_> {
         }
     }
 
-    fn resource(self) -> (i8, String) {
+    pub(crate) fn resource(self) -> (i8, String) {
         match self {
             Self::Topic(name) => (TOPIC, name.to_owned()),
             Self::Broker(id) => (BROKER, id.map(|id| id.to_string()).unwrap_or_default()),
@@ -183,7 +183,11 @@ pub async fn alter(
 ) -> Result<()> {
     let resource =
         AlterConfigsResource { resource_type, resource_name: resource_name.into(), configs };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only };
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        validate_only,
+        ..Default::default()
+    };
     let answer = client.request(&request).await?;
     let result =
         answer.responses.first().context("the broker's response has no result for the configs")?;

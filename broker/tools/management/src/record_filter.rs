@@ -1,6 +1,7 @@
 //! Selects records by what they contain.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use anyhow::{Context as _, Result};
 use regex::bytes::{Regex, RegexBuilder};
@@ -35,6 +36,8 @@ pub struct RecordFilter {
     /// The whole name, and a part of the value.
     header: Option<(String, Option<Regex>)>,
     condition: Option<Condition>,
+    /// The wanted timestamps; `None` for all.
+    pub times: Option<Range<i64>>,
 }
 
 impl RecordFilter {
@@ -54,18 +57,23 @@ impl RecordFilter {
             value: finder(value_contains)?,
             header: Some((name.to_owned(), finder(text)?)).filter(|_| !header.is_empty()),
             condition: (!condition.trim().is_empty()).then(parse).transpose()?,
+            times: None,
         })
     }
 
     pub fn selects_all(&self) -> bool {
         let has_text = self.key.is_some() || self.value.is_some() || self.header.is_some();
-        self.keys.is_empty() && !has_text && self.condition.is_none()
+        self.keys.is_empty() && !has_text && self.condition.is_none() && self.times.is_none()
     }
 
     /// The partitions to which common clients send the whole key; `None` if there is no such key.
     pub fn partitions_of_key(&self, partitions: usize) -> Option<BTreeSet<i32>> {
         let all = self.keys.iter().flat_map(|key| partitioner::candidates(key, partitions.max(1)));
         (!self.keys.is_empty()).then(|| all.filter_map(|at| at.try_into().ok()).collect())
+    }
+
+    pub fn includes_time(&self, timestamp: i64) -> bool {
+        self.times.as_ref().is_none_or(|times| times.contains(&timestamp))
     }
 
     pub fn selects(&self, record: &RecordView<'_>) -> bool {
@@ -75,6 +83,7 @@ impl RecordFilter {
                 .any(|(key, value)| key == name.as_bytes() && contains(value, text.as_ref()))
         };
         (self.keys.is_empty() || self.keys.iter().any(|key| record.key == Some(key)))
+            && self.includes_time(record.timestamp)
             && contains(record.key, self.key.as_ref())
             && contains(record.value, self.value.as_ref())
             && self.header.as_ref().is_none_or(has_header)

@@ -17,6 +17,7 @@ use strandline_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
 };
 use strandline_settings::registry::topic_setting;
+use strandline_settings::topic_settings::DELETION_PROTECTION;
 
 use crate::answer::{TIMEOUT_MS, assignment, check};
 use crate::configs::{self, Owner, plain_value};
@@ -133,6 +134,12 @@ pub async fn add_partitions(
 
 /// Deletes all records that a topic has now, or only counts them. Returns the number of offsets.
 pub async fn empty(client: &Client, name: &str, validate_only: bool) -> Result<i64> {
+    // The response to DeleteRecords has no message.
+    let protection = configs::topic_value(client, name, DELETION_PROTECTION.name).await?;
+    ensure!(
+        protection.is_none_or(|is_set| is_set != "true"),
+        "{name} is protected, so it cannot be emptied. To lift the protection, first set deletion.protection=false"
+    );
     let policy = configs::topic_value(client, name, "cleanup.policy").await?;
     ensure!(
         policy.is_none_or(|policy| policy.contains("delete")),

@@ -56,7 +56,7 @@ fn proposal(model: &mut Model, op: &Op) -> Option<(ProposerId, i64, Command, Out
             let incarnation = model.incarnation(*broker);
             let proposer = ProposerId::Broker { broker_id: *broker, incarnation };
             let last = model.numbers.get(&proposer).map_or(0, Vec::len) as i64;
-            let command = DeleteTopic { topic_id: topic_uuid(0) }.into();
+            let command = DeleteTopic { topic_id: topic_uuid(0), is_forced: false }.into();
             let skipped = (proposer, last + 2, command, Err(Refusal::OutOfOrder));
             return model.is_current(proposer).then_some(skipped);
         }

@@ -229,7 +229,7 @@ impl Model {
         self.offsets.retain(|(_, of, _), _| *of != topic);
         self.tiers.retain(|(of, _), _| *of != topic);
         let outcome = known.map(|_| Reply::Done).ok_or(Refusal::UnknownTopic);
-        (DeleteTopic { topic_id: topic_uuid(topic) }.into(), outcome)
+        (DeleteTopic { topic_id: topic_uuid(topic), is_forced: false }.into(), outcome)
     }
 
     fn grow(&mut self, topic: u8, wrong_by: i32, add: usize, broker: i32) -> (Command, Outcome) {

@@ -28,7 +28,13 @@ impl Model {
     ) -> (Command, Outcome) {
         let (leader_epoch, checked) = self.leader_epoch(topic, partition, behind);
         let topic_id = topic_uuid(topic);
-        let command = SetLogStart { topic_id, partition, leader_epoch, log_start_offset };
+        let command = SetLogStart {
+            topic_id,
+            partition,
+            leader_epoch,
+            log_start_offset,
+            is_requested: false,
+        };
         let outcome = checked.map(|()| {
             let tier = self.tiers.entry((topic, partition)).or_default();
             tier.log_start = tier.log_start.max(log_start_offset);

@@ -1,13 +1,17 @@
 //! What `replay` promises about ranges and interruptions, and its page in the manual.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use strandline_client::{Client, ClientOptions, TransactionalProducer};
 use strandline_harness::broker::Broker;
 use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
 use strandline_harness::workspace;
+use strandline_protocol::compression::Codec;
+use strandline_protocol::record_batch::RecordBatchBuilder;
 
 use super::{TIMEOUT, start_replica, strandline};
 use crate::suite::Run;
@@ -62,6 +66,63 @@ pub(super) fn time_range(run: &Run, broker: &Broker) -> Result<()> {
     ensure!(replayed.is_success(), "{}", replayed.all());
     let found = days_in(&file)?;
     ensure!(found == [10, 11, 12, 19], "{found:?}");
+    let consume = |until, more: &[&str]| {
+        let words = [
+            "consume",
+            "unordered",
+            "-o",
+            "json",
+            "--from-timestamp",
+            "2026-01-11",
+            "--until-timestamp",
+            until,
+        ];
+        let said = strandline(broker, &words)?.args(more).env("TZ", "UTC").finish()?.succeeded()?;
+        anyhow::Ok((days(&said.stdout)?, said.stderr.contains("--all-in-range")))
+    };
+    for _ in 0..2 {
+        let found = [
+            consume("2026-01-21", &[])?,
+            consume("2026-01-21", &["--all-in-range"])?,
+            consume("2026-12-01", &["--all-in-range"])?,
+        ];
+        let wanted = [
+            (vec![10], true),
+            (vec![10, 11, 12, 19], false),
+            (vec![10, 200, 11, 300, 12, 20, 19], false),
+        ];
+        ensure!(found == wanted, "{found:?}");
+        strandline(broker, &["tier", "offload", "unordered", "--admin", broker.admin()])?
+            .output()?;
+    }
+    Ok(())
+}
+
+/// Only a transaction that hides records of the range makes a replay wait.
+pub(super) fn open_transaction(run: &Run, broker: &Broker) -> Result<()> {
+    create(broker, "busy")?;
+    write_days(broker, "busy", 0..90)?;
+    let runtime = tokio::runtime::Runtime::new()?;
+    let mut producer = runtime.block_on(async {
+        let client = Arc::new(Client::connect(broker.bootstrap(), ClientOptions::default()).await?);
+        let mut producer = TransactionalProducer::start(client, "busy", TIMEOUT).await?;
+        let mut batch = RecordBatchBuilder::new(Codec::None);
+        batch.append(NEW_YEAR_MS + 300 * DAY_MS, None, Some(b"300"), &[])?;
+        producer.send("busy", 0, batch.build()?[..].into()).await?;
+        anyhow::Ok(producer)
+    })?;
+    let file = run.dir().join("busy.jsonl");
+    let words = ["replay", "busy", "--from", "2026-02-01", "--to", "2026-03-01", "--out"];
+    let replay = || anyhow::Ok(strandline(broker, &words)?.arg(&file).env("TZ", "UTC"));
+    let said = replay()?.finish()?.succeeded()?.all();
+    ensure!(days_in(&file)? == Vec::from_iter(31..59) && !said.contains("waiting"), "{said}");
+
+    write_days(broker, "busy", [40])?;
+    let mut waiting = Process::start("the replay", replay()?)?;
+    waiting.wait_for("it waits", TIMEOUT, |line| line.starts_with("waiting").then_some(()))?;
+    runtime.block_on(producer.commit("busy", &Default::default(), ""))?;
+    ensure!(waiting.wait_end(TIMEOUT)?.success(), "it said: {:?}", waiting.lines());
+    ensure!(days_in(&file)? == Vec::from_iter((31..59).chain([40])));
     Ok(())
 }
 

@@ -130,10 +130,45 @@ pub(super) fn check(dir: &Path, is_full: bool, cluster: &mut Cluster) -> Result<
     let checks = [
         ("access rules are copied, and a missing right is named", refuse(&source, cluster)),
         ("a topic that grows, and is then made anew", replace_topic(&source, cluster)),
+        ("a protected copy keeps what its source deletes", protected_copy(&source, cluster)),
         ("a cutover survives the loss of the controller", lose_controller(&source, cluster)),
         ("topics of a dead cluster are promoted", promote(records, &mut source, cluster)),
     ];
     Ok(checks.map(|(name, outcome)| (name.to_owned(), outcome)).into())
+}
+
+/// The source lifts its own protection, and deletes records that were copied and some that were not.
+fn protected_copy(source: &Broker, cluster: &Cluster) -> Result<()> {
+    let (admin, bootstrap) = (Admin::of(cluster)?, source.bootstrap());
+    let there = logs::create(
+        bootstrap,
+        "ledger",
+        1,
+        &[("retention.ms", "-1"), ("deletion.protection", "true")],
+    )?;
+    let here = twin(&there, cluster.bootstrap());
+    let link = format!("link create ledger --from {bootstrap} --topics ledger");
+    logs::write(&there, "first", 100)?;
+    admin.run(&link)?;
+    admin.wait_for_copies(&["ledger"])?;
+    admin.run("link delete ledger")?;
+    logs::write(&there, "skipped", 50)?;
+    ask(bootstrap, "topic alter ledger --set deletion.protection=false")?;
+    ask(bootstrap, "topic empty ledger")?;
+    logs::write(&there, "last", 10)?;
+    admin.run(&link)?;
+    admin.wait_for_copies(&["ledger"])?;
+    ask(bootstrap, "topic alter ledger --set retention.bytes=1GiB --set segment.ms=12345678")?;
+    wait_until("the configs are copied", TIMEOUT, || {
+        Ok(ask(cluster.bootstrap(), "topic describe ledger")?.contains("12345678"))
+    })?;
+    let described = ask(cluster.bootstrap(), "topic describe ledger")?;
+    ensure!(
+        described.contains("deletion.protection=true") && described.contains("retention.bytes=-1"),
+        "{described}"
+    );
+    ensure!(read_all(&here)?.len() == 110, "the copy has lost records");
+    admin.run("link delete ledger").map(drop)
 }
 
 fn refuse(source: &Broker, cluster: &Cluster) -> Result<()> {

@@ -97,8 +97,11 @@ impl Sites {
             resource_name: "".into(),
             configs: vec![config],
         };
-        let request =
-            IncrementalAlterConfigsRequest { resources: vec![brokers], validate_only: false };
+        let request = IncrementalAlterConfigsRequest {
+            resources: vec![brokers],
+            validate_only: false,
+            ..Default::default()
+        };
         let answer = self.new.kafka(OPERATOR)?.ask(&request)?;
         check(answer.responses.first().context("no result")?.error_code, &[]).map(drop)
     }

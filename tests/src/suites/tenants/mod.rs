@@ -6,6 +6,7 @@ mod apply;
 mod bucket;
 mod commands;
 mod customer;
+mod deletions;
 mod erasure;
 mod kafka;
 mod life_cycle;
@@ -61,6 +62,7 @@ const PARTS: &[Part] = &[
     ("rates", rates::run),
     ("metering", metering::run),
     ("erasure", erasure::run),
+    ("deletions", deletions::run),
     ("commands", commands::run),
     ("self_service", self_service::run),
     ("limits", limits::run),

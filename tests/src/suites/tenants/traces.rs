@@ -152,8 +152,11 @@ fn use_kafka(site: &Site) -> Result<()> {
         resource_name: mark("configured_group").into(),
         configs: vec![config],
     };
-    let answer = session
-        .ask(&IncrementalAlterConfigsRequest { resources: vec![group], validate_only: false })?;
+    let answer = session.ask(&IncrementalAlterConfigsRequest {
+        resources: vec![group],
+        validate_only: false,
+        ..Default::default()
+    })?;
     check(answer.responses.first().context("no result")?.error_code, &[])
 }
 

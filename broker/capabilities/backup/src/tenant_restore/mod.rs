@@ -307,7 +307,7 @@ impl TenantRestoration<'_> {
                     return Err(cancelled());
                 }
                 self.progress(done, plan);
-                let target = Target::of_clone(point, topic, &topic.name, true);
+                let target = Target::of_restored(point, topic, &self.topics.metadata.topology());
                 let new = self.topics.write_clone(point, &logs, topic, target, true).await?;
                 if let missing @ 1.. = new.missing() {
                     let reason = format!("has {missing} offsets that are not in the object store");
@@ -364,7 +364,10 @@ impl TenantRestoration<'_> {
         let aborts =
             open.map(|of| AbortTransaction { transactional_id: of.transactional_id.clone() });
         self.propose_all(aborts.map(Command::from).collect()).await?;
-        let deletions = plan.deleted.iter().map(|topic| DeleteTopic { topic_id: topic.id }.into());
+        let deletions = plan
+            .deleted
+            .iter()
+            .map(|topic| DeleteTopic { topic_id: topic.id, is_forced: true }.into());
         self.propose_all(deletions.collect()).await?;
         let mut successors = Successors::new();
         for (former, new) in plan.restored.iter().zip(written) {

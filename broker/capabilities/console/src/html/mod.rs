@@ -4,6 +4,7 @@ pub(crate) mod bytes;
 pub(crate) mod form;
 pub(crate) mod format;
 pub(crate) mod layout;
+pub(crate) mod losses;
 pub(crate) mod paging;
 pub(crate) mod placement;
 pub(crate) mod table;

@@ -17,8 +17,8 @@ use crate::html::form::{checkbox, form, input};
 use crate::html::format::{UNKNOWN, clip};
 use crate::html::layout::Page;
 use crate::html::table::table;
-use crate::html::url;
 use crate::html::widgets::{badge, figures};
+use crate::html::{losses, url};
 
 fn shown(setting: &str, value: Option<&str>) -> String {
     humane(topic_setting(setting), value)
@@ -90,9 +90,11 @@ pub(super) async fn edit(cx: &Context<'_>) -> Result<Page> {
         .into_iter()
         .find(|of| *of.name == *cx.text("config"));
     let config = config.ok_or_else(|| Error::not_found("Topics have no such config."))?;
+    let losses = losses::of_config(cx, Owner::Topic(topic)).await?;
     let fields = html! {
         (input(cx, "value", "New value", "Times and sizes may have a unit, such as 7d or 64MiB."))
         (checkbox(cx, "unset", "Use the default instead"))
+        (losses)
     };
     let body = html! {
         @if let Some(setting) = topic_setting(&config.name) { p.prose { (setting.doc) " " (setting.stored_data) } }
@@ -104,8 +106,7 @@ pub(super) async fn edit(cx: &Context<'_>) -> Result<Page> {
 
 pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
     let (topic, config) = (cx.required("topic")?, cx.required("config")?);
-    let value = cx.text("unset").is_empty().then(|| cx.text("value").trim().to_owned());
-    configs::alter_humane(&cx.client, Owner::Topic(topic), [(config.to_owned(), value)], false)
-        .await?;
+    let change = losses::accepted_config(cx, Owner::Topic(topic)).await?;
+    configs::alter_humane(&cx.client, Owner::Topic(topic), change, false).await?;
     Ok(Done::new(address(cx, "/configs"), format!("Changed {config}."), alteration(cx)))
 }

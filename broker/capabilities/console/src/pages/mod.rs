@@ -88,7 +88,7 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/tenant/alter" => tenant::alter_form(cx).boxed(),
         "/console/tenant/suspend" => return tenant::suspend_form(cx),
         "/console/tenant/resume" => return tenant::resume_form(cx),
-        "/console/tenant/delete" => return tenant::delete_form(cx),
+        "/console/tenant/delete" => tenant::delete_form(cx).boxed(),
         "/console/limits" => tenant::own(cx).boxed(),
         "/console/plans" => plans::list(cx).boxed(),
         "/console/plan" => plans::describe(cx).boxed(),

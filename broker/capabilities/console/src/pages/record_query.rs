@@ -1,9 +1,12 @@
 //! The search that the parameters of a page of records describe.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use strandline_admin::offsets::Target;
 use strandline_admin::record_filter::{Criteria, RecordFilter};
+use strandline_admin::time_range;
+use strandline_admin::timestamp::timestamp;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
 
 use super::reset::parse_offsets;
@@ -21,10 +24,11 @@ pub(super) const PARTITIONS_MAX: usize = 1_000;
 const TEXT_BYTES_MAX: usize = 256;
 
 /// The parameters that describe a search, and not how far it has come.
-pub(super) const PARAMETERS: [&str; 11] = [
+pub(super) const PARAMETERS: [&str; 12] = [
     "topic",
     "start",
     "at",
+    "before",
     "partition",
     "everywhere",
     "is",
@@ -95,14 +99,29 @@ fn filter(cx: &Context<'_>) -> Result<RecordFilter> {
             "The search text must not be longer than {TEXT_BYTES_MAX} bytes."
         )));
     }
-    Ok(RecordFilter::new(Criteria {
+    let mut filter = RecordFilter::new(Criteria {
         key: Some(key).filter(|key| !key.is_empty()),
         key_contains,
         value_contains,
         header,
         condition: cx.text("where"),
         ignores_case: !cx.text("case").is_empty(),
-    })?)
+    })?;
+    filter.times = times(cx)?;
+    Ok(filter)
+}
+
+/// With the parameter `before`, a search has only the records of a range of time.
+fn times(cx: &Context<'_>) -> Result<Option<Range<i64>>> {
+    let time = |name| {
+        timestamp(cx.text(name).trim())
+            .map_err(|reason| Error::invalid(format!("Invalid time: {reason}.")))
+    };
+    if cx.text("before").trim().is_empty() {
+        return Ok(None);
+    }
+    let from = (start(cx) == "time").then(|| time("at")).transpose()?;
+    Ok(time_range::times(from, Some(time("before")?)))
 }
 
 pub(super) async fn search<'a>(
@@ -154,6 +173,10 @@ pub(super) fn command(cx: &Context<'_>) -> Command {
     if !cx.text("case").is_empty() {
         command = command.flag("--ignore-case");
     }
+    let before = cx.text("before").trim();
+    if !before.is_empty() {
+        command = command.option("--until-timestamp", before).flag("--all-in-range");
+    }
     command = match cx.text("partition").trim() {
         "" if !cx.text("everywhere").is_empty() && !cx.text("is").is_empty() => {
             command.flag("--all-partitions")
@@ -161,7 +184,9 @@ pub(super) fn command(cx: &Context<'_>) -> Command {
         partition => command.optional("--partition", partition),
     };
     match start(cx) {
-        "" if !is_filtered => command.option("--from-offset", &format!("-{ROWS_MAX}")),
+        "" if !is_filtered && before.is_empty() => {
+            command.option("--from-offset", &format!("-{ROWS_MAX}"))
+        }
         "" | "oldest" => command,
         "live" => command.flag("--offset end"),
         "offset" => command.option("--from-offset", cx.text("at").trim()),

@@ -28,6 +28,7 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
     cx.fill_in("start", query::start(cx));
     let fields = html! {
         (select(cx, "start", "Start", STARTS)) (input(cx, "at", "Offset or time", "120, 1h, or a date"))
+        (input(cx, "before", "Before", "1h, or a date"))
         (input(cx, "partition", "Partition", "Empty for all")) (input(cx, "is", "Find by key", "The whole key"))
         div.wide { (input(cx, "where", "Where", "value.total > 100 and value.city ~ ber")) }
         (input(cx, "key", "Key contains", "")) (input(cx, "value", "Value contains", ""))
@@ -55,7 +56,8 @@ async fn results(cx: &Context<'_>, topic: &MetadataResponseTopic) -> Result<(Mar
         return Err(Error::not_found("The topic was deleted meanwhile."));
     }
     // The newest committed record of a key is its value, unless another filter hides that record.
-    let is_unfiltered = ["where", "key", "value", "header"].iter().all(|of| cx.text(of).is_empty());
+    let is_unfiltered =
+        ["where", "key", "value", "header", "before"].iter().all(|of| cx.text(of).is_empty());
     let wants_current = is_unfiltered && !cx.text("is").is_empty() && query::start(cx).is_empty();
     let current = step.found.iter().position(|record| record.outcome == Outcome::Visible);
     let current = current.filter(|_| wants_current && cx.text("current").is_empty());

@@ -15,8 +15,8 @@ use crate::html::form::{checkbox, filter, form, input, select};
 use crate::html::layout::Page;
 use crate::html::paging;
 use crate::html::table::table;
-use crate::html::url;
 use crate::html::widgets::{empty, figures, notice};
+use crate::html::{losses, url};
 
 const LIST: &str = "/console/cluster/settings";
 
@@ -84,10 +84,12 @@ pub(super) async fn edit(cx: &Context<'_>) -> Result<Page> {
     let config = described(cx).await?.into_iter().find(|of| *of.name == *cx.text("config"));
     let config = config.ok_or_else(|| Error::not_found("Brokers have no such setting."))?;
     let (broker, is_editable) = (broker(cx)?, !config.read_only && !config.is_sensitive);
+    let losses = losses::of_config(cx, Owner::Broker(scope(cx)?)).await?;
     let fields = html! {
         (input(cx, "value", "New value", "Times and sizes may have a unit, such as 7d or 64MiB."))
         (checkbox(cx, "only", &format!("Only on broker {broker}, instead of all brokers")))
         (checkbox(cx, "unset", "Undo an earlier change instead"))
+        (losses)
     };
     let body = html! {
         @if let Some(setting) = broker_setting(&config.name) { p.prose { (setting.doc) } }
@@ -103,14 +105,9 @@ pub(super) async fn edit(cx: &Context<'_>) -> Result<Page> {
 pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
     cx.require_operator(Operation::AlterConfigs)?;
     let config = cx.required("config")?;
-    let value = cx.text("unset").is_empty().then(|| cx.text("value").trim().to_owned());
-    configs::alter_humane(
-        &cx.client,
-        Owner::Broker(scope(cx)?),
-        [(config.to_owned(), value)],
-        false,
-    )
-    .await?;
+    let owner = Owner::Broker(scope(cx)?);
+    configs::alter_humane(&cx.client, owner, losses::accepted_config(cx, owner).await?, false)
+        .await?;
     let next = url(LIST, &[("broker", &broker(cx)?.to_string()), ("q", config)]);
     let mut text = format!("Changed {config}.");
     if scope(cx)?.is_none() {

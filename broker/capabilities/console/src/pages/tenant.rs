@@ -212,16 +212,23 @@ pub(super) async fn resume(cx: &Context<'_>) -> Result<Done> {
     Ok(done(cx, "The tenant is active.", command(cx, "resume")))
 }
 
-pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
+pub(super) async fn delete_form(cx: &Context<'_>) -> Result<Page> {
+    let protected = cx
+        .api()
+        .call(GetTenant { tenant: cx.required("tenant")?.to_owned() })
+        .await?
+        .protected_topics;
     let text = html! { "This deletes " strong { (cx.required("tenant")?) } " with its users, groups and topics, and erases its records from \
-    all disks, clones and backups. It cannot be undone." };
+    all disks, clones and backups. It cannot be undone."
+    @if !protected.is_empty() { (crate::html::form::checkbox(cx, "protected", &format!("Also erase its protected topics: {}", protected.join(", ")))) } };
     let form = deletion(cx, &["tenant"], text, "Delete tenant");
     form_page(cx, "Delete tenant", form, command(cx, "delete"))
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
     let tenant = cx.confirmed("tenant")?;
-    cx.api().call(DeleteTenant { tenant: tenant.to_owned() }).await?;
+    let erase_protected = (!cx.text("protected").is_empty()).then_some(true);
+    cx.api().call(DeleteTenant { tenant: tenant.to_owned(), erase_protected }).await?;
     let text = format!("Deleted {tenant}. The erasure of its records has begun.");
     Ok(Done::new("/console/erasures", text, command(cx, "delete")))
 }

@@ -223,7 +223,13 @@ fn deletion(cx: &Context<'_>) -> Command {
 pub(super) async fn delete_form(cx: &Context<'_>) -> Result<Page> {
     let id = describe(cx).await?.topic_id;
     let text = html! { "This deletes " strong { (cx.text("topic")) } " with all its records." input type="hidden" name="id" value=(id); };
-    let page = Page::new("Delete topic", form::deletion(cx, &["topic"], text, "Delete topic"));
+    let losses =
+        crate::html::losses::of_topic(cx, strandline_admin_api::types::DeletingChange::Delete)
+            .await?;
+    let page = Page::new(
+        "Delete topic",
+        html! { (losses) (form::deletion(cx, &["topic"], text, "Delete topic")) },
+    );
     Ok(page.below(cx.text("topic"), &address(cx, "")).command(deletion(cx)))
 }
 

@@ -3,7 +3,9 @@
 use maud::html;
 use strandline_admin::timestamp::timestamp;
 use strandline_admin::topics;
-use strandline_admin_api::types::{CloneTopic, OffloadTopic, StoredTopic, UndeleteTopic};
+use strandline_admin_api::types::{
+    CloneTopic, DeletingChange, OffloadTopic, StoredTopic, UndeleteTopic,
+};
 
 use super::topic::{address, describe};
 use crate::command::Command;
@@ -13,7 +15,7 @@ use crate::error::{Error, Result};
 use crate::html::form::{deletion, form, input};
 use crate::html::format::counted;
 use crate::html::layout::Page;
-use crate::html::url;
+use crate::html::{losses, url};
 
 /// The parameter `at`, in ms since 1970.
 fn time(cx: &Context<'_>) -> Result<Option<i64>> {
@@ -96,7 +98,11 @@ pub(super) async fn empty_form(cx: &Context<'_>) -> Result<Page> {
         "This deletes all records of " strong { (topic) } ". The topic keeps its configs, and new records continue its offsets."
         input type="hidden" name="id" value=(id);
     };
-    let page = Page::new("Empty topic", deletion(cx, &["topic"], text, "Empty topic"));
+    let losses = losses::of_topic(cx, DeletingChange::Empty).await?;
+    let page = Page::new(
+        "Empty topic",
+        html! { (losses) (deletion(cx, &["topic"], text, "Empty topic")) },
+    );
     Ok(page.below(topic, &address(cx, "")).command(emptying(cx)))
 }
 

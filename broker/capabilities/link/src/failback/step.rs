@@ -101,6 +101,12 @@ async fn recreate(inner: &Arc<Inner>, definition: &Definition, topic: &Topic) ->
         may_delete,
         "{name} must be deleted and copied again, but delete.topic.enable is false"
     );
+    if topic.is_protected() {
+        bail!(strandline_security::refusal_of_protected(
+            name,
+            "it cannot be deleted and copied again"
+        ));
+    }
     let rebuild = inner.options.settings.topic(&topic.configs).table.rebuild;
     if rebuild != TableRebuild::Lossy
         && level::allows(metadata.topology().level, level::FIFTH)
@@ -119,7 +125,7 @@ async fn recreate(inner: &Arc<Inner>, definition: &Definition, topic: &Topic) ->
     let refusal = inner.refusal_of_partitions(topic.partitions.len(), source.partitions);
     refusal.map_or(Ok(()), |reason| Err(anyhow!(reason)))?;
     let create = session.creation(name, source, &Defaults::new(&inner.options.settings))?;
-    metadata.propose(DeleteTopic { topic_id: topic.id }).await?;
+    metadata.propose(DeleteTopic { topic_id: topic.id, is_forced: false }).await?;
     tracing::info!(link = definition.name, topic = name, "deleted a topic to copy it again");
     let created = metadata.propose(create).await;
     // The link may already have recreated the topic.

@@ -158,6 +158,8 @@ objects! {
         tenant: Option<String>,
         /// The names in `super.users`, for an operator who may describe the cluster.
         super_users: Vec<String>,
+        /// The administrators of its tenant, for a user who may describe the cluster.
+        administrators: Vec<String> = default,
         /// The value of `audit.topic`, for an operator who may describe that topic.
         audit_topic: Option<String>,
     }

@@ -49,6 +49,8 @@ choices! {
         TenantLimit = "tenant_limit",
         /// A move of the object store or the restore of a tenant is unfinished, and is not running.
         Unfinished = "unfinished",
+        /// A changed config has deleted most of a topic, and that can still be undone.
+        Deletion = "deletion",
         /// Events are missing in the audit log.
         Audit = "audit",
         /// Another background job keeps failing, or hangs.

@@ -100,6 +100,8 @@ objects! {
     struct DeleteTenant {
         /// The tenant.
         tenant: String,
+        /// Whether to erase its protected topics too. Otherwise they make the request fail.
+        erase_protected: Option<bool>,
     }
 
     /// A tenant.
@@ -125,6 +127,8 @@ objects! {
         restore_undo_at_ms: Option<i64>,
         /// What the health report has about it, such as a limit that makes its writes fail.
         findings: Vec<HealthFinding> = default,
+        /// Its topics with `deletion.protection`.
+        protected_topics: Vec<String> = default,
     }
 
     /// A limit of a tenant, for the whole cluster.

@@ -287,6 +287,10 @@ objects! {
         not_tiered: BTreeSet<String>,
         /// Topics that were created, deleted or reconfigured since the point.
         changed_since: BTreeSet<String>,
+        /// Only from `tier drill --from`: the time with which a restore selects the point.
+        at_ms: Option<i64>,
+        /// Only from `tier drill --from`: why newer points are not complete.
+        skipped: Vec<String> = default,
     }
 
     /// The result of a change.

@@ -12,6 +12,7 @@ use crate::codec::{CodecError, Message, Reader, Records, Request, StrBytes, Uuid
 pub struct IncrementalAlterConfigsRequest {
     pub resources: Vec<AlterConfigsResource>,
     pub validate_only: bool,
+    pub preview: i8,
 }
 
 impl IncrementalAlterConfigsRequest {
@@ -20,7 +21,15 @@ impl IncrementalAlterConfigsRequest {
         let mut s = Self::default();
         s.resources = r.array(f, "resources", |r| Ok(AlterConfigsResource::read(r, v)?))?;
         s.validate_only = r.bool()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 if v >= 1 => s.preview = r.i8()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -29,7 +38,10 @@ impl IncrementalAlterConfigsRequest {
         let s = self;
         w.array(f, &s.resources, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.bool(s.validate_only);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(v >= 1 && s.preview != 0));
+            if v >= 1 && s.preview != 0 { w.tagged_field(10001, |w| { w.i8(s.preview); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -40,6 +52,7 @@ impl IncrementalAlterConfigsRequest {
         let mut s = Self::default();
         s.resources = (0..g.count()).map(|_| AlterConfigsResource::sample(g, v)).collect();
         s.validate_only = g.bool();
+        if v >= 1 { s.preview = g.i8(); }
         let _ = (g, v);
         s
     }

@@ -12,6 +12,7 @@ use crate::codec::{CodecError, Message, Reader, Records, Request, StrBytes, Uuid
 pub struct IncrementalAlterConfigsResponse {
     pub throttle_time_ms: i32,
     pub responses: Vec<AlterConfigsResourceResponse>,
+    pub preview: Bytes,
 }
 
 impl IncrementalAlterConfigsResponse {
@@ -20,7 +21,15 @@ impl IncrementalAlterConfigsResponse {
         let mut s = Self::default();
         s.throttle_time_ms = r.i32()?;
         s.responses = r.array(f, "responses", |r| Ok(AlterConfigsResourceResponse::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 if v >= 1 => s.preview = r.bytes(f, "preview")?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -29,7 +38,10 @@ impl IncrementalAlterConfigsResponse {
         let s = self;
         w.i32(s.throttle_time_ms);
         w.array(f, &s.responses, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(v >= 1 && !s.preview.is_empty()));
+            if v >= 1 && !s.preview.is_empty() { w.tagged_field(10001, |w| { w.bytes(f, &s.preview)?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -40,6 +52,7 @@ impl IncrementalAlterConfigsResponse {
         let mut s = Self::default();
         s.throttle_time_ms = g.i32();
         s.responses = (0..g.count()).map(|_| AlterConfigsResourceResponse::sample(g, v)).collect();
+        if v >= 1 { s.preview = g.bytes(); }
         let _ = (g, v);
         s
     }

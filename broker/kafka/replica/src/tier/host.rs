@@ -263,6 +263,7 @@ impl BrokerTier {
             partition: tp.partition,
             leader_epoch,
             log_start_offset: offset,
+            is_requested: false,
         };
         self.metadata.propose(command).await.map_err(|error| error.to_string())?;
         self.apply_log_start(tp, offset).await

@@ -9,6 +9,7 @@ use strandline_coordinator::share::{SharePartitions, ShareSessions};
 use strandline_coordinator::transaction::TransactionCoordinator;
 use strandline_coordinator::transaction::TransactionOptions;
 use strandline_coordinator::{GroupCoordinatorOptions, OffsetMemory};
+use strandline_deletion::Previews;
 use strandline_log::Journal;
 use strandline_metadata::Metadata;
 use strandline_metrics::Metrics;
@@ -58,6 +59,7 @@ pub struct BrokerParts {
     pub restore_points: Option<Arc<RestorePoints>>,
     pub recovery: Arc<PartitionRecovery>,
     pub repairer: Arc<Repairer>,
+    pub previews: Arc<Previews>,
     pub users: Users,
     pub authorizer: Arc<dyn Authorizer>,
     pub audit: Arc<Audit>,
@@ -86,6 +88,7 @@ pub struct Broker {
     pub(crate) restore_points: Option<Arc<RestorePoints>>,
     pub(crate) recovery: Arc<PartitionRecovery>,
     pub(crate) repairer: Arc<Repairer>,
+    pub(crate) previews: Arc<Previews>,
     /// `tier.read.only`.
     pub(crate) is_read_only: bool,
     pub(crate) fetch_sessions: FetchSessions,
@@ -183,6 +186,7 @@ impl Broker {
             restore_points: parts.restore_points,
             recovery: parts.recovery,
             repairer: parts.repairer,
+            previews: parts.previews,
             users: parts.users,
             authorizer: parts.authorizer,
             audit: parts.audit,

@@ -4,15 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use strandline_deletion::Deletion;
+use strandline_metadata::protection::PROTECTION;
 use strandline_metadata::records::{ConfigChange, SetConfigs};
-use strandline_metadata::{Command, Topology};
+use strandline_metadata::{Command, Topic, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
-use strandline_security::{Operation, Tenant, TopicPolicy};
+use strandline_security::{Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::change::{self, Change, ChangeError};
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::LINK_NAME;
-use strandline_settings::{Settings, reason_without_meaning, rules};
+use strandline_settings::{Settings, TopicConfig, reason_without_meaning, rules};
 use tokio::sync::Mutex;
 
 use super::api_error::{ApiError, proposed, wait_until_applied};
@@ -75,13 +77,7 @@ async fn alter_one(
     validate_only: bool,
 ) -> Result<(), ApiError> {
     let name: &str = &alteration.resource_name;
-    let kind = ResourceType::from_code(alteration.resource_type).ok_or_else(|| {
-        let text = format!("Unsupported resource type: {}", alteration.resource_type);
-        ApiError::new(ErrorCode::InvalidRequest, text)
-    })?;
-    authorization::require(broker, context, Operation::AlterConfigs, kind.resource(name))
-        .map_err(ApiError::plain)?;
-    let changes = alteration.changes.as_ref().map_err(Clone::clone)?;
+    let (kind, changes) = authorized(broker, context, alteration).await?;
     let _one = ONE_AT_A_TIME.lock().await;
     let topology = broker.metadata.topology();
     let target =
@@ -101,7 +97,9 @@ async fn alter_one(
         return Ok(());
     }
     let changes = difference(&before, &after);
-    let names = changes.iter().map(|change| &*change.name).collect::<Vec<_>>().join(" ");
+    let names = changes.iter().map(audited).collect::<Vec<_>>().join(" ");
+    let shortenings =
+        Box::pin(broker.previews.before_change(target.shortened(kind, name, &after), &names)).await;
     let (tenant, resource_name) = match kind {
         ResourceType::Topic => {
             let topic = configured_topic(&topology, &context.tenant, name)?;
@@ -111,9 +109,56 @@ async fn alter_one(
     };
     let command = SetConfigs { resource_type: kind.code(), tenant, resource_name, changes };
     proposed(broker.metadata.propose(Command::SetConfigs(command)).await)?;
+    Box::pin(broker.previews.after_change(shortenings)).await;
     wait_until_applied(broker).await;
     authorization::changed(broker, context, kind.resource(name), &names);
     Ok(())
+}
+
+/// The topics that an alteration would take records from. It fails if the alteration would.
+pub(super) async fn deletions(
+    broker: &Broker,
+    context: &RequestContext,
+    alteration: &Alteration<'_>,
+) -> Result<Vec<(Arc<Topic>, Deletion)>, ApiError> {
+    let (kind, changes) = authorized(broker, context, alteration).await?;
+    let (name, topology) = (&*alteration.resource_name, broker.metadata.topology());
+    let target =
+        Target { settings: &broker.settings, topology: &topology, tenant: &context.tenant };
+    let (_, after) = target.changed(kind, name, changes, alteration.replaces)?;
+    Ok(target.shortened(kind, name, &after))
+}
+
+async fn authorized<'a, 'b>(
+    broker: &Broker,
+    context: &RequestContext,
+    alteration: &'a Alteration<'b>,
+) -> Result<(ResourceType, &'a [Change<'b>]), ApiError> {
+    let name: &str = &alteration.resource_name;
+    let kind = ResourceType::from_code(alteration.resource_type).ok_or_else(|| {
+        let text = format!("Unsupported resource type: {}", alteration.resource_type);
+        ApiError::new(ErrorCode::InvalidRequest, text)
+    })?;
+    authorization::require(broker, context, Operation::AlterConfigs, kind.resource(name))
+        .map_err(ApiError::plain)?;
+    let changes = alteration.changes.as_ref().map_err(Clone::clone)?;
+    // Another broker may just have set or lifted the protection.
+    let is_protected = configured_topic(&broker.metadata.topology(), &context.tenant, name)
+        .is_ok_and(|topic| topic.is_protected());
+    if kind == ResourceType::Topic
+        && (is_protected || changes.iter().any(|it| it.name == PROTECTION))
+    {
+        broker.metadata.catch_up().await;
+    }
+    Ok((kind, changes))
+}
+
+/// The audit log has the names of configs, since values can be secrets, but tells when a protection ends.
+fn audited(change: &ConfigChange) -> String {
+    match &change.value {
+        Some(value) if *change.name == *PROTECTION => format!("{PROTECTION}={value}"),
+        _ => change.name.to_string(),
+    }
 }
 
 /// The state that changes apply to.
@@ -146,21 +191,21 @@ impl Target<'_> {
             }
         };
         let before = self.stored(kind, name)?;
-        // A client that replaces all settings does not know about links.
-        let link = before.get_key_value(LINK_NAME.name).into_iter();
-        let link = link.map(|(name, value)| (name.clone(), value.clone())).collect();
-        let kept = if replaces { &link } else { &before };
-        let mut after = change::apply(self.settings, resource, kept, changes).map_err(|error| {
-            let code = match error {
-                ChangeError::InvalidConfig(_) if kind != ResourceType::Broker => {
-                    ErrorCode::InvalidConfig
-                }
-                ChangeError::InvalidConfig(_) | ChangeError::InvalidRequest(_) => {
-                    ErrorCode::InvalidRequest
-                }
-            };
-            ApiError::new(code, error.to_string())
-        })?;
+        // A client that replaces all settings knows neither links nor the protection.
+        let mut kept = before.clone();
+        kept.retain(|name, _| !replaces || name == LINK_NAME.name || name == PROTECTION);
+        let mut after =
+            change::apply(self.settings, resource, &kept, changes).map_err(|error| {
+                let code = match error {
+                    ChangeError::InvalidConfig(_) if kind != ResourceType::Broker => {
+                        ErrorCode::InvalidConfig
+                    }
+                    ChangeError::InvalidConfig(_) | ChangeError::InvalidRequest(_) => {
+                        ErrorCode::InvalidRequest
+                    }
+                };
+                ApiError::new(code, error.to_string())
+            })?;
         if kind == ResourceType::Topic {
             let owner = &configured_topic(self.topology, self.tenant, name)?.tenant;
             // The operator throttles the reassignments of a tenant's topics, whatever its plan is.
@@ -169,10 +214,44 @@ impl Target<'_> {
                 TopicPolicy::of(self.topology, self.settings, owner)
                     .admit_change(&before, &mut after)?;
             }
+            admit_protected(self.settings, name, &before, &mut after)?;
             rules::check_topic(self.settings, Some(&before), &after)
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
         }
         Ok((before, after))
+    }
+
+    /// The topics that keep less once the resource has the configs `after`.
+    fn shortened(
+        &self,
+        kind: ResourceType,
+        name: &str,
+        after: &Stored,
+    ) -> Vec<(Arc<Topic>, Deletion)> {
+        let deletion = |topic: &Arc<Topic>, old: TopicConfig, new: TopicConfig| {
+            Some((Arc::clone(topic), Deletion::of_change(&old, &new)?))
+        };
+        if kind == ResourceType::Topic {
+            let topic = configured_topic(self.topology, self.tenant, name).into_iter();
+            return topic
+                .filter_map(|it| {
+                    deletion(it, self.settings.topic(&it.configs), self.settings.topic(after))
+                })
+                .collect();
+        }
+        if kind != ResourceType::Broker {
+            return Vec::new();
+        }
+        let stored = |name| self.stored(kind, name).unwrap_or_default();
+        // Any broker can come to lead any of its partitions.
+        let [old, new] = [&stored(name), after].map(|configs| match name {
+            "" => self.settings.assuming(configs, &Stored::new()),
+            _ => self.settings.assuming(&stored(""), configs),
+        });
+        self.topology
+            .topics()
+            .filter_map(|it| deletion(it, old.topic(&it.configs), new.topic(&it.configs)))
+            .collect()
     }
 
     fn stored(&self, kind: ResourceType, name: &str) -> Result<Stored, ApiError> {

@@ -17,6 +17,7 @@ use strandline_protocol::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 use strandline_resources::random_id;
+use strandline_security::pin_retention;
 use strandline_security::{Namespace, Operation, Resource, Tenant, TopicPolicy, check_topic_name};
 use strandline_settings::broker_settings::{DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS};
 use strandline_settings::{Settings, describe, rules};
@@ -197,6 +198,7 @@ fn overrides(
     policy.admit_configs(&mut overrides)?;
     rules::tier_by_default(settings, &mut overrides);
     rules::check_topic(settings, None, &overrides).map_err(|refused| invalid(refused.0))?;
+    pin_retention(settings, &mut overrides);
     Ok(rules::canonical_topic(&overrides))
 }
 

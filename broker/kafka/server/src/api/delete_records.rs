@@ -80,7 +80,7 @@ async fn delete(
     let tp = TopicPartition { topic_id, partition: asked.partition_index };
     let partition = broker.leading(&tp)?;
 
-    if !partition.topic().config().cleanup_delete {
+    if !partition.topic().config().cleanup_delete || is_protected(broker, topic_id).await {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.high_watermark();
@@ -97,6 +97,16 @@ async fn delete(
     }
     set_log_start(broker, &partition, offset).await?;
     Ok(partition.log().log_start_offset())
+}
+
+/// Another broker may just have lifted the protection. The metadata refuses the deletion if one has
+/// just set it.
+async fn is_protected(broker: &Broker, topic_id: Uuid) -> bool {
+    let is_set = || broker.metadata.topology().topic(&topic_id).is_some_and(|it| it.is_protected());
+    if is_set() {
+        broker.metadata.catch_up().await;
+    }
+    is_set()
 }
 
 /// Commits a log start and applies it.
@@ -117,6 +127,7 @@ pub async fn set_log_start(
             partition: tp.partition,
             leader_epoch,
             log_start_offset: offset,
+            is_requested: true,
         })
         .await;
     committed.map_err(|error| match error.refusal() {

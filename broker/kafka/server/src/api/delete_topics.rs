@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::stream::{self, StreamExt as _};
 use strandline_metadata::records::DeleteTopic;
-use strandline_metadata::{Command, Topic};
+use strandline_metadata::{Command, ProposeError, Refusal, Topic};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
 use strandline_protocol::messages::delete_topics_response::{
@@ -15,7 +15,7 @@ use strandline_protocol::messages::delete_topics_response::{
 };
 use strandline_protocol::{ErrorCode, Uuid};
 use strandline_resources::TimeSlice;
-use strandline_security::{Namespace, Operation, Resource};
+use strandline_security::{Namespace, Operation, Resource, refusal_of_protected};
 use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
 use strandline_tenancy::Work;
 
@@ -87,9 +87,9 @@ pub async fn handle(
         asked.name.is_some()
     });
     let timeout = request.timeout_ms;
-    let is_tiered = |topic: &Arc<Topic>| broker.settings.topic(&topic.configs).tiered;
-    let topics = resolved.iter().filter_map(|(_, outcome)| outcome.as_ref().ok());
-    let tiered: Vec<_> = topics.filter(|topic| is_tiered(topic)).map(|topic| topic.id).collect();
+    let is_tiered = |topic: &Topic| broker.settings.topic(&topic.configs).tiered;
+    let topics = resolved.iter().filter_map(|(_, it)| it.as_ref().ok().filter(|it| is_tiered(it)));
+    let tiered: Vec<_> = topics.filter(|it| !it.is_protected()).map(|topic| topic.id).collect();
     if let Some(points) = broker.restore_points.as_ref().filter(|_| !tiered.is_empty()) {
         Box::pin(points.store_before_deletion(tiered, super::api_error::timeout(timeout) / 2))
             .await;
@@ -167,9 +167,14 @@ async fn delete(
     name: &str,
     timeout_ms: i32,
 ) -> Result<(), ApiError> {
-    let command = Command::DeleteTopic(DeleteTopic { topic_id });
+    let command = Command::DeleteTopic(DeleteTopic { topic_id, is_forced: false });
     with_timeout(timeout_ms, async {
-        proposed(broker.metadata.propose(command).await)?;
+        match broker.metadata.propose(command).await {
+            Err(ProposeError::Refused(Refusal::TopicProtected)) => {
+                return Err(refusal_of_protected(name, "it cannot be deleted").into());
+            }
+            outcome => proposed(outcome)?,
+        };
         wait_until_applied(broker).await;
         authorization::changed(broker, context, Resource::topic(name), "");
         Ok(())

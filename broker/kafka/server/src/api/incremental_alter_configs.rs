@@ -13,7 +13,7 @@ use strandline_settings::change::{Change, Operation};
 
 use super::api_error::ApiError;
 use super::config_alteration::{Alteration, Altered, alter};
-use super::{Broker, RequestContext};
+use super::{Broker, RequestContext, deletion_preview};
 
 pub async fn handle(
     broker: &Arc<Broker>,
@@ -21,6 +21,10 @@ pub async fn handle(
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let alterations = request.resources.iter().map(alteration).collect();
+    if request.preview != 0 {
+        return Box::pin(deletion_preview::handle(broker, context, request.preview, alterations))
+            .await;
+    }
     let altered = alter(broker, context, alterations, request.validate_only).await;
     let response = |altered: Altered| AlterConfigsResourceResponse {
         error_code: altered.error_code,

@@ -41,6 +41,7 @@ pub mod delete_groups;
 pub mod delete_records;
 pub mod delete_share_group_offsets;
 pub mod delete_topics;
+mod deletion_preview;
 pub mod describe_acls;
 pub mod describe_client_quotas;
 pub mod describe_cluster;

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use strandline_backup::{PartitionRecovery, RecoveryOptions};
+use strandline_deletion::{PreviewOptions, Previews};
 use strandline_log::{Journal, JournalOptions, OsDisk};
 use strandline_metadata::{Metadata, MetadataOptions};
 use strandline_metrics::Metrics;
@@ -52,7 +53,18 @@ async fn broker(dir: &Path) -> Arc<Broker> {
         link: None,
         is_read_only: false,
     }));
+    let supervisor = Supervisor::default();
+    let options = PreviewOptions {
+        settings: Arc::clone(&settings),
+        metadata: metadata.clone(),
+        partitions: Arc::clone(&partitions),
+        tier: None,
+        restore_points: None,
+        link: None,
+        clock: Arc::clone(&clock),
+    };
     let parts = BrokerParts {
+        previews: Previews::start(options, &supervisor),
         metrics: Arc::new(Metrics::new(0)),
         memory: MemoryBudget::new(settings.memory()),
         users: Users::new(metadata.clone(), Arc::clone(&clock)),
@@ -70,7 +82,7 @@ async fn broker(dir: &Path) -> Arc<Broker> {
         recovery,
         repairer,
     };
-    Broker::start(parts, &Supervisor::default())
+    Broker::start(parts, &supervisor)
 }
 
 fn request(key: i16, version: i16, correlation_id: i32, body: &[u8]) -> Vec<u8> {

@@ -26,7 +26,11 @@ pub(super) async fn identity(cx: &Session, _: GetIdentity) -> Result<Identity> {
     let sees_users = is_operator && visitor.may(Operation::Describe, Resource::CLUSTER);
     let super_users = super_users(settings).unwrap_or_default().into_iter();
     let super_users = super_users.filter(|(tenant, _)| sees_users && tenant.is_none());
+    let topology = cx.metadata().ok().map(|metadata| metadata.topology());
+    let entry = topology.as_ref().and_then(|topology| topology.tenant(visitor.tenant().name()));
+    let entry = entry.filter(|_| visitor.may(Operation::Describe, Resource::CLUSTER));
     Ok(Identity {
+        administrators: entry.iter().flat_map(|entry| entry.administrators.clone()).collect(),
         user: visitor.principal().name().to_owned(),
         tenant: (!is_operator).then(|| visitor.tenant().name().to_owned()),
         super_users: super_users.map(|(_, principal)| principal.name().to_owned()).collect(),

@@ -7,7 +7,7 @@ use strandline_metadata::records::Erase;
 use strandline_metadata::{ERASURES_OPEN_MAX, Metadata, ProposeError, Refusal, Topology};
 use strandline_protocol::Uuid;
 use strandline_resources::random_id;
-use strandline_security::{Operation, Resource, Tenant, check_topic_name};
+use strandline_security::{Operation, Resource, Tenant, check_topic_name, refusal_of_protected};
 use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
 use strandline_settings::own_settings::ERASURE_DEADLINE;
 
@@ -59,10 +59,19 @@ pub(super) async fn erase_topic(cx: &Session, request: EraseTopic) -> Result<Era
             request.name
         )));
     }
-    let live = ids.iter().filter_map(|id| topology.topic(id)).filter(|of| *of.name != *name);
-    let mut clones: Vec<String> = live.map(|of| label(cx, &of.tenant, &of.name)).collect();
+    let live = || ids.iter().filter_map(|id| topology.topic(id));
+    let mut clones: Vec<String> =
+        live().filter(|of| *of.name != *name).map(|of| label(cx, &of.tenant, &of.name)).collect();
     clones.sort();
     check_clones(cx, &request, &clones)?;
+    if let Some(protected) = live().find(|topic| topic.is_protected()) {
+        let consequence = match *protected.name == *name {
+            true => "it cannot be erased".to_owned(),
+            false => format!("{}, whose clone it is, cannot be erased", request.name),
+        };
+        return Err(Code::Conflict
+            .because(refusal_of_protected(&label(cx, tenant, &protected.name), &consequence)));
+    }
     if request.dry_run {
         let tenant = Some(tenant.to_owned()).filter(|tenant| !tenant.is_empty());
         return Ok(Erasure { tenant, topic: Some(name.to_owned()), clones, ..Erasure::default() });
@@ -73,13 +82,18 @@ pub(super) async fn erase_topic(cx: &Session, request: EraseTopic) -> Result<Era
     };
     let erasure = match visible(cx, metadata, covers).pop() {
         Some(erasure) => erasure,
-        None => start(cx, tenant, Some(name)).await?,
+        None => start(cx, tenant, Some(name), false).await?,
     };
     Ok(Erasure { clones, ..erasure })
 }
 
 /// Deletes a topic with its clones, or else the whole tenant, and begins to erase the records.
-pub(super) async fn start(cx: &Session, tenant: &str, topic: Option<&str>) -> Result<Erasure> {
+pub(super) async fn start(
+    cx: &Session,
+    tenant: &str,
+    topic: Option<&str>,
+    is_forced: bool,
+) -> Result<Erasure> {
     let (metadata, id) = (cx.metadata()?, random_id());
     let deadline = cx.process.settings.get(&ERASURE_DEADLINE);
     let erase = Erase {
@@ -88,6 +102,7 @@ pub(super) async fn start(cx: &Session, tenant: &str, topic: Option<&str>) -> Re
         topic: topic.map(Into::into),
         deadline_ms: i64::try_from(deadline.as_millis()).unwrap_or(i64::MAX),
         requested_by: cx.visitor.principal().to_string().into(),
+        is_forced,
     };
     metadata.propose(erase).await.map_err(|error| match error {
         ProposeError::Refused(Refusal::LimitExceeded) => Code::Conflict.because(format!(

@@ -64,6 +64,7 @@ handlers! {
     AddPartitions => topics::add_partitions,
     ListTopicConfigs => topics::configs,
     AlterTopicConfigs => topics::alter_configs,
+    PreviewDeletion => topics::preview,
     CloneTopic => stored_topics::clone,
     UndeleteTopic => stored_topics::undelete,
     RepairPartition => topics::repair,

@@ -110,6 +110,7 @@ pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result
     );
     Ok(types::Tenant {
         findings,
+        protected_topics: protected_topics(&topology, &tenant),
         plan: plan.map(|plan| plan.name.clone()),
         state: state(entry.state),
         limits: Limit::ALL.map(limit).into(),
@@ -149,11 +150,22 @@ pub(super) async fn resume(cx: &Session, ResumeTenant { tenant }: ResumeTenant) 
 
 pub(super) async fn delete(
     cx: &Session,
-    DeleteTenant { tenant }: DeleteTenant,
+    DeleteTenant { tenant, erase_protected }: DeleteTenant,
 ) -> Result<types::Erasure> {
     cx.visitor.identity()?;
-    living(cx, &*current(cx).await?, &tenant)?;
-    erasures::start(cx, &tenant, None).await
+    let (topology, is_forced) = (current(cx).await?, erase_protected == Some(true));
+    living(cx, &topology, &tenant)?;
+    let protected = protected_topics(&topology, &tenant);
+    if !protected.is_empty() && !is_forced {
+        return Err(Code::Conflict.because(format!("{tenant} has protected topics: {}. To erase them too, add --erase-protected (`erase_protected` in the API)", protected.join(", "))));
+    }
+    erasures::start(cx, &tenant, None, is_forced).await
+}
+
+fn protected_topics(topology: &Topology, tenant: &str) -> Vec<String> {
+    let protected = topology.topics().filter(|it| *it.tenant == *tenant && it.is_protected());
+    let names: BTreeSet<String> = protected.map(|it| it.name.to_string()).collect();
+    names.into_iter().collect()
 }
 
 /// The metadata with all that any broker has confirmed, so that every broker gives the same answer.

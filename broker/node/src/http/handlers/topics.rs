@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use strandline_admin::configs::{self, Owner};
-use strandline_admin::{repair, topics};
+use strandline_admin::{previews, repair, topics};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{
     AddPartitions, AlterTopicConfigs, CheckTopic, Config, CreateTopic, CreatedTopic, DeleteTopic,
-    GetTopic, ListPartitions, ListTopicConfigs, ListTopics, Operation, OperationKind, Partition,
-    PartitionOffsets, RepairPartition, Topic,
+    DeletionPreview, GetTopic, ListPartitions, ListTopicConfigs, ListTopics, Operation,
+    OperationKind, Partition, PartitionOffsets, PreviewDeletion, RepairPartition, Topic,
 };
 use strandline_admin_api::{Page, Paged as _, Result};
 use strandline_client::Client;
 use strandline_metadata::Topology;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
-use strandline_security::TopicPolicy;
+use strandline_security::{TopicPolicy, pin_retention};
 
 use super::exceeded_limit::{self, refused};
 use super::{failed, key};
@@ -121,6 +121,7 @@ pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<P
         let mut left = BTreeMap::clone(set.filter(|set| set.contains_key(name))?);
         left.remove(name);
         policy.conform(&mut left);
+        pin_retention(&cx.process.settings, &mut left);
         left.remove(name)
     };
     let configs = configs.iter().map(|of| Config {
@@ -140,6 +141,15 @@ pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> R
     )];
     let altered = configs::alter_humane(&client, Owner::Topic(&name), configs, dry_run).await;
     altered.map_err(|error| refused(cx, &error, &added))
+}
+
+pub(super) async fn preview(cx: &Session, request: PreviewDeletion) -> Result<DeletionPreview> {
+    let (client, owner) = (cx.kafka().await?, [Owner::Topic(&request.name)]);
+    let configs = Vec::from_iter(request.configs);
+    let losses = previews::preview(&client, &owner, request.change, &configs)
+        .await
+        .and_then(previews::Preview::allowed);
+    Ok(DeletionPreview { losses: losses.map_err(failed)? })
 }
 
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {

@@ -17,8 +17,8 @@ pub(crate) struct Apply {
     /// Only show the plan
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Skip the confirmation before --prune erases a tenant
-    #[arg(long, requires = "prune")]
+    /// Do not ask before records are deleted, or a tenant is resumed or erased
+    #[arg(long)]
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) output: Output,

@@ -210,4 +210,6 @@ pub(crate) struct BrokerConfig {
     /// Undo the change of a setting
     #[arg(long, value_name = "NAME")]
     pub(crate) unset: Vec<String>,
+    #[command(flatten)]
+    pub(crate) consent: super::Consent,
 }

@@ -34,6 +34,10 @@ pub(crate) struct Consume {
     /// milliseconds
     #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with = "group")]
     pub(crate) until_timestamp: Option<i64>,
+    /// Print every record from --from-timestamp up to --until-timestamp, and no other, even if
+    /// timestamps are out of order
+    #[arg(long, conflicts_with = "group")]
+    pub(crate) all_in_range: bool,
     /// Read as a member of this group, and commit the offsets of printed records
     #[arg(long, short, conflicts_with = "partition")]
     pub(crate) group: Option<String>,
@@ -128,6 +132,10 @@ impl Consume {
     /// Replaces `-o` with the options that it stands for. Only [`Short::End`] remains.
     pub(crate) fn expanded(mut self) -> anyhow::Result<Self> {
         self.offset.clone().into_iter().try_for_each(|short| self.expand(short))?;
+        anyhow::ensure!(
+            !self.all_in_range || self.times().is_some(),
+            "--all-in-range needs --from-timestamp or --until-timestamp"
+        );
         Ok(self)
     }
 
@@ -147,6 +155,11 @@ impl Consume {
             Short::End => self.follow = true,
         }
         Ok(())
+    }
+
+    /// The timestamps that the options name.
+    pub(crate) fn times(&self) -> Option<std::ops::Range<i64>> {
+        strandline_admin::time_range::times(self.from_timestamp, self.until_timestamp)
     }
 
     pub(crate) fn isolation(&self) -> strandline_client::Isolation {

@@ -35,9 +35,6 @@ pub(crate) struct Erase {
     /// topic may be deleted already. It cannot be undeleted or restored afterwards
     #[arg(long)]
     pub(crate) erase: bool,
-    /// Erase the clones without asking for confirmation
-    #[arg(long, requires = "erase")]
-    pub(crate) yes: bool,
     /// Wait until the erasure is completed (exit status 0) or blocked (exit status 1)
     #[arg(long, requires = "erase")]
     pub(crate) wait: bool,

@@ -88,6 +88,9 @@ pub(crate) enum TenantCommand {
         /// Do not ask for confirmation
         #[arg(long, short)]
         yes: bool,
+        /// Also erase its protected topics
+        #[arg(long)]
+        erase_protected: bool,
         /// Wait until the erasure is complete, and fail if it is blocked
         #[arg(long)]
         wait: bool,

@@ -152,6 +152,10 @@ pub(crate) enum TierCommand {
         /// Drill the state at this time: an age such as 2h, or a date [default: the newest]
         #[arg(long, value_name = "TIME", value_parser = crate::timestamp::timestamp)]
         at: Option<i64>,
+        /// Drill this store without a broker, such as a replica of the bucket, and print the newest
+        /// restore point that is complete there
+        #[arg(long, value_name = "URL", conflicts_with = "admin")]
+        from: Option<String>,
         /// Check that all objects exist, but read the records of only a few partitions
         #[arg(long)]
         light: bool,

@@ -76,6 +76,8 @@ pub(crate) struct Printed {
     pub(crate) next: i64,
     /// Whether the `--until-*` limit of the partition was reached.
     pub(super) is_finished: bool,
+    /// Whether the last record was outside the time range of the filter.
+    pub(super) has_missed: bool,
 }
 
 impl Printer<io::Stdout> {
@@ -92,13 +94,18 @@ impl Printer<io::Stdout> {
 
     pub(super) fn new(arguments: &Consume) -> Result<Self> {
         let all = Self::all(arguments.output, arguments.verbose);
+        let mut filter = arguments.filter.build()?;
+        filter.times = arguments.times().filter(|_| arguments.all_in_range);
         let is_unspecified = arguments.isolation.is_none() && !arguments.current;
         let marks_transactions = is_unspecified && arguments.output == DataFormat::Json;
         Ok(Self {
             topic: arguments.topic.clone(),
             style: arguments.format.clone().map_or_else(|| all.style.clone(), Style::Format),
-            until: Until { offset: arguments.until_offset, timestamp: arguments.until_timestamp },
-            filter: arguments.filter.build()?,
+            until: Until {
+                offset: arguments.until_offset,
+                timestamp: arguments.until_timestamp.filter(|_| !arguments.all_in_range),
+            },
+            filter,
             left: arguments.max_records.unwrap_or(u64::MAX),
             warns_of_transactions: is_unspecified && !marks_transactions,
             marks_transactions,
@@ -155,7 +162,7 @@ impl<W: io::Write> Printer<W> {
         mark: Option<Uncommitted>,
     ) -> Result<Printed> {
         let mut out = io::BufWriter::new(&mut self.out);
-        let mut next = from;
+        let (mut next, mut has_missed) = (from, false);
         for (batch, is_aborted) in fetched.batches()? {
             let attributes = batch.header().attributes;
             next = next.max(batch.header().end_offset());
@@ -179,7 +186,11 @@ impl<W: io::Write> Printer<W> {
                 let is_finished = self.until.is_reached(&record);
                 if is_finished || self.left == 0 {
                     out.flush()?;
-                    return Ok(Printed { next: record.offset, is_finished });
+                    return Ok(Printed { next: record.offset, is_finished, has_missed });
+                }
+                has_missed = !self.filter.includes_time(record.timestamp);
+                if has_missed {
+                    continue;
                 }
                 let [key, value] = match &mut self.decoding {
                     Some(decoding) => decoding.decode(partition, &record).await?,
@@ -209,7 +220,7 @@ impl<W: io::Write> Printer<W> {
         }
         out.flush()?;
         let is_finished = self.until.offset.is_some_and(|offset| next >= offset);
-        Ok(Printed { next, is_finished })
+        Ok(Printed { next, is_finished, has_missed })
     }
 
     /// Prints what was kept for the end, and fails if something could not be printed.

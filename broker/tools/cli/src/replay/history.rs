@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use strandline_admin::reading::Reading;
-use strandline_client::{Client, Fetched, Isolation, OffsetQuery};
+use strandline_admin::time_range::TimeRange;
+use strandline_client::{Client, Fetched, Isolation};
 use strandline_protocol::record_batch::RecordBatch;
 
 use super::part::{Part, Selection};
@@ -149,14 +150,12 @@ impl PartitionHistory {
 
     /// Moves past the records that the broker knows to have other times.
     async fn skip(&mut self, source: &Source<'_>) -> Result<()> {
-        let Some(times) = source.times.as_ref().filter(|times| times.start >= 0) else {
-            return Ok(());
-        };
-        let (from_offset, before_timestamp) = (self.position, times.end);
-        let query = OffsetQuery { from_offset, before_timestamp, ..OffsetQuery::at(times.start) };
-        let found = source.client.offsets(source.topic, &[self.partition], query).await?;
-        self.position =
-            found.get(&self.partition).map_or(self.offsets.end, |it| from_offset.max(*it));
+        let Source { client, topic, .. } = *source;
+        if let Some(times) = source.times.clone() {
+            let next =
+                TimeRange { client, topic, times }.skip(self.partition, self.position).await?;
+            self.position = next.unwrap_or(self.offsets.end);
+        }
         Ok(())
     }
 

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
-use strandline_client::{Client, EARLIEST, Isolation, LATEST, OffsetQuery};
+use strandline_admin::time_range::{self, end_before_transactions};
+use strandline_client::{Client, EARLIEST, LATEST, OffsetQuery};
 
 use crate::arguments::{Bound, Position, Replay};
 use crate::group::note_nearest;
@@ -15,7 +16,7 @@ use crate::output::{note, printable};
 /// How long a replay waits for open transactions. Most producers' transactions time out by then.
 const TRANSACTION_WAIT: Duration = Duration::from_secs(75);
 const NOTE_AFTER: Duration = Duration::from_secs(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Milliseconds since 1970 have been larger than this since 2001.
 const TIME_MIN: i64 = 1_000_000_000_000;
@@ -86,8 +87,7 @@ impl Request {
             Position::Time(time) => Some(time),
             Position::Offset(_) => None,
         };
-        let (from, to) = (time(&self.from), time(&self.to));
-        from.or(to).map(|_| from.unwrap_or(0)..to.unwrap_or(i64::MAX))
+        time_range::times(time(&self.from), time(&self.to))
     }
 
     /// The offsets of each partition among which the wanted records are. Timestamps are not
@@ -131,29 +131,25 @@ impl Request {
     }
 }
 
-/// Waits until no transaction is open in `ranges`. Nothing after its first record can be read
-/// before then.
+/// Waits until no open transaction holds back a wanted record of `ranges`, and ends them before the
+/// others.
 pub(super) async fn wait_for_transactions(
     client: &Client,
-    topic: &str,
-    ranges: &BTreeMap<i32, Range<i64>>,
+    request: &Request,
+    ranges: &mut BTreeMap<i32, Range<i64>>,
 ) -> Result<()> {
-    let partitions: Vec<i32> = ranges.keys().copied().collect();
-    let query = OffsetQuery { isolation: Isolation::ReadCommitted, ..OffsetQuery::at(LATEST) };
+    let (topic, times) = (&request.topic, request.times());
     let (began, mut is_told) = (Instant::now(), false);
     loop {
-        let stable = client.offsets(topic, &partitions, query).await?;
-        let blocks = |(partition, offset): &(i32, i64)| {
-            ranges.get(partition).is_some_and(|range| !range.is_empty() && *offset < range.end)
-        };
-        let Some((partition, offset)) = stable.into_iter().find(blocks) else {
+        let Some((partition, offset)) =
+            end_before_transactions(client, topic, times.as_ref(), ranges).await?
+        else {
             return Ok(());
         };
         let open = format!("a transaction is open at offset {offset} of {topic}-{partition}");
         ensure!(
             began.elapsed() < TRANSACTION_WAIT,
-            "{open}, and the records from there on cannot be read yet; run this again when it has \
-             ended, or stop before it with --to {offset}"
+            "{open}, and records of this replay follow it; run this again when it has ended"
         );
         if began.elapsed() >= NOTE_AFTER && !std::mem::replace(&mut is_told, true) {
             note(format!("waiting: {open}"));

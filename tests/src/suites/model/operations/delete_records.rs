@@ -68,7 +68,12 @@ fn ends_with_records(world: &World, name: &str, topic: &Topic) -> Result<bool> {
     })
 }
 
-fn delete_before(address: &Address, name: &str, partition: i32, offset: i64) -> Result<()> {
+pub(super) fn delete_before(
+    address: &Address,
+    name: &str,
+    partition: i32,
+    offset: i64,
+) -> Result<()> {
     let (session, name) = address.owner_of(name)?;
     let partitions =
         vec![DeleteRecordsPartition { partition_index: partition, offset, ..Default::default() }];

@@ -43,7 +43,9 @@ mod offload;
 mod older_disks;
 mod pause;
 mod power_cut;
+mod preview;
 mod produce;
+mod protect;
 mod reassign;
 mod rebuild_table;
 mod recover_bucket;
@@ -114,6 +116,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
     table::OPERATION,
     rebuild_table::OPERATION,
     undelete::OF_TABLE,
+    preview::OPERATION,
+    protect::OPERATION,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,

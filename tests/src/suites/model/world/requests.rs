@@ -79,7 +79,11 @@ impl Address {
             resource_name: name.into(),
             configs: changes.iter().map(set).collect(),
         }];
-        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let request = IncrementalAlterConfigsRequest {
+            resources,
+            validate_only: false,
+            ..Default::default()
+        };
         let result = session.ask(&request)?.responses.pop().context("no answer")?;
         check(result.error_code, &[])
             .with_context(|| format!("configure {name}: {:?}", result.error_message))

@@ -33,6 +33,13 @@ pub(super) async fn handle(
         ..Default::default()
     };
     let offsets = asked.lost_from..asked.lost_to;
+    if asked.check_from < 0 && asked.is_forced && super::is_protected(broker, topic_id).await {
+        let refusal = strandline_security::refusal_of_protected(
+            &partition.topic().name,
+            "offsets that may have a copy cannot be discarded",
+        );
+        return Ok(failed(ErrorCode::PolicyViolation, refusal.0));
+    }
     let discard = (asked.check_from < 0)
         .then(|| Discard { offsets: offsets.clone(), is_forced: asked.is_forced });
     if discard.is_none() {

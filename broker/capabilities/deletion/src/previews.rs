@@ -1,0 +1,214 @@
+//! Asks the leaders what topics would lose, and says how that can be undone.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::join_all;
+use futures::{FutureExt as _, StreamExt as _, stream};
+use strandline_admin_api::types::Loss;
+use strandline_backup::{Effort, RestorePoints, undo_period};
+use strandline_metadata::{Metadata, Topic};
+use strandline_metrics::topic_label;
+use strandline_protocol::Uuid;
+use strandline_protocol::clock::Clock;
+use strandline_replica::{Partitions, request};
+use strandline_settings::Settings;
+use strandline_settings::own_settings::TIER_TRASH_RETENTION;
+use strandline_supervisor::{Phase, Supervisor};
+use strandline_tiering::Tier;
+use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::deletion::Deletion;
+use crate::leader::{PartitionLoss, measure};
+
+const PREVIEWS: Service = Service(23);
+
+/// How long a leader may measure. The partitions that it has not reached by then are unknown.
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(4);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// How long a preview waits for its restore point.
+const POINT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The shortest time between two restore points for the previews of tenants on one broker.
+const TENANT_PAUSE: Duration = Duration::from_secs(5);
+
+const CONCURRENT_PARTITIONS: usize = 32;
+
+type Question = Vec<([u8; 16], Deletion)>;
+
+/// The position of a topic in the question, one of its partitions, and what that would lose.
+type Answer = Vec<(usize, i32, PartitionLoss)>;
+
+/// What [`Previews`] works with.
+#[derive(Debug)]
+pub struct PreviewOptions {
+    /// The settings of this broker.
+    pub settings: Arc<Settings>,
+    /// Its metadata.
+    pub metadata: Metadata,
+    /// Its partitions.
+    pub partitions: Arc<Partitions>,
+    /// `None` without an object store.
+    pub tier: Option<Arc<Tier>>,
+    /// `None` without an object store that this broker writes to.
+    pub restore_points: Option<Arc<RestorePoints>>,
+    /// `None` for a standalone broker.
+    pub link: Option<Arc<dyn Link>>,
+    /// Its clock.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// Computes what changes would delete.
+#[derive(Debug)]
+pub struct Previews {
+    pub(crate) options: PreviewOptions,
+    /// When the last restore point for a preview was begun.
+    last_point: tokio::sync::Mutex<Option<Instant>>,
+}
+
+impl Previews {
+    /// Begins to answer the other brokers.
+    pub fn start(options: PreviewOptions, supervisor: &Supervisor) -> Arc<Self> {
+        let previews = Arc::new(Self { options, last_point: tokio::sync::Mutex::default() });
+        supervisor.spawn("preview_requests", Phase::Background, Arc::clone(&previews).serve());
+        previews
+    }
+
+    /// The topics that would lose records, under the names by which the users of `tenant` know them.
+    pub async fn preview(&self, tenant: &str, changes: &[(Arc<Topic>, Deletion)]) -> Vec<Loss> {
+        let mut losses: Vec<_> = changes.iter().zip(self.losses(changes).await).collect();
+        losses.retain(|(_, loss)| loss.offsets > 0 || loss.unknown_partitions > 0);
+        // The deletion of a topic uploads its newest records by itself.
+        if losses
+            .iter()
+            .any(|((topic, deletion), _)| *deletion != Deletion::Topic && self.is_stored(topic))
+        {
+            let _ = timeout(POINT_TIMEOUT, self.take_point(tenant).boxed()).await;
+        }
+        let now_ms = self.options.clock.unix_millis();
+        let describe = |((topic, deletion), mut loss): (&(Arc<Topic>, Deletion), Loss)| {
+            loss.topic =
+                topic_label(if *topic.tenant == *tenant { "" } else { &topic.tenant }, &topic.name)
+                    .into_owned();
+            if self.is_stored(topic) {
+                loss.undo_until_ms = Some(self.undo_until_ms(now_ms));
+                loss.undo = Some(match deletion {
+                    Deletion::Topic => format!("strandline topic undelete {}", loss.topic),
+                    _ => clone_command(&loss.topic, now_ms),
+                });
+            }
+            loss
+        };
+        losses.into_iter().map(describe).collect()
+    }
+
+    /// The figures of each topic, without its name.
+    pub(crate) async fn losses(&self, changes: &[(Arc<Topic>, Deletion)]) -> Vec<Loss> {
+        let question: Question =
+            changes.iter().map(|(topic, deletion)| (topic.id.0, *deletion)).collect();
+        let leaders = changes.iter().flat_map(|(topic, _)| &topic.partitions).map(|it| it.leader);
+        let leaders: BTreeSet<i32> = leaders.filter(|leader| *leader >= 0).collect();
+        let answers = join_all(leaders.into_iter().map(|leader| self.ask(leader, &question))).await;
+        let empty = |(topic, deletion): &(Arc<Topic>, Deletion)| Loss {
+            is_upper_bound: deletion.compacts(),
+            unknown_partitions: topic.partitions.len(),
+            ..Loss::default()
+        };
+        let (mut losses, mut counted): (Vec<_>, _) =
+            (changes.iter().map(empty).collect(), BTreeSet::new());
+        for (at, partition, part) in answers.into_iter().flatten().flatten() {
+            // During an election, two brokers may answer for one partition.
+            let Some(loss) = losses.get_mut(at).filter(|_| counted.insert((at, partition))) else {
+                continue;
+            };
+            loss.unknown_partitions = loss.unknown_partitions.saturating_sub(1);
+            loss.offsets += part.offsets;
+            loss.all_offsets += part.all_offsets;
+            loss.bytes += part.bytes;
+            loss.first_ms = loss.first_ms.into_iter().chain(part.first_ms).min();
+            loss.last_ms = loss.last_ms.max(part.last_ms);
+        }
+        losses
+    }
+
+    /// Whether restore points have the records of a topic.
+    pub(crate) fn is_stored(&self, topic: &Topic) -> bool {
+        let config = self.options.settings.topic(&topic.configs);
+        self.options.restore_points.is_some() && config.tiered
+    }
+
+    pub(crate) fn undo_until_ms(&self, deleted_ms: i64) -> i64 {
+        let period = undo_period(self.options.settings.get(&TIER_TRASH_RETENTION));
+        deleted_ms.saturating_add(i64::try_from(period.as_millis()).unwrap_or(i64::MAX))
+    }
+
+    /// Without it, an undo would lack the records since the last regular point.
+    async fn take_point(&self, tenant: &str) {
+        let (asked, Some(points)) = (Instant::now(), &self.options.restore_points) else { return };
+        let mut last = self.last_point.lock().await;
+        let pause = if tenant.is_empty() { Duration::ZERO } else { TENANT_PAUSE };
+        if last.is_none_or(|last| last + pause < asked) {
+            *last = Some(Instant::now());
+            if let Err(error) = points.take(Effort::Routine).await {
+                tracing::debug!(%error, "cannot create a restore point for a preview");
+            }
+        }
+    }
+
+    async fn ask(&self, broker: i32, question: &Question) -> Option<Answer> {
+        if broker == self.options.metadata.broker_id() {
+            return Some(self.measure_led(question).await);
+        }
+        let frame = serde_json::to_vec(question).ok()?.into();
+        let asking = request(self.options.link.as_ref(), broker, Lane::Bulk, PREVIEWS, frame);
+        serde_json::from_slice(&timeout(RESPONSE_TIMEOUT, asking).await.ok()?.ok()?).ok()
+    }
+
+    async fn serve(self: Arc<Self>) {
+        let Some(link) = self.options.link.clone() else { return };
+        let lost = |error: serde_json::Error| LinkError::Lost(error.to_string());
+        let respond = move |frame: Bytes| {
+            let previews = Arc::clone(&self);
+            async move {
+                let losses =
+                    previews.measure_led(&serde_json::from_slice(&frame).map_err(lost)?).await;
+                serde_json::to_vec(&losses).map(Bytes::from).map_err(lost)
+            }
+        };
+        answer(&link, PREVIEWS, respond).await;
+    }
+
+    async fn measure_led(&self, question: &Question) -> Answer {
+        let PreviewOptions { partitions, tier, clock, metadata, .. } = &self.options;
+        let (deadline, now_ms) = (Instant::now() + MEASURE_TIMEOUT, clock.unix_millis());
+        // A topic that was just created may not have its partitions yet.
+        let _ = timeout_at(deadline, partitions.applied(metadata.topology().index)).await;
+        let mut measurements = Vec::new();
+        for (at, &(topic_id, deletion)) in question.iter().enumerate() {
+            let led = partitions.of_topic(&Uuid(topic_id)).into_iter();
+            measurements.extend(led.filter(|it| it.leader_epoch().is_some()).map(|partition| {
+                async move {
+                    let loss = timeout_at(
+                        deadline,
+                        measure(&partition, tier.as_deref(), deletion, now_ms),
+                    );
+                    Some((at, partition.topic_partition().partition, loss.await.ok()?.ok()?))
+                }
+                .boxed()
+            }));
+        }
+        let measured: Vec<_> =
+            stream::iter(measurements).buffer_unordered(CONCURRENT_PARTITIONS).collect().await;
+        measured.into_iter().flatten().collect()
+    }
+}
+
+/// The command that brings back the records which a topic had at `at_ms`.
+pub(crate) fn clone_command(topic: &str, at_ms: i64) -> String {
+    let own = topic.rsplit('/').next().unwrap_or(topic);
+    format!("strandline topic clone {topic} {own}-recovered --at {at_ms}")
+}

@@ -1,0 +1,55 @@
+//! Warns of imported records that the retention of their topic is about to delete.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use strandline_client::Client;
+use strandline_protocol::clock::{Clock as _, SystemClock};
+
+use super::configs::topic_value;
+use super::output::note;
+
+/// Counts the records whose timestamps are older than a topic's `retention.ms`.
+#[derive(Debug, Default)]
+pub(super) struct Expiry {
+    /// `None` if the timestamps of records do not make the topic delete them.
+    retention: Option<Duration>,
+    cutoff_ms: i64,
+    pub(super) expired: u64,
+}
+
+impl Expiry {
+    /// Only input that `has_timestamps` can be old.
+    pub(super) async fn of(client: &Client, topic: &str, has_timestamps: bool) -> Result<Self> {
+        if !has_timestamps {
+            return Ok(Self::default());
+        }
+        let value =
+            async |name| topic_value(client, topic, name).await.map(Option::unwrap_or_default);
+        let expires = value("cleanup.policy").await?.contains("delete")
+            && value("message.timestamp.type").await? != "LogAppendTime";
+        let ms = value("retention.ms").await?.parse::<u64>().ok().filter(|_| expires);
+        let cutoff_ms =
+            SystemClock::default().unix_millis().saturating_sub_unsigned(ms.unwrap_or(0));
+        Ok(Self { retention: ms.map(Duration::from_millis), cutoff_ms, expired: 0 })
+    }
+
+    /// Counts a record. Without a timestamp, it ages from its arrival.
+    pub(super) fn add(&mut self, timestamp: i64) {
+        self.expired +=
+            u64::from(self.retention.is_some() && (0..self.cutoff_ms).contains(&timestamp));
+    }
+
+    /// `options` are those with which a command reaches the same brokers.
+    pub(super) fn warn(&self, topic: &str, options: &str) {
+        if let Some(retention) = self.retention.filter(|_| self.expired > 0) {
+            note(format!(
+                "warning: {} of them are older than the {} that {topic} keeps, so retention deletes \
+                 them. To keep them, run `strandline topic{options} alter {topic} --set \
+                 retention.ms=-1`, and write again those that are gone by then",
+                self.expired,
+                humantime::format_duration(retention)
+            ));
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Asks a broker what a change would delete, and puts that into words.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::{Error, Result};
+use bytes::Bytes;
+use strandline_admin_api::types::{DeletingChange, DeletionPreview, Loss};
+use strandline_client::Client;
+use strandline_protocol::messages::IncrementalAlterConfigsRequest;
+use strandline_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
+
+use crate::answer::check;
+use crate::configs::{self, Owner, plain_value};
+use crate::units::size;
+
+/// The values of our own field `Preview` in IncrementalAlterConfigs.
+pub const ALTER: i8 = 1;
+pub const EMPTY: i8 = 2;
+pub const DELETE: i8 = 3;
+
+/// The last second that has a date in RFC 3339.
+const LATEST_SECONDS: u64 = 253_402_300_799;
+
+/// What a change would do. Apache Kafka and older brokers do not tell, and leave it empty.
+#[derive(Debug, Default)]
+pub struct Preview {
+    pub losses: Vec<Loss>,
+    /// Why the change would fail, by topic.
+    pub refusals: BTreeMap<String, Error>,
+}
+
+impl Preview {
+    /// The losses, or the error of a change that would fail.
+    pub fn allowed(mut self) -> Result<Vec<Loss>> {
+        self.refusals.pop_first().map_or(Ok(self.losses), |(_, error)| Err(error))
+    }
+}
+
+/// What the same change of each of `owners` would delete. `configs` are as for
+/// [`configs::alter_humane`].
+pub async fn preview(
+    client: &Client,
+    owners: &[Owner<'_>],
+    change: DeletingChange,
+    configs: &[(String, Option<String>)],
+) -> Result<Preview> {
+    let resource = |owner: &Owner<'_>| {
+        let (resource_type, name) = owner.resource();
+        let change = |(name, value): &(String, Option<String>)| {
+            configs::change(
+                name,
+                value.as_ref().map(|value| plain_value(owner.setting(name), value)),
+            )
+        };
+        AlterConfigsResource {
+            resource_type,
+            resource_name: name.into(),
+            configs: configs.iter().map(change).collect(),
+        }
+    };
+    let preview = match change {
+        DeletingChange::Alter => ALTER,
+        DeletingChange::Empty => EMPTY,
+        DeletingChange::Delete => DELETE,
+    };
+    let resources = owners.iter().map(resource).collect();
+    let answer = client
+        .request(&IncrementalAlterConfigsRequest { resources, validate_only: true, preview })
+        .await?;
+    if answer.preview.is_empty() {
+        return Ok(Preview::default());
+    }
+    let refusals = answer.responses.iter().filter_map(|result| {
+        let what = format!("{} `{}`", change.word(), result.resource_name);
+        let refused = check(result.error_code, result.error_message.as_deref(), &what).err()?;
+        Some((result.resource_name.to_string(), refused))
+    });
+    let DeletionPreview { losses } = serde_json::from_slice(&answer.preview)?;
+    Ok(Preview { losses, refusals: refusals.collect() })
+}
+
+/// The field `Preview` of the response.
+pub fn encode(losses: Vec<Loss>) -> Bytes {
+    serde_json::to_vec(&DeletionPreview { losses }).unwrap_or_default().into()
+}
+
+/// What would go, and how it can be brought back.
+pub fn describe(loss: &Loss) -> String {
+    let undo = match loss.undo.as_ref().zip(loss.undo_until_ms) {
+        Some((command, until_ms)) => {
+            format!("Until {}, `{command}` brings them back.", time(until_ms))
+        }
+        None if loss.topic.is_empty() => return describe_records(loss),
+        None => "That cannot be undone, because the topic is not in an object store.".to_owned(),
+    };
+    format!("{} {undo}", describe_records(loss))
+}
+
+/// What would go.
+pub fn describe_records(loss: &Loss) -> String {
+    let Loss { offsets, all_offsets, .. } = loss;
+    let topic = if loss.topic.is_empty() { "a topic that you may not see" } else { &loss.topic };
+    let dates = loss.first_ms.zip(loss.last_ms);
+    let dates = dates.map(|(first, last)| format!(", dated {} to {}", time(first), time(last)));
+    let unknown = match loss.unknown_partitions {
+        0 => String::new(),
+        count => format!(
+            " Not counted, because their leaders have not answered: {count} of its partitions."
+        ),
+    };
+    format!(
+        "This deletes {}{offsets} of {all_offsets} offsets of {topic} ({}{}).{unknown}",
+        if loss.is_upper_bound { "up to " } else { "" },
+        size(loss.bytes as f64),
+        dates.unwrap_or_default()
+    )
+}
+
+fn time(ms: i64) -> impl std::fmt::Display {
+    let seconds = (ms.unsigned_abs() / 1_000).min(LATEST_SECONDS);
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds))
+}
