@@ -70,6 +70,8 @@ mod password_rotation;
 #[cfg(test)]
 mod producer_ids_test;
 mod proposers;
+#[cfg(test)]
+mod protection_test;
 mod recovery;
 mod replicas;
 pub(crate) mod schemas;

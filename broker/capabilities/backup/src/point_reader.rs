@@ -49,7 +49,8 @@ pub(crate) async fn cluster_in(store: &dyn ObjectStore) -> Result<Uuid, RestoreE
     check_complete(store).await?;
     match cluster_of(store).await {
         Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => {
-            Err(RestoreError::NoPoint("no cluster has written to this store".to_owned()))
+            let text = "no cluster has written to this store. If it is a replica, its object `owner` has not arrived yet";
+            Err(RestoreError::NoPoint(text.to_owned()))
         }
         found => Ok(found?),
     }

@@ -175,7 +175,8 @@ pub(super) async fn finish(
     note(
         "The restore is incomplete, because objects are missing or damaged. If the bucket has \
          versioning, first run `strandline tier recover`, and restore again into an empty data \
-         directory. Otherwise the broker can start with what was restored. To try an earlier point \
+         directory. Otherwise the broker can start with what was restored, and `strandline topic \
+         repair` lets consumers pass the gaps. To try an earlier point \
          instead, use --at and another data directory; `strandline tier drill --from URL` finds the \
          newest complete one.",
     );

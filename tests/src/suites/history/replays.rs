@@ -117,6 +117,7 @@ pub(super) fn open_transaction(run: &Run, broker: &Broker) -> Result<()> {
     let said = replay()?.finish()?.succeeded()?.all();
     ensure!(days_in(&file)? == Vec::from_iter(31..59) && !said.contains("waiting"), "{said}");
 
+    std::fs::remove_file(&file)?;
     write_days(broker, "busy", [40])?;
     let mut waiting = Process::start("the replay", replay()?)?;
     waiting.wait_for("it waits", TIMEOUT, |line| line.starts_with("waiting").then_some(()))?;

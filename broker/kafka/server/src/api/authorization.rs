@@ -175,6 +175,10 @@ pub static TABLE: &[Access] = {
         row(A::IncrementalAlterConfigs, O::AlterConfigs, R::Topic, Entry),
         row(A::IncrementalAlterConfigs, O::AlterConfigs, R::Group, Entry),
         row(A::IncrementalAlterConfigs, O::AlterConfigs, R::Cluster, Entry),
+        // For the previews of deletions.
+        own(row(A::IncrementalAlterConfigs, O::Delete, R::Cluster, Sufficient)),
+        row(A::IncrementalAlterConfigs, O::Delete, R::Topic, Entry),
+        row(A::IncrementalAlterConfigs, O::Describe, R::Topic, Partial),
         own(row(A::DescribeClientQuotas, O::DescribeConfigs, R::Cluster, Whole)),
         own(row(A::AlterClientQuotas, O::AlterConfigs, R::Cluster, Entry)),
         own(row(A::DescribeUserScramCredentials, O::Describe, R::Cluster, Whole)),
@@ -359,7 +363,7 @@ mod tests {
             assert!(seen.insert((row.api.code(), row.operation, row.kind)), "{row:?}");
             // Only a rule for all operations gives the right to delete in the cluster.
             let is_known = row.kind.operations().contains(&row.operation);
-            assert!(is_known || row.api == ApiKey::DeleteTopics, "{row:?}");
+            assert!(is_known || row.operation == Operation::Delete, "{row:?}");
         }
     }
 }
