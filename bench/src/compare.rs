@@ -8,9 +8,10 @@ use anyhow::{Context, Result, ensure};
 use crate::apache_kafka::ApacheKafka;
 use crate::machine::Prepared;
 use crate::metrics::{
-    backlog, cloud, cluster, connections, consume, counts, crowd, failover, growth, headline,
-    history, idle, latency, link, partitions, perf_test, produce, production, rebalance, recovery,
-    replay, replication, schemas, soak, start, tables, tenants, tls, transactions, upsert,
+    backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
+    headline, history, idle, latency, link, partitions, perf_test, produce, production, rebalance,
+    recovery, replay, replication, schemas, soak, start, tables, tenants, tls, transactions,
+    upsert,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -145,6 +146,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("history", history::rows),
     ("replay", replay::rows),
     ("commands", replay::command_rows),
+    ("files", files::rows),
     ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("schemas", schemas::rows),

@@ -56,6 +56,8 @@ pub struct TierOptions {
     /// Identifies the current boot of the machine and the device of the data directory, so it
     /// differs for a cloned disk. [`Uuid::ZERO`] if unknown.
     pub machine: Uuid,
+    /// The store is on the disk of the brokers that use it, so a clone of that disk has its own.
+    pub is_private: bool,
     /// The store belongs to another cluster and is never written to.
     pub is_read_only: bool,
     /// The bucket, if the store is in one.
@@ -160,6 +162,7 @@ impl TierOptions {
             writer: cluster_id,
             start: cluster_id,
             machine: Uuid::ZERO,
+            is_private: false,
             is_read_only: false,
             bucket: None,
             put_bytes_max: 32 * MIB,

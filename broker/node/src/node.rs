@@ -94,6 +94,9 @@ impl Node {
         let acceptors: Result<Vec<_>, _> = bound.into_iter().map(BoundListener::listen).collect();
         let acceptors = acceptors.map_err(StartError::Listen)?;
         let serving = Serving::start(&process, &joined, replicas, store, &acceptors, outputs);
+        if let Some(port) = http.admin_port() {
+            serving.broker().admin_port.get_or_init(|| port);
+        }
         let server = Server::start(Arc::clone(serving.broker()), acceptors, &process.supervisor);
         Box::pin(serving.replicas.follow_original(&process, &joined)).await;
         process.readiness.set(true);
@@ -112,6 +115,11 @@ impl Node {
             groups: &self.serving.broker().groups,
             handlers: self.serving.broker(),
         }
+    }
+
+    /// The admin API with the rights of whoever can read the data directory.
+    pub fn owner(&self) -> strandline_admin_api::Client {
+        crate::http::owner(&self.process)
     }
 
     /// Names and addresses of the bound listeners.

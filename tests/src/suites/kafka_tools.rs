@@ -291,15 +291,8 @@ impl Tools {
 
     /// Only the response to DeleteRecords has no message for the remedy.
     fn protected(&self) -> Result<()> {
-        self.topic_command(&[
-            "--create",
-            "--topic",
-            "kept",
-            "--partitions",
-            "1",
-            "--config",
-            "deletion.protection=true",
-        ])?;
+        // TopicCommand refuses the names of configs that Apache Kafka does not have.
+        self.topic_command(&["--create", "--topic", "kept", "--partitions", "1"])?;
         let alter = |change: [&str; 2]| {
             anyhow::Ok(
                 self.at_broker("ConfigCommand")?.args(["--alter", "--topic", "kept"]).args(change),
@@ -307,6 +300,7 @@ impl Tools {
         };
         let delete =
             || anyhow::Ok(self.at_broker("TopicCommand")?.args(["--delete", "--topic", "kept"]));
+        alter(["--add-config", "deletion.protection=true"])?.output()?;
         for command in [
             delete()?,
             alter(["--add-config", "retention.ms=1"])?,

@@ -1408,6 +1408,7 @@ pub struct RestorePoint {
     pub ends: Vec<RestoreEnd>,
     pub names_objects: bool,
     pub tails: Vec<StrBytes>,
+    pub is_kept: bool,
 }
 
 impl RestorePoint {
@@ -1421,6 +1422,7 @@ impl RestorePoint {
                 match tag {
                     0 => s.names_objects = r.bool()?,
                     1 => s.tails = r.array(f, "tails", |r| Ok(r.string(f, "tails")?))?,
+                    2 => s.is_kept = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -1435,9 +1437,10 @@ impl RestorePoint {
         w.bytes(f, &s.snapshot)?;
         w.array(f, &s.ends, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(s.names_objects) + u32::from(!s.tails.is_empty()));
+            w.unsigned_varint(u32::from(s.names_objects) + u32::from(!s.tails.is_empty()) + u32::from(s.is_kept));
             if s.names_objects { w.tagged_field(0, |w| { w.bool(s.names_objects); Ok(()) })?; }
             if !s.tails.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.tails, |w, x| { w.string(f, x)?; Ok(()) })?; Ok(()) })?; }
+            if s.is_kept { w.tagged_field(2, |w| { w.bool(s.is_kept); Ok(()) })?; }
         }
         Ok(())
     }
@@ -1451,6 +1454,7 @@ impl RestorePoint {
         s.ends = (0..g.count()).map(|_| RestoreEnd::sample(g, v)).collect();
         s.names_objects = g.bool();
         s.tails = (0..g.count()).map(|_| g.string()).collect();
+        s.is_kept = g.bool();
         let _ = (g, v);
         s
     }

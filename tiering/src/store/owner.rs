@@ -209,6 +209,7 @@ impl Ownership {
                 directory: options.writer,
                 start: options.start,
                 machine: options.machine,
+                has_private_store: options.is_private,
             },
             bucket: options.bucket.clone(),
             is_read_only: options.is_read_only,

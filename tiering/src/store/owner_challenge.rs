@@ -39,6 +39,8 @@ pub(super) struct WriterIdentity {
     pub(super) directory: Uuid,
     pub(super) start: Uuid,
     pub(super) machine: Uuid,
+    /// The original of a cloned disk cannot have written to this store.
+    pub(super) has_private_store: bool,
 }
 
 /// Who wrote a record.
@@ -75,7 +77,8 @@ impl WriterIdentity {
     ) -> Writer {
         let is_own = record.writer == self.directory;
         let is_here = record.machine == self.machine && self.machine != Uuid::ZERO;
-        if is_own && (record.start == self.start || is_here) {
+        let is_known = is_own || members.iter().any(|member| member.directory == record.writer);
+        if is_own && (record.start == self.start || is_here) || is_known && self.has_private_store {
             return Writer::Ours;
         }
         // Older releases do not record their start id.
@@ -232,7 +235,8 @@ mod tests {
     }
 
     /// Directory 1, start 2, machine 3.
-    const OWN: WriterIdentity = WriterIdentity { directory: id(1), start: id(2), machine: id(3) };
+    const OWN: WriterIdentity =
+        WriterIdentity { directory: id(1), start: id(2), machine: id(3), has_private_store: false };
     const CLONE: Uuid = id(9);
 
     fn record(writer: u8, start: u8, machine: u8) -> OwnerRecord {

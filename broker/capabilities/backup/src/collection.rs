@@ -41,6 +41,9 @@ const INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The longest time after which objects that roots have kept are checked again.
 const RECHECK_MAX: Duration = Duration::from_secs(3_600);
 
+/// The newest points for the undo of a deletion that are not thinned out.
+const KEPT_POINTS_MAX: usize = 100;
+
 /// Number of partitions whose garbage is in memory at once, and of those that are searched
 /// concurrently.
 const PARTITIONS_AT_ONCE: usize = 256;
@@ -174,9 +177,15 @@ impl Collection {
 
     async fn expire_points(&mut self, now: i64) -> Result<(), TierError> {
         self.read_points().await?;
-        let Known { catalog, damaged, .. } = &self.known;
+        let Known { catalog, damaged, points, .. } = &self.known;
         let retention = expiry_ms(0, self.retention);
-        let expired = catalog.expired(now, retention, |point| !damaged.contains(&point.key));
+        let mut expired = catalog.expired(now, retention, |point| !damaged.contains(&point.key));
+        let kept = points
+            .iter()
+            .rev()
+            .filter(|it| it.is_kept && now < expiry_ms(it.object.created_ms, self.retention));
+        let kept: Vec<_> = kept.take(KEPT_POINTS_MAX).map(|point| &point.object).collect();
+        expired.retain(|point| !kept.contains(point));
         let expired: Vec<BackupObject> = expired.into_iter().cloned().collect();
         if !expired.is_empty() && self.service.tier.collector().delete_backup(&expired).await? {
             self.read_points().await?;

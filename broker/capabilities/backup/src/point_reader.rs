@@ -33,6 +33,8 @@ pub(crate) struct Point {
     pub(crate) tails: Option<Vec<BackupObject>>,
     /// The tenants and topics that were taken out of `metadata`, because they are erased.
     pub(crate) erased: BTreeSet<String>,
+    /// Whether it was made for the undo of a deletion.
+    pub(crate) is_kept: bool,
 }
 
 /// The tail objects of a point.
@@ -62,7 +64,7 @@ impl Point {
         backup: &BackupStore,
         object: &BackupObject,
     ) -> Result<Self, TierError> {
-        let RestorePoint { snapshot, ends, names_objects, tails } =
+        let RestorePoint { snapshot, ends, names_objects, tails, is_kept } =
             backup.read_point(object).await?;
         let name = object.key.to_string();
         let decoding = move || RestoredMetadata::decode(&snapshot, &name);
@@ -80,6 +82,7 @@ impl Point {
             ends: ends.into_iter().map(keyed).collect(),
             tails: names_objects.then(|| tails.collect()),
             erased: BTreeSet::new(),
+            is_kept,
         })
     }
 

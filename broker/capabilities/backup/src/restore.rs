@@ -230,7 +230,8 @@ impl Restore {
                 let metadata =
                     segments_alone::metadata(store, cluster_id, segments, clock, &mut damaged);
                 let metadata = metadata.await?;
-                let mut point = Point { object, metadata, ends, tails: None, erased };
+                let mut point =
+                    Point { object, metadata, ends, tails: None, erased, is_kept: false };
                 point.apply(erasures);
                 return Ok((point, damaged));
             }

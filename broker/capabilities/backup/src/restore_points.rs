@@ -61,6 +61,8 @@ const SCHEMA_POLL_INTERVAL: Duration = Duration::from_secs(5);
 pub enum Effort {
     /// The next point follows soon, and nobody is told that this one is complete.
     Routine,
+    /// As `Routine`, for the undo of a deletion: the point is not thinned out.
+    Kept,
     /// The broker is stopping. It makes one attempt, and writes only a complete point, because none
     /// may follow to replace it.
     Last,
@@ -236,7 +238,7 @@ impl RestorePoints {
         }
         let checks_manifests = effort == Effort::Verified;
         let mut request = StoreRequest { checks_manifests, ..StoreRequest::default() };
-        let mut retries = if effort == Effort::Routine { 3 } else { 7 };
+        let mut retries = if matches!(effort, Effort::Routine | Effort::Kept) { 3 } else { 7 };
         let mut backoff = Backoff::new(RETRY_PAUSE, Duration::MAX);
         // Leaders check their current manifests. If they replace lost objects meanwhile, only a
         // snapshot from after a successful check is free of them.
@@ -278,7 +280,7 @@ impl RestorePoints {
             backoff.wait().await;
             retries -= 1;
         };
-        self.put(&backup, bytes, &snapshot, objects).await
+        self.put(&backup, bytes, &snapshot, objects, effort == Effort::Kept).await
     }
 
     async fn snapshot(&self) -> io::Result<(Vec<u8>, RestoredMetadata)> {
@@ -294,6 +296,7 @@ impl RestorePoints {
         bytes: Vec<u8>,
         snapshot: &RestoredMetadata,
         objects: PointObjects,
+        is_kept: bool,
     ) -> Result<Taken, RestorePointError> {
         let (topology, PointObjects { ends, tails, incomplete, .. }) =
             (snapshot.topology(), objects);
@@ -303,7 +306,7 @@ impl RestorePoints {
         // A broker of level 3 deletes a tail once segments cover it, even if a point names it.
         let names_objects = topology.level >= level::FOURTH;
         let tails = tails.into_iter().filter(|_| names_objects).map(Into::into).collect();
-        let point = RestorePoint { snapshot: bytes.into(), ends, names_objects, tails };
+        let point = RestorePoint { snapshot: bytes.into(), ends, names_objects, tails, is_kept };
         self.service.tier.confirm().await?;
         let (index, created_ms) =
             (i64::try_from(snapshot.index()).unwrap_or(i64::MAX), self.now_ms());

@@ -128,11 +128,13 @@ pub(crate) struct PointRoots {
     pub(crate) manifests: Manifests,
     /// `None` before level 4.
     tails: Option<HashSet<Path>>,
+    /// Whether it was made for the undo of a deletion.
+    pub(crate) is_kept: bool,
 }
 
 impl PointRoots {
     pub(crate) fn new(point: Point, retention: Duration, like: Option<&Manifests>) -> Self {
-        let Point { object, metadata, ends, tails, .. } = point;
+        let Point { object, metadata, ends, tails, is_kept, .. } = point;
         let mut manifests = Manifests::new(metadata.topology(), metadata.tables(), retention, like);
         for (tp, end) in ends {
             if let Some(root) = manifests.partitions.get_mut(&tp) {
@@ -144,7 +146,7 @@ impl PointRoots {
             }
         }
         let tails = tails.map(|tails| tails.into_iter().map(|tail| tail.key).collect());
-        Self { object, manifests, tails }
+        Self { object, manifests, tails, is_kept }
     }
 }
 

@@ -9,7 +9,7 @@
 //! not in a segment yet come from tail objects, as in a restore. After a crash between the steps,
 //! everything that was written is cleaned up like the objects of a deleted topic.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
 use strandline_settings::topic_settings::LINK_NAME;
-use strandline_settings::{SchemaValidation, TableRebuild};
+use strandline_settings::{SchemaValidation, TableRebuild, describe};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
@@ -40,6 +40,9 @@ use crate::point_reader::{Point, UNCERTAIN, point_date};
 use crate::restore_points::{Effort, RestorePoints, newest_tails};
 use crate::tail_prefetch::LogWork;
 use crate::transactions::RestoredTransactions;
+
+/// The type of a broker among the resources that have configs.
+const BROKER: i8 = 4;
 
 /// Number of partitions that are processed concurrently.
 const CONCURRENT_PARTITIONS: usize = 8;
@@ -321,7 +324,8 @@ impl StoredTopics {
                 StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
             })?;
         let rebuild = self.points.settings.topic(&topic.configs).table.rebuild;
-        let target = Target::of_clone(&point, topic, name, rebuild != TableRebuild::Retained);
+        let mut target = Target::of_clone(&point, topic, name, rebuild != TableRebuild::Retained);
+        self.pin_former_defaults(topology, &mut target.configs);
         let target = target.admitted(topic.partitions.len(), admission)?;
         let (dir, index) = (&self.options.dir, point.metadata.index());
         let (scratch, mut logs) =
@@ -337,6 +341,28 @@ impl StoredTopics {
         let cloned = cloned.boxed().await;
         scratch.close().await?;
         cloned
+    }
+
+    /// A default that was shortened since `former` would delete the records of a clone again.
+    fn pin_former_defaults(&self, former: &Topology, configs: &mut BTreeMap<String, String>) {
+        let (present, settings) = (self.metadata.topology(), &self.points.settings);
+        let inherited = |topology: &Topology, broker: &str| {
+            let stored = |name| {
+                topology.configs(BROKER, "", name).map(|it| BTreeMap::clone(it)).unwrap_or_default()
+            };
+            let described =
+                describe::topic(&settings.assuming(&stored(""), &stored(broker)), &BTreeMap::new());
+            let pinned =
+                described.into_iter().filter(|config| protection::PINNED.contains(&config.name));
+            pinned.filter_map(|config| Some((config.name, config.value?))).collect::<BTreeSet<_>>()
+        };
+        for broker in present.brokers.keys().map(i32::to_string) {
+            for (name, value) in
+                inherited(former, &broker).difference(&inherited(&present, &broker))
+            {
+                configs.entry((*name).to_owned()).or_insert_with(|| value.clone());
+            }
+        }
     }
 
     /// Gives a clone the subjects that its source had in `former`, so that validation accepts the
@@ -633,7 +659,9 @@ pub(crate) fn is_erased(present: &Topology, topic: &Topic) -> bool {
 }
 
 fn not_stored(name: &str) -> StoredTopicError {
-    StoredTopicError::Unknown(format!("{name} is not in the object store (remote.storage.enable)"))
+    StoredTopicError::Unknown(format!(
+        "{name} is not in the object store (remote.storage.enable, remote.log.copy.disable)"
+    ))
 }
 
 /// The settings of a clone: no link writes to it.

@@ -49,6 +49,11 @@ impl Deletion {
     pub(crate) fn compacts(self) -> bool {
         matches!(self, Self::Shortened(retention) if retention.compacts)
     }
+
+    /// Whether the topic may keep some of the records that are counted.
+    pub(crate) fn is_upper_bound(self) -> bool {
+        matches!(self, Self::Shortened(retention) if retention.compacts || retention.leaves_store)
+    }
 }
 
 /// `None` is no limit.

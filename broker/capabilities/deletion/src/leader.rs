@@ -20,6 +20,7 @@ pub(crate) struct PartitionLoss {
     pub(crate) bytes: u64,
     pub(crate) first_ms: Option<i64>,
     pub(crate) last_ms: Option<i64>,
+    pub(crate) has_open_transaction: bool,
 }
 
 impl PartitionLoss {
@@ -50,6 +51,7 @@ pub(crate) async fn measure(
     let mut loss = PartitionLoss {
         offsets: lost.end - start,
         all_offsets: (end - start).max(0),
+        has_open_transaction: partition.last_stable_offset() < lost.end,
         ..PartitionLoss::default()
     };
     let mut local = lost.clone();

@@ -11,7 +11,7 @@ use strandline_metrics::topic_label;
 use strandline_protocol::{TopicPartition, Uuid};
 
 use crate::deletion::Deletion;
-use crate::previews::{Previews, clone_command};
+use crate::previews::Previews;
 
 /// The most topics that one change is noted for: those that lose the most.
 const NOTED_MAX: usize = 100;
@@ -124,9 +124,9 @@ impl HealthSource for Previews {
                 format!("a change of {} has deleted most of a topic", note.configs),
                 "Consumers can no longer read those records.",
                 format!(
-                    "If that was a mistake, bring them back before {}: `{}`.{of_tenant}",
+                    "If that was a mistake, bring back the last restore point before the change, until {}: `{}`.{of_tenant}",
                     date(self.undo_until_ms(note.time_ms)),
-                    clone_command(&topic.name, note.time_ms)
+                    self.clone_command(&topic, &topic.name, note.time_ms)
                 ),
             );
             let finding = finding

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use strandline_admin_api::types::Loss;
-use strandline_backup::{Effort, RestorePoints, undo_period};
+use strandline_backup::{Effort, RestorePoints, Taken, undo_period};
 use strandline_metadata::{Metadata, Topic};
 use strandline_metrics::topic_label;
 use strandline_protocol::Uuid;
@@ -19,7 +19,7 @@ use strandline_settings::own_settings::TIER_TRASH_RETENTION;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::Tier;
 use strandline_transport::{Lane, Link, LinkError, Service, answer};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::deletion::Deletion;
 use crate::leader::{PartitionLoss, measure};
@@ -31,10 +31,13 @@ const MEASURE_TIMEOUT: Duration = Duration::from_secs(4);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// How long a preview waits for its restore point.
-const POINT_TIMEOUT: Duration = Duration::from_secs(3);
+const POINT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The shortest time between two restore points for the previews of tenants on one broker.
-const TENANT_PAUSE: Duration = Duration::from_secs(5);
+const TENANT_PAUSE: Duration = Duration::from_secs(1);
+
+const UNCONFIRMED: &str = "The object store has not confirmed the newest records, so they may be lost for good; see `strandline status`.";
+const OPEN_TRANSACTION: &str = "A transaction is open, and would come back as aborted.";
 
 const CONCURRENT_PARTITIONS: usize = 32;
 
@@ -66,8 +69,8 @@ pub struct PreviewOptions {
 #[derive(Debug)]
 pub struct Previews {
     pub(crate) options: PreviewOptions,
-    /// When the last restore point for a preview was begun.
-    last_point: tokio::sync::Mutex<Option<Instant>>,
+    /// When the last restore point for a preview was begun, and that point if it was written.
+    last_point: tokio::sync::Mutex<Option<(Instant, Option<Taken>)>>,
 }
 
 impl Previews {
@@ -82,13 +85,10 @@ impl Previews {
     pub async fn preview(&self, tenant: &str, changes: &[(Arc<Topic>, Deletion)]) -> Vec<Loss> {
         let mut losses: Vec<_> = changes.iter().zip(self.losses(changes).await).collect();
         losses.retain(|(_, loss)| loss.offsets > 0 || loss.unknown_partitions > 0);
-        // The deletion of a topic uploads its newest records by itself.
-        if losses
-            .iter()
-            .any(|((topic, deletion), _)| *deletion != Deletion::Topic && self.is_stored(topic))
-        {
-            let _ = timeout(POINT_TIMEOUT, self.take_point(tenant).boxed()).await;
-        }
+        let point = match losses.iter().any(|((topic, _), _)| self.is_stored(topic)) {
+            true => timeout(POINT_TIMEOUT, self.take_point(tenant).boxed()).await.ok().flatten(),
+            false => None,
+        };
         let now_ms = self.options.clock.unix_millis();
         let describe = |((topic, deletion), mut loss): (&(Arc<Topic>, Deletion), Loss)| {
             loss.topic =
@@ -98,8 +98,14 @@ impl Previews {
                 loss.undo_until_ms = Some(self.undo_until_ms(now_ms));
                 loss.undo = Some(match deletion {
                     Deletion::Topic => format!("strandline topic undelete {}", loss.topic),
-                    _ => clone_command(&loss.topic, now_ms),
+                    _ => self.clone_command(topic, &loss.topic, now_ms),
                 });
+                let lacks =
+                    |point: &Taken| point.incomplete.iter().any(|(tp, _)| tp.topic_id == topic.id);
+                loss.undo_limits
+                    .extend(point.as_ref().is_none_or(lacks).then(|| UNCONFIRMED.to_owned()));
+            } else {
+                loss.undo_limits.clear();
             }
             loss
         };
@@ -114,7 +120,7 @@ impl Previews {
         let leaders: BTreeSet<i32> = leaders.filter(|leader| *leader >= 0).collect();
         let answers = join_all(leaders.into_iter().map(|leader| self.ask(leader, &question))).await;
         let empty = |(topic, deletion): &(Arc<Topic>, Deletion)| Loss {
-            is_upper_bound: deletion.compacts(),
+            is_upper_bound: deletion.is_upper_bound(),
             unknown_partitions: topic.partitions.len(),
             ..Loss::default()
         };
@@ -131,6 +137,9 @@ impl Previews {
             loss.bytes += part.bytes;
             loss.first_ms = loss.first_ms.into_iter().chain(part.first_ms).min();
             loss.last_ms = loss.last_ms.max(part.last_ms);
+            if part.has_open_transaction {
+                loss.undo_limits = vec![OPEN_TRANSACTION.to_owned()];
+            }
         }
         losses
     }
@@ -138,7 +147,7 @@ impl Previews {
     /// Whether restore points have the records of a topic.
     pub(crate) fn is_stored(&self, topic: &Topic) -> bool {
         let config = self.options.settings.topic(&topic.configs);
-        self.options.restore_points.is_some() && config.tiered
+        self.options.restore_points.is_some() && config.tiered && !config.tier_copy_disabled
     }
 
     pub(crate) fn undo_until_ms(&self, deleted_ms: i64) -> i64 {
@@ -146,17 +155,34 @@ impl Previews {
         deleted_ms.saturating_add(i64::try_from(period.as_millis()).unwrap_or(i64::MAX))
     }
 
-    /// Without it, an undo would lack the records since the last regular point.
-    async fn take_point(&self, tenant: &str) {
-        let (asked, Some(points)) = (Instant::now(), &self.options.restore_points) else { return };
+    /// Without it, an undo would lack the records since the last regular point. Previews that wait
+    /// for the same point share it.
+    async fn take_point(&self, tenant: &str) -> Option<Taken> {
+        let (asked, points) = (Instant::now(), self.options.restore_points.as_ref()?);
         let mut last = self.last_point.lock().await;
-        let pause = if tenant.is_empty() { Duration::ZERO } else { TENANT_PAUSE };
-        if last.is_none_or(|last| last + pause < asked) {
-            *last = Some(Instant::now());
-            if let Err(error) = points.take(Effort::Routine).await {
-                tracing::debug!(%error, "cannot create a restore point for a preview");
+        if let Some((began, taken)) = &*last {
+            if *began >= asked {
+                return taken.clone();
+            }
+            if !tenant.is_empty() {
+                sleep_until(*began + TENANT_PAUSE).await;
             }
         }
+        let (_, taken) = last.insert((Instant::now(), None));
+        let failed =
+            |error: &_| tracing::debug!(%error, "cannot create a restore point for a preview");
+        *taken = points.take(Effort::Kept).await.inspect_err(failed).ok();
+        taken.clone()
+    }
+
+    /// The command that brings back the records which `topic`, called `label`, had at `at_ms`.
+    pub(crate) fn clone_command(&self, topic: &Topic, label: &str, at_ms: i64) -> String {
+        let (topology, mut name) =
+            (self.options.metadata.topology(), format!("{}-recovered", topic.name));
+        if topology.topic_by_name(&topic.tenant, &name).is_some() {
+            name = format!("{name}-{at_ms}");
+        }
+        format!("strandline topic clone {label} {name} --at {at_ms}")
     }
 
     async fn ask(&self, broker: i32, question: &Question) -> Option<Answer> {
@@ -205,10 +231,4 @@ impl Previews {
             stream::iter(measurements).buffer_unordered(CONCURRENT_PARTITIONS).collect().await;
         measured.into_iter().flatten().collect()
     }
-}
-
-/// The command that brings back the records which a topic had at `at_ms`.
-pub(crate) fn clone_command(topic: &str, at_ms: i64) -> String {
-    let own = topic.rsplit('/').next().unwrap_or(topic);
-    format!("strandline topic clone {topic} {own}-recovered --at {at_ms}")
 }

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use strandline_admin_api::{Method, RegistryRequest};
 use strandline_protocol::record_batch::RecordView;
 use strandline_schema::limits::REFERENCES_MAX;
+use strandline_schema::rows::{Member, MessageChoice, RowFormat, Shape, Typing};
 use strandline_schema::{Framed, Level, Part, Schema, SchemaId, Source};
 
 use crate::copy::{Batch, Report};
@@ -259,6 +260,17 @@ impl Encoder {
     /// If the JSON does not match the schema.
     pub fn encode(&self, json: &[u8]) -> Result<Vec<u8>> {
         Ok(self.schema.encode(self.id, self.message.as_deref(), json)?)
+    }
+
+    /// The fields of its record, message or object.
+    pub fn fields(&self) -> Vec<Member> {
+        let format = self
+            .schema
+            .row_format(MessageChoice::Named(self.message.as_deref()), Typing::default());
+        match format.as_ref().map(RowFormat::shape) {
+            Ok(Shape::Struct(members)) => members.clone(),
+            _ => Vec::new(),
+        }
     }
 }
 

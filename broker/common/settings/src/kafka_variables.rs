@@ -24,10 +24,15 @@ const NOT_SETTINGS: &[&str] = &[
     "VERSION",
 ];
 
+/// The authorizers of Kafka with ZooKeeper, whose rules are the same as ours.
+const FORMER_AUTHORIZERS: [&str; 2] =
+    ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"];
+
 /// What one of Kafka's variables means here.
 #[derive(Debug)]
 pub(super) enum Meaning {
-    Setting(Found),
+    /// A setting and its value.
+    Setting(Found, String),
     /// It is ignored for this reason.
     Ignored(&'static str),
     /// It names several controllers or only one role, so this broker is meant to be part of a cluster.
@@ -53,17 +58,65 @@ pub(super) fn meaning(variable: &str, text: &str) -> Option<Meaning> {
     if name == "BROKER_ID" && text == "-1" {
         return None;
     }
+    if matches!(name, "CLIENT_USERS" | "CLIENT_PASSWORDS") {
+        return None;
+    }
+    let (name, text) = translated(name, text);
     let is_kafkas = |(_, setting): &Found| OWN.iter().all(|own| own.name != setting.name);
-    Some(match find_variable(name).filter(is_kafkas) {
+    Some(match find_variable(&name).filter(is_kafkas) {
         Some((_, setting)) if setting.name == DATA_DIR.name => {
             Meaning::Ignored("mount a volume at /var/lib/strandline to keep the data")
         }
-        Some(found) => Meaning::Setting(found),
+        Some(found) => Meaning::Setting(found, text),
         None => {
             let reason = reason_without_meaning(&name.to_ascii_lowercase().replace('_', "."));
             Meaning::Ignored(reason.unwrap_or("it is not one of Kafka's settings"))
         }
     })
+}
+
+/// The name and value in Kafka's own terms. Ignoring one of these would leave a broker less secure
+/// than its environment asks for.
+fn translated(name: &str, text: &str) -> (String, String) {
+    let client_auth = name.strip_prefix("TLS_").and_then(|rest| rest.strip_suffix("CLIENT_AUTH"));
+    match (name, client_auth) {
+        (_, Some("" | "CLIENT_")) => ("SSL_CLIENT_AUTH".to_owned(), text.to_owned()),
+        (_, Some(listener)) => {
+            (format!("LISTENER_NAME_{listener}SSL_CLIENT_AUTH"), text.to_owned())
+        }
+        ("SSL_KEYSTORE_FILENAME" | "SSL_TRUSTSTORE_FILENAME", _) => {
+            (name.replace("FILENAME", "LOCATION"), format!("/etc/kafka/secrets/{text}"))
+        }
+        ("AUTHORIZER_CLASS_NAME", _) if FORMER_AUTHORIZERS.contains(&text.trim()) => {
+            (name.to_owned(), "acl".to_owned())
+        }
+        _ => (name.to_owned(), text.to_owned()),
+    }
+}
+
+/// The users and passwords that Bitnami's variables name, if Kafka's variables are read.
+///
+/// # Errors
+/// If the two lists differ in length.
+pub fn client_users(
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Vec<(String, String)>, &'static str> {
+    if !variable(SWITCH).is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+        return Ok(Vec::new());
+    }
+    let [users, passwords] = ["KAFKA_CLIENT_USERS", "KAFKA_CLIENT_PASSWORDS"].map(|name| {
+        let text = variable(name).unwrap_or_default();
+        text.split([',', ';', ' '])
+            .filter(|item| !item.is_empty())
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    });
+    match users.len() == passwords.len() {
+        true => Ok(users.into_iter().zip(passwords).collect()),
+        false => {
+            Err("KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS must be lists of the same length")
+        }
+    }
 }
 
 #[cfg(test)]

@@ -31,6 +31,9 @@ pub(super) const ENVIRONMENT_PREFIX: &str = "STRANDLINE_";
 /// Names the admin port for commands. It has the prefix, but is no setting.
 pub const ADMIN_VARIABLE: &str = "STRANDLINE_ADMIN";
 
+/// Stands for `--apply`. It is no setting either.
+pub const APPLY_VARIABLE: &str = "STRANDLINE_APPLY";
+
 /// The place of a value. A later variant wins over an earlier one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
@@ -169,6 +172,7 @@ impl Loader {
         let mut variables: BTreeMap<String, String> = variables.into_iter().collect();
         let switch = variables.remove(kafka_variables::SWITCH);
         variables.remove(ADMIN_VARIABLE);
+        variables.remove(APPLY_VARIABLE);
         for (variable, text) in &variables {
             let Some(name) = variable.strip_prefix(ENVIRONMENT_PREFIX) else {
                 continue;
@@ -189,7 +193,9 @@ impl Loader {
         for (variable, text) in variables {
             let place = Place::KafkaVariable(variable.clone());
             match kafka_variables::meaning(variable, text) {
-                Some(Meaning::Setting((name, setting))) => self.give(name, setting, text, place)?,
+                Some(Meaning::Setting((name, setting), text)) => {
+                    self.give(name, setting, &text, place)?
+                }
                 Some(Meaning::Ignored(reason)) => {
                     self.warnings.push(format!("{place} has no effect: {reason}"));
                 }

@@ -211,6 +211,7 @@ fn quoted(text: &str) -> String {
 /// and escapes as Java does.
 pub fn parse_properties(text: &str) -> Vec<Assignment> {
     let mut all = Vec::new();
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut lines = text.lines().enumerate();
     while let Some((index, first)) = lines.next() {
         let start = first.trim_start();

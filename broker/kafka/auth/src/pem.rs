@@ -116,7 +116,13 @@ impl PemSource {
             std::fs::read(&file)
                 .map_err(|error| PemError::Unreadable(file.display().to_string(), error))
         };
-        let bytes = files(path).into_iter().map(read).collect::<Result<Vec<_>, _>>()?.join(&b'\n');
+        let contents = files(path).into_iter().map(read).collect::<Result<Vec<_>, _>>()?;
+        // What is not text may be PKCS12.
+        let decoded = |bytes: Vec<u8>| match strandline_text::decode(&bytes) {
+            Ok(text) if text.contains("-----BEGIN ") => text.replace('\u{feff}', "").into_bytes(),
+            _ => bytes,
+        };
+        let bytes = contents.into_iter().map(decoded).collect::<Vec<_>>().join(&b'\n');
         if JAVA_KEYSTORES.iter().any(|start| bytes.starts_with(start)) {
             return Err(PemError::JavaKeystore(self.name()));
         }

@@ -160,7 +160,7 @@ fn file(url: &str) -> Option<&Path> {
 }
 
 fn read_file(path: &Path) -> Result<KeySet, String> {
-    KeySet::parse(&std::fs::read(path).map_err(|error| error.to_string())?)
+    KeySet::parse(strandline_text::read(path).map_err(|error| error.to_string())?.as_bytes())
 }
 
 async fn fetch(url: &str) -> Result<KeySet, String> {

@@ -42,3 +42,11 @@ pub(crate) fn start_jobs(process: &Arc<Process>, joined: &Joined, serving: &Serv
         serving.operations.keep(move |entry| handlers::continuation(stages.serving()?, entry));
     }
 }
+
+pub(crate) fn owner(process: &Arc<Process>) -> strandline_admin_api::Client {
+    session::Session {
+        process: Arc::clone(process),
+        visitor: guard::Visitor::owner(&process.stages),
+    }
+    .client()
+}

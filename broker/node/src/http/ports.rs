@@ -87,6 +87,11 @@ impl HttpPorts {
         self.admin.map_or_else(|| "-".to_owned(), |address| reachable(address).to_string())
     }
 
+    /// The number of the admin port, and whether it has TLS.
+    pub(crate) fn admin_port(&self) -> Option<(u16, bool)> {
+        self.admin.map(|address| (address.port(), self.has_tls))
+    }
+
     pub(crate) fn registry(&self) -> String {
         let scheme = if self.has_tls { "https" } else { "http" };
         match (self.registry, self.admin) {

@@ -1,8 +1,7 @@
 //! The section `schemas`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::Read as _;
+
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 use strandline_registry::client::Client;
 use strandline_registry::copy::URL_PROPERTY;
 use strandline_registry::{Document, Reference};
-use strandline_schema::limits::TEXT_BYTES_MAX;
+
 use strandline_schema::{Format, Level, readable};
 
 use crate::yaml::Entry;
@@ -146,12 +145,9 @@ impl Subject {
         let schema = match (&self.file, &self.schema) {
             (None, Some(text)) => text.clone(),
             (Some(path), None) => {
-                let (path, mut text) = (file.directory().join(path), String::new());
-                let limit = TEXT_BYTES_MAX as u64 + 1;
-                let read = File::open(&path)
-                    .and_then(|opened| opened.take(limit).read_to_string(&mut text));
-                read.with_context(|| format!("cannot read {} as UTF-8 text", path.display()))?;
-                text
+                let path = file.directory().join(path);
+                strandline_text::read(&path)
+                    .with_context(|| format!("cannot read {}", path.display()))?
             }
             _ => bail!("give either `file` or `schema`"),
         };

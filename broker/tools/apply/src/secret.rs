@@ -1,7 +1,7 @@
 //! Values that come from the environment or from a file.
 
 use std::fs::File;
-use std::io::Read as _;
+
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
@@ -54,12 +54,10 @@ impl SecretSource {
                 .ok()
                 .with_context(|| format!("the environment variable {name} is not set"))?,
             Self::File(path) => {
-                let (path, mut text) = (file.directory().join(path), String::new());
+                let path = file.directory().join(path);
                 File::open(&path)
-                    .and_then(|opened| opened.take(BYTES_MAX + 1).read_to_string(&mut text))
-                    .with_context(|| format!("cannot read {} as UTF-8 text", path.display()))?;
-                ensure!(text.len() as u64 <= BYTES_MAX, "{} is larger than 1 MiB", path.display());
-                text
+                    .and_then(|opened| strandline_text::read_from(opened, BYTES_MAX))
+                    .with_context(|| format!("cannot read {}", path.display()))?
             }
         };
         let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);

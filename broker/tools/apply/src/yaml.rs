@@ -11,6 +11,9 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_saphyr::{Options, Spanned};
 
+/// The keys, values and brackets that aliases may add: enough for 10,000 topics with 10 configs.
+const REPLAYED_EVENTS_MAX: usize = 250_000;
+
 /// An item of a list.
 #[derive(Debug)]
 pub(crate) struct Item<T> {
@@ -57,6 +60,11 @@ pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, serde_saphyr::E
     let mut options = Options::default();
     // A quoted line could show a password that was written into the file by mistake.
     options.with_snippet = false;
+    // What counts is the size with all aliases expanded, and not their number.
+    if let Some(budget) = &mut options.budget {
+        budget.enforce_alias_anchor_ratio = false;
+    }
+    options.alias_limits.max_total_replayed_events = REPLAYED_EVENTS_MAX;
     serde_saphyr::from_str_with_options(text, options)
 }
 

@@ -1,18 +1,23 @@
 //! Finds the admin port that a command talks to.
 
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde::Serialize;
 use strandline_admin_api::types::GetIdentity;
 use strandline_admin_api::{Client, Http, Problem};
-use strandline_client::{Login, Security};
+use strandline_client::{Connection, Login, Security};
+use strandline_protocol::messages::DescribeClusterRequest;
 use strandline_settings::ADMIN_VARIABLE;
 
 use super::arguments::{ADMIN, AdminTarget, Bootstrap, CommandConfig, DataFormat};
 use super::output::text;
+
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client of an admin port.
 #[derive(Debug)]
@@ -33,8 +38,7 @@ impl Deref for AdminPort {
 impl AdminPort {
     /// The port at `address`, or else that of the environment, the profile, or the default.
     pub(super) fn new(address: Option<String>, config: &CommandConfig) -> Result<Self> {
-        let of_environment = std::env::var(ADMIN_VARIABLE).ok().filter(|it| !it.trim().is_empty());
-        let address = address.or_else(|| of_environment.filter(|_| config.profile.is_none()));
+        let address = address.or_else(|| of_environment(config));
         let profile = config.selected_profile(address.as_deref())?;
         let security = config.security(&profile)?;
         let address = address.or(profile.admin);
@@ -47,13 +51,49 @@ impl AdminPort {
         Self::open(address.unwrap_or_else(|| ADMIN.to_owned()), security, config.tenant.clone())
     }
 
-    /// The same, but refuses a port of another cluster than the one in `BOOTSTRAP_SERVERS`.
-    pub(super) async fn find(address: Option<String>, config: &CommandConfig) -> Result<Self> {
-        Bootstrap { bootstrap: None, config: config.clone() }.admin(address).await
+    pub(super) async fn of(target: &AdminTarget) -> Result<Self> {
+        target.bootstrap.admin(target.admin.clone()).await
     }
 
-    pub(super) async fn of(target: &AdminTarget) -> Result<Self> {
-        Self::find(target.admin.clone(), &target.config).await
+    /// The admin port that a bootstrap broker names. The host and the TLS settings are those that the
+    /// user has given, so a broker cannot send the login elsewhere. `None` if it names none.
+    pub(super) async fn discover(bootstrap: &Bootstrap) -> Result<Option<Self>> {
+        let (servers, options) = bootstrap.resolve()?;
+        let request = DescribeClusterRequest { include_admin_port: true, ..Default::default() };
+        for server in servers.split(',').map(str::trim) {
+            let asking =
+                async { Connection::connect(server, &options).await?.request(&request).await };
+            let Ok(Ok(answer)) = tokio::time::timeout(DISCOVERY_TIMEOUT, asking).await else {
+                continue;
+            };
+            let (host, _) = server.rsplit_once(':').unwrap_or_default();
+            if answer.admin_port == 0 {
+                return Ok(None);
+            }
+            let (address, security) = (format!("{host}:{}", answer.admin_port), options.security);
+            let is_local = host == "localhost"
+                || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+            ensure!(
+                answer.admin_has_tls
+                    || security.tls.is_none() && (security.login.is_none() || is_local),
+                "the admin port {address} has no TLS, so the login was not sent to it. Add ADMIN:SASL_SSL \
+             to the broker's listener.security.protocol.map, or run the command on its machine with \
+             only --admin"
+            );
+            ensure!(
+                !answer.admin_has_tls || security.tls.is_some(),
+                "the admin port {address} has TLS: pass --admin {address}, and --command-config with its settings"
+            );
+            let admin = Self::open(address, security, bootstrap.config.tenant.clone())?;
+            // A container may publish the port under another number.
+            let there = strandline_registry::client::Client::new(&admin, None).cluster_id().await;
+            let is_it = match there {
+                Ok(cluster_id) => cluster_id == *answer.cluster_id,
+                Err(_) => admin.http.page("/version").await.is_ok(),
+            };
+            return Ok(is_it.then_some(admin));
+        }
+        Ok(None)
     }
 
     pub(super) fn at(address: String, security: Security) -> Result<Self> {
@@ -107,4 +147,11 @@ impl AdminPort {
             Ok(page) => page.to_string(),
         })?)
     }
+}
+
+/// A profile that is named wins over the environment.
+pub(super) fn of_environment(config: &CommandConfig) -> Option<String> {
+    std::env::var(ADMIN_VARIABLE)
+        .ok()
+        .filter(|it| !it.trim().is_empty() && config.profile.is_none())
 }

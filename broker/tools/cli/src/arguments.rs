@@ -16,10 +16,13 @@ mod cluster;
 mod consume;
 mod dev;
 mod erasure;
+mod examples;
 mod filter;
+mod group;
 mod kubernetes;
 mod link;
 mod operation;
+mod produce;
 mod replay;
 mod restore;
 mod schema;
@@ -39,9 +42,11 @@ pub(super) use self::cluster::{
 pub(super) use self::consume::{Consume, Short};
 pub(super) use self::dev::{Dev, DevCommand, Fault};
 pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
+pub(super) use self::group::{Group, GroupCommand, Reset};
 pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
+pub(super) use self::produce::{Input, Produce};
 pub(super) use self::replay::{Bound, Position, Replay};
 pub(super) use self::restore::Restore;
 pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
@@ -63,20 +68,26 @@ pub(crate) struct Arguments {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Start a broker for development, with data and object store in local directories
+    #[command(after_help = examples::DEV)]
     Dev(Dev),
     /// Start a broker from a configuration file
     Server(Server),
     /// Show the current settings, or translate Kafka's server.properties
     Config(Config),
     /// Create, list, describe, alter, empty, delete and repair topics
+    #[command(after_help = examples::TOPIC)]
     Topic(Topic),
-    /// Send lines of standard input as records
+    /// Send lines, CSV rows, JSON values or whole files as records
+    #[command(after_help = examples::PRODUCE)]
     Produce(Produce),
     /// Print records
+    #[command(after_help = examples::CONSUME)]
     Consume(Consume),
     /// List, register, check, compare and import the schemas of the built-in registry
+    #[command(after_help = examples::SCHEMA)]
     Schema(Schema),
     /// Replay part of a topic's history into another topic or a file, at any speed
+    #[command(after_help = examples::REPLAY)]
     Replay(Replay),
     /// Measure the throughput and latency of this or any other Kafka-compatible cluster
     ///
@@ -84,12 +95,14 @@ pub(super) enum Command {
     /// Exits with status 0 only if records were acknowledged and none of them is missing.
     Bench(Bench),
     /// List, describe, explain, reset and delete consumer groups
+    #[command(after_help = examples::GROUP)]
     Group(Group),
     /// List the connected clients with their software, user and rates
     Client(Clients),
     /// Show the busiest topics and the groups with the largest lag, updated continuously
     Top(Top),
     /// Create, list and delete users
+    #[command(after_help = examples::USER)]
     User(User),
     /// List, create and delete ACLs
     Acl(Acl),
@@ -115,6 +128,7 @@ pub(super) enum Command {
     /// Inspect the Iceberg tables of topics, and connect query engines to them
     Table(Table),
     /// Inspect and manage the object store
+    #[command(after_help = examples::TIER)]
     Tier(Tier),
     /// List, watch and cancel long-running work, such as a move or a verification
     Operation(Operation),
@@ -227,11 +241,11 @@ fn tenant_name(text: &str) -> Result<String, &'static str> {
 /// Where the subcommands of a command find the admin port, and how they log in.
 #[derive(Debug, Args)]
 pub(super) struct AdminTarget {
-    /// Admin port of any broker [default: 127.0.0.1:9644]
+    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT", global = true)]
     pub(super) admin: Option<String>,
     #[command(flatten)]
-    pub(super) config: CommandConfig,
+    pub(super) bootstrap: Bootstrap,
 }
 
 /// The format of results.
@@ -261,6 +275,9 @@ pub(super) struct Server {
     /// tier.url]
     #[arg(long, value_name = "DIR-or-URL", requires = "read_only")]
     pub(super) from: Option<String>,
+    /// Create the topics, users and schemas of this file for `strandline apply`, before the ready line
+    #[arg(long, value_name = "FILE", env = strandline_settings::APPLY_VARIABLE)]
+    pub(super) apply: Option<PathBuf>,
     /// Write the ready line to this file as well
     #[arg(long, value_name = "FILE")]
     pub(super) ready_file: Option<PathBuf>,
@@ -303,6 +320,7 @@ pub(super) struct Topic {
 #[derive(Debug, Subcommand)]
 pub(super) enum TopicCommand {
     /// Create topics
+    #[command(after_help = examples::TOPIC_CREATE)]
     Create {
         /// Topic names
         #[arg(required = true)]
@@ -316,6 +334,9 @@ pub(super) enum TopicCommand {
         /// A topic config, e.g. retention.ms=1h
         #[arg(long = "set", short = 'c', visible_alias = "config", value_name = "NAME=VALUE")]
         set: Vec<String>,
+        /// Leave a topic that exists as it is, instead of failing
+        #[arg(long)]
+        if_not_exists: bool,
     },
     /// List topics
     #[command(visible_alias = "ls")]
@@ -323,7 +344,7 @@ pub(super) enum TopicCommand {
         /// List only these topics; each is a name or a pattern such as 'logs-*'
         names: Vec<String>,
     },
-    /// Show partitions and configs of topics
+    /// Show the partitions of topics with their offsets and sizes, and their configs
     Describe {
         /// Topics; each is a name or a pattern such as 'logs-*'
         #[arg(required = true)]
@@ -376,7 +397,7 @@ pub(super) enum TopicCommand {
         /// Clone the state at this time: an age such as 2h, or a date [default: now]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         at: Option<i64>,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -390,7 +411,7 @@ pub(super) enum TopicCommand {
         /// [default: the most recent one]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         at: Option<i64>,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -411,47 +432,6 @@ pub(super) enum TopicCommand {
         #[arg(long)]
         force: bool,
     },
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Produce {
-    #[command(flatten)]
-    pub(super) bootstrap: Bootstrap,
-    #[command(flatten)]
-    pub(super) output: Output,
-    /// Topic to write to
-    pub(super) topic: String,
-    /// Partition to write to [default: by key, otherwise round robin]
-    #[arg(long, short)]
-    pub(super) partition: Option<i32>,
-    /// Separator between key and value in each line; \t is a tab [default: lines are values without
-    /// a key]
-    #[arg(long, value_name = "TEXT")]
-    pub(super) key_separator: Option<String>,
-    /// Input format: text, or JSON as printed by `consume --output json`
-    #[arg(long, value_enum, default_value_t = DataFormat::Text, conflicts_with = "key_separator")]
-    pub(super) input: DataFormat,
-    /// Read this file instead of standard input
-    #[arg(long, value_name = "FILE")]
-    pub(super) file: Option<PathBuf>,
-    /// Add this header to every record; may be repeated
-    #[arg(long = "header", value_name = "NAME=VALUE")]
-    pub(super) headers: Vec<String>,
-    /// Send lines with an empty value as tombstones (null values), which delete their key from a
-    /// compacted topic
-    #[arg(long)]
-    pub(super) tombstones: bool,
-    /// Compression codec
-    #[arg(long, default_value = "none", value_parser = codec(), alias = "compression-codec")]
-    pub(super) compression: Codec,
-    /// Required acknowledgements: from all in-sync replicas, or from the leader only
-    #[arg(long, value_enum, default_value_t = Acks::All)]
-    pub(super) acks: Acks,
-    /// Maximum number of records per second
-    #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(super) rate: Option<u32>,
-    #[command(flatten)]
-    pub(super) encoding: Encoding,
 }
 
 fn codec() -> impl TypedValueParser<Value = Codec> {
@@ -483,60 +463,6 @@ pub(super) enum DataFormat {
     Text,
     /// All fields, machine-readable
     Json,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Group {
-    #[command(flatten)]
-    pub(super) bootstrap: Bootstrap,
-    #[command(flatten)]
-    pub(super) output: Output,
-    #[command(subcommand)]
-    pub(super) command: GroupCommand,
-}
-
-#[derive(Debug, Subcommand)]
-pub(super) enum GroupCommand {
-    /// List groups
-    #[command(visible_alias = "ls")]
-    List,
-    /// Show members, committed offsets and lag of a group
-    Describe {
-        /// Group id
-        group: String,
-    },
-    /// Find out why a group is slow or stuck, and show its latest rebalances
-    Explain {
-        /// Group id
-        group: String,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
-    },
-    /// Set the committed offsets of a group without members
-    Reset {
-        /// Group id
-        group: String,
-        /// Topic whose offsets to set
-        #[arg(long)]
-        topic: String,
-        /// earliest, latest, an offset, or @ followed by a time: an age (@1h), a date, or Unix
-        /// time in milliseconds
-        #[arg(long)]
-        to: String,
-        /// Apply the change; without this option it is only shown
-        #[arg(long)]
-        execute: bool,
-    },
-    /// Delete groups without members, and their committed offsets
-    Delete {
-        /// Groups; each is an id or a pattern such as 'test-*'
-        #[arg(required = true)]
-        groups: Vec<String>,
-        /// Only show what would be deleted
-        #[arg(long)]
-        dry_run: bool,
-    },
 }
 
 #[derive(Debug, Args)]
@@ -578,8 +504,8 @@ pub(super) struct Status {
     #[command(flatten)]
     pub(super) output: Output,
     #[command(flatten)]
-    pub(super) config: CommandConfig,
-    /// Admin port of the broker [default: 127.0.0.1:9644]
+    pub(super) bootstrap: Bootstrap,
+    /// Admin port of the broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(super) admin: Option<String>,
 }

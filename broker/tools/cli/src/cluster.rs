@@ -29,12 +29,12 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
             result(output.output, &json!({ "broker": node, "directory": out.to_string_lossy() }))?;
             Ok(ExitCode::SUCCESS)
         }
-        ClusterCommand::Status { output, config, admin } => client(async {
-            let admin = AdminPort::find(admin, &config).await?;
+        ClusterCommand::Status { output, bootstrap, admin } => client(async {
+            let admin = bootstrap.admin(admin).await?;
             admin.show(&ClusterStatus::read(&admin).await, "/cluster", output.output).await
         }),
-        ClusterCommand::Moves { output, config, admin } => client(async {
-            let admin = AdminPort::find(admin, &config).await?;
+        ClusterCommand::Moves { output, bootstrap, admin } => client(async {
+            let admin = bootstrap.admin(admin).await?;
             admin.show(&Moves::read(&admin).await, "/cluster/moves", output.output).await
         }),
         ClusterCommand::Config(arguments) => client(cluster_config::run(arguments)),
@@ -56,9 +56,9 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         ClusterCommand::Recover { lost, yes, output, configured } => {
             recover::run(&configured, &lost, yes, output.output)
         }
-        ClusterCommand::Upgrade { finalize, output, config, admin } => client(async {
-            upgrade(AdminPort::find(admin, &config).await?, finalize, output.output).await
-        }),
+        ClusterCommand::Upgrade { finalize, output, bootstrap, admin } => {
+            client(async { upgrade(bootstrap.admin(admin).await?, finalize, output.output).await })
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use strandline_security::Tenant;
 use strandline_settings::ADMIN_VARIABLE;
 use strandline_settings::translate::parse_properties;
 
-use super::admin::AdminPort;
+use super::admin::{AdminPort, of_environment};
 use super::arguments::{BOOTSTRAP, Bootstrap, CommandConfig};
 use super::output::bootstrap_option;
 use super::profile::{self, Profile};
@@ -105,9 +105,39 @@ impl Bootstrap {
         Ok(all.map(|address| address.trim().to_owned()).find(|address| !address.is_empty()))
     }
 
-    /// The admin port at `address`, or else that of the profile or the default. If the brokers are
-    /// named but the port is not, it must belong to their cluster.
+    /// The admin port at `address`, or else that of the environment or the profile, the one that the
+    /// brokers name, or the default.
     pub(super) async fn admin(&self, address: Option<String>) -> Result<AdminPort> {
+        if address.is_some() || of_environment(&self.config).is_some() && self.bootstrap.is_none() {
+            return Box::pin(self.known_admin(address)).await;
+        }
+        let profile = self.config.selected_profile(None)?;
+        let (known, discovered) =
+            (Box::pin(self.known_admin(None)), Box::pin(AdminPort::discover(self)));
+        if profile.admin.is_some() || of_environment(&self.config).is_some() {
+            let error = match known.await {
+                Ok(admin) if self.named()?.is_none() || admin.is_ready().await => return Ok(admin),
+                Ok(admin) => return Ok(discovered.await?.unwrap_or(admin)),
+                Err(error) => error,
+            };
+            return discovered.await?.ok_or(error);
+        }
+        if profile.bootstrap.is_empty() && self.named()?.is_none() {
+            return known.await;
+        }
+        match discovered.await {
+            Ok(Some(admin)) => Ok(admin),
+            Ok(None) => known.await,
+            // The default port may be a tunnel to that cluster.
+            Err(error) => match known.await {
+                Ok(admin) if admin.is_ready().await => Ok(admin),
+                _ => Err(error),
+            },
+        }
+    }
+
+    /// If the brokers are named but the port is not, it must belong to their cluster.
+    async fn known_admin(&self, address: Option<String>) -> Result<AdminPort> {
         let named = if address.is_none() { self.named()? } else { None };
         let admin = AdminPort::new(address, &self.config)?;
         let Some(brokers) = named else { return Ok(admin) };

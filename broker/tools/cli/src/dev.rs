@@ -29,6 +29,7 @@ use self::store::{MINIO, TIER};
 use super::arguments::Dev;
 use super::output::note;
 use super::serve::{Ended, ready_line, serve};
+use super::setup::Setup;
 
 /// The listener of a development broker.
 const LISTENER: &str = "PLAINTEXT";
@@ -115,9 +116,16 @@ impl<'a> Run<'a> {
         }
         let url = match named.as_deref().map(store::resolve).transpose()? {
             Some(url) if arguments.ephemeral => Some(store::below(&url)?.to_string()),
+            None if !arguments.reset && !arguments.minio && arguments.node.is_none() => {
+                store::former(&data)?
+            }
             url => url,
         };
-        let session = Session { arguments, variables: Vec::new() };
+        let session = Session {
+            arguments,
+            variables: Vec::new(),
+            setup: Setup::read(arguments.apply.as_deref())?,
+        };
         Ok(Self { session, data, url, minio: None, _temporary: temporary })
     }
 
@@ -221,7 +229,7 @@ impl<'a> Run<'a> {
         };
         serve(settings, Some(stop), async |node, stop| {
             let ready = format!("{}{pid} registry={}", ready_line(node), node.registry());
-            session.attend(&Ready(&ready), node.broker().settings, stop).await
+            session.attend(&Ready(&ready), Some(node.owner()), node.broker().settings, stop).await
         })
     }
 }

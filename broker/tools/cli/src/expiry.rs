@@ -10,7 +10,7 @@ use super::configs::topic_value;
 use super::output::note;
 
 /// Counts the records whose timestamps are older than a topic's `retention.ms`.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Expiry {
     /// `None` if the timestamps of records do not make the topic delete them.
     retention: Option<Duration>,

@@ -7,19 +7,17 @@ use anyhow::{Result, anyhow};
 use serde_json::{Value, json};
 pub(super) use strandline_admin::groups::delete;
 use strandline_admin::groups::{self, Description};
+use strandline_admin::offsets;
 pub(super) use strandline_admin::offsets::committed;
-use strandline_admin::offsets::{self, Target};
 use strandline_admin::{answer, lag};
 use strandline_admin_api::Code;
 use strandline_client::Client;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::arguments::{Bootstrap, DataFormat, Group, GroupCommand};
-use super::group_explain;
-use super::output::{
-    changed, json as json_output, line, note, objects, printable, report_each, table,
-};
+use super::output::{json as json_output, line, note, objects, printable, report_each, table};
 use super::patterns::{NameKind, expand};
+use super::{group_explain, group_reset};
 
 /// How long a broker may take to list its groups.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,8 +38,8 @@ pub(super) async fn run(arguments: Group) -> Result<()> {
             };
             own_or_of_tenant(&bootstrap, &group, show).await
         }
-        GroupCommand::Reset { group, topic, to, execute } => {
-            reset(&bootstrap.connect().await?, format, &group, &topic, &to, execute).await
+        GroupCommand::Reset(reset) => {
+            group_reset::run(&bootstrap.connect().await?, &reset, format).await
         }
         GroupCommand::Delete { groups, dry_run } => {
             let client = bootstrap.connect().await?;
@@ -141,37 +139,6 @@ async fn describe(client: &Client, format: DataFormat, group: &str) -> Result<()
     }
     table(format, &OFFSET_COLUMNS, &offsets)?;
     outcome
-}
-
-async fn reset(
-    client: &Client,
-    format: DataFormat,
-    group: &str,
-    topic: &str,
-    to: &str,
-    execute: bool,
-) -> Result<()> {
-    let target = Target::parse(to)?;
-    let plan = offsets::plan_reset(client, group, topic, target).await?;
-    let mut rows = Vec::new();
-    for change in &plan {
-        if let Target::Offset(wanted) = target {
-            note_nearest(topic, change.partition, &change.range, wanted);
-        }
-        rows.push(vec![
-            json!(topic),
-            json!(change.partition),
-            json!(change.before),
-            json!(change.after),
-        ]);
-    }
-    table(format, &["TOPIC", "PARTITION", "BEFORE", "AFTER"], &rows)?;
-    if !execute {
-        return Ok(changed(format, "nothing was changed; add --execute to apply the change")?);
-    }
-    let after: Vec<_> = plan.iter().map(|change| (change.partition, change.after)).collect();
-    offsets::reset(client, group, topic, &after).await?;
-    Ok(changed(format, format!("offsets of {group} have been set"))?)
 }
 
 /// The nearest existing offset of a partition.

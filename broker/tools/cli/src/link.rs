@@ -20,7 +20,9 @@ pub(super) use self::cutover::compared;
 use strandline_registry::copy::{CONTEXT_PROPERTY, URL_PROPERTY};
 
 use super::admin::AdminPort;
-use super::arguments::{CommandConfig, DataFormat, Import, Link, LinkCommand, LinkSource};
+use super::arguments::{
+    Bootstrap, CommandConfig, DataFormat, Import, Link, LinkCommand, LinkSource,
+};
 use super::command_config::read_properties;
 use super::output::{report, report_each};
 use super::patterns::{NameKind, select};
@@ -34,7 +36,8 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
         command_config: arguments.admin_config,
         tenant: None,
     };
-    let admin = AdminPort::find(arguments.admin, &config).await?;
+    let here = Bootstrap { bootstrap: arguments.bootstrap, config };
+    let admin = here.admin(arguments.admin).await?;
     let (format, tenant) = (arguments.output.output, arguments.tenant);
     match arguments.command {
         LinkCommand::Create { name, source, topics, groups, acls } => {
@@ -59,7 +62,7 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
         LinkCommand::Failback(_) if tenant.is_some() => {
             bail!("a failback reads the tenant's records: log in as its administrator instead")
         }
-        LinkCommand::Failback(arguments) => failback::run(&admin, config, arguments, format).await,
+        LinkCommand::Failback(arguments) => failback::run(&admin, &here, arguments, format).await,
         LinkCommand::Delete { name } => {
             admin.call(DeleteLink { name: name.clone(), tenant }).await?;
             Ok(report(format, &json!({ "link": name }), format!("deleted link {name}"))?)
@@ -128,7 +131,8 @@ pub(super) async fn import(arguments: Import) -> Result<()> {
         command_config: arguments.admin_config,
         tenant: None,
     };
-    let admin = AdminPort::find(arguments.admin, &config).await?;
+    let here = Bootstrap { bootstrap: arguments.bootstrap, config };
+    let admin = here.admin(arguments.admin).await?;
     let link = definition(IMPORT, arguments.source, arguments.topics, arguments.groups)?;
     let verification = arguments.verification;
     let start = |link: SetLink| {

@@ -27,11 +27,12 @@ mod erasure;
 mod expiry;
 mod group;
 mod group_explain;
+mod group_reset;
 mod home;
 mod join;
 mod journal;
 mod kubernetes;
-mod lines;
+
 mod link;
 mod operation;
 mod output;
@@ -52,6 +53,7 @@ mod security;
 mod serve;
 mod server;
 mod service;
+mod setup;
 mod slow_read;
 mod status;
 mod table;
@@ -126,7 +128,7 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Config(config) => config::run(&config).map(|()| ExitCode::SUCCESS),
         Command::Journal(journal) => journal::run(&journal),
         Command::Topic(topic) => client(topic::run(topic)),
-        Command::Produce(produce) => client(produce::run(produce)),
+        Command::Produce(produce) => produce::run(&produce),
         Command::Consume(consume) => client(consume::run(consume)),
         Command::Schema(schema) => client(schema::run(schema)),
         Command::Replay(replay) => client(replay::run(replay)),

@@ -1,140 +1,118 @@
-//! `strandline produce`: sends lines as records.
+//! `strandline produce`.
+//!
+//! ```text
+//! a thread: reading ──> batcher ──> rounds of one batch per partition ──> sender
+//! ```
 
-use std::fs::File;
-use std::io::Read;
-use std::time::{Duration, Instant};
+mod batcher;
+mod reading;
+mod sender;
 
-use anyhow::{Context as _, Result};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, anyhow};
 use serde_json::json;
-use strandline_admin::partitioner::by_key;
-use strandline_client::{Client, ClientError};
+use strandline_client::ClientError;
+use strandline_dev::{Stop, interrupted};
 use strandline_protocol::ErrorCode;
-use strandline_protocol::clock::{Clock as _, SystemClock};
-use strandline_protocol::compression::Codec;
-use strandline_protocol::record_batch::RecordBatchBuilder;
-use strandline_resources::random_bytes;
+use tokio::sync::mpsc;
 
+use self::batcher::{Batcher, Round};
+use self::reading::Reading;
+use self::sender::Sender;
 use super::answer::check_partition;
-use super::arguments::{Bootstrap, DataFormat, Produce};
+use super::arguments::{Bootstrap, Input, Produce};
+use super::configs::topic_value;
 use super::expiry::Expiry;
-use super::lines::{Format, LineRecord, Lines};
-use super::output::{self, assignment, note};
-use super::progress::Progress;
+use super::output::{self, note};
 use super::schema::Encoders;
 
-/// A batch is sent when it has this many bytes.
-const BATCH_BYTES: usize = 64 << 10;
+/// The size of a batch for a user who may not read the topic's limit. It is Java's default.
+const SMALL_BATCH_BYTES: usize = 16 << 10;
 
-const PACE_MIN: Duration = Duration::from_millis(2);
+pub(super) fn run(arguments: &Produce) -> Result<ExitCode> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(produce(arguments))
+}
 
-pub(super) async fn run(arguments: Produce) -> Result<()> {
-    let client = arguments.bootstrap.connect().await?;
-    let topic = &arguments.topic;
+async fn produce(arguments: &Produce) -> Result<ExitCode> {
+    let Produce { topic, bootstrap, .. } = arguments;
+    let mut reading = Reading::new(arguments)?;
+    let client = bootstrap.connect().await?;
     let partitions = client.partitions(topic).await;
-    let partitions = partitions.map_err(|error| explained(error, topic, &arguments.bootstrap))?;
+    let partitions = partitions.map_err(|error| explained(error, topic, bootstrap))?;
     if let Some(partition) = arguments.partition {
         check_partition(topic, &partitions, partition)?;
     }
-    let encoders =
-        Encoders::open(&client, (&arguments.bootstrap, topic), &arguments.encoding).await?;
-    let mut batches = Batches::new(&client, &arguments, partitions);
-    // Start at a random partition, so that consecutive short inputs are spread too.
-    let mut turn = usize::from_ne_bytes(random_bytes());
-    let mut sent = 0_u64;
-    let (format, input) = open_input(&arguments)?;
-    let mut lines = Lines::new(input, &format);
-    let clock = SystemClock::default();
-    let own_headers = arguments.headers.iter().map(|text| assignment(text));
-    let own_headers = own_headers.collect::<Result<Vec<_>>>()?;
-    let mut pace = arguments.rate.map(Pace::new);
-    let mut progress = Progress::new(false);
-    let mut expiry = Expiry::of(&client, topic, arguments.input == DataFormat::Json).await?;
+    let encoders = Encoders::open(&client, (bootstrap, topic), &arguments.encoding).await?;
+    reading.type_cells(&encoders);
+    let limit = topic_value(&client, topic, "max.message.bytes").await.ok().flatten();
+    let limit = limit.and_then(|text| text.parse().ok()).unwrap_or(SMALL_BATCH_BYTES);
+    let has_timestamps =
+        matches!(arguments.input, Input::Json | Input::Kcat) || arguments.timestamp_field.is_some();
+    let expiry = Expiry::of(&client, topic, has_timestamps).await?;
+    let (rounds, mut received) = mpsc::channel(1);
+    let batcher = Batcher::new(arguments, (partitions.len(), limit), encoders, expiry, rounds)?;
+    let (mut sender, mut stop) = (Sender::new(&client, arguments, expiry), Stop::listen(false)?);
+    // It is not joined after a failure, because it may wait for a person to type.
+    let reader = std::thread::spawn(move || reading.run(batcher));
+    let ended =
+        send_all(&mut sender, &mut received, &mut stop).await.and_then(|signal| match signal {
+            Some(signal) => Ok(interrupted(signal)),
+            None => reader
+                .join()
+                .map_err(|_| anyhow!("the reader has failed"))?
+                .map(|()| ExitCode::SUCCESS),
+        });
+    report(arguments, sender, ended)
+}
+
+/// Returns at the end of the input, or with the number of a signal. The first signal lets the
+/// batches in flight finish, so that the count is exact.
+async fn send_all(
+    sender: &mut Sender<'_>,
+    rounds: &mut mpsc::Receiver<Round>,
+    stop: &mut Stop,
+) -> Result<Option<i32>> {
     loop {
-        // The next read may wait for a person to type: send what is complete.
-        if lines.may_wait() && batches.send_all().await? {
-            turn = turn.wrapping_add(1);
-        }
-        let prepare = |record| {
-            prepared(record, &arguments, &encoders).with_context(|| format!("record {}", sent + 1))
+        let round = tokio::select! {
+            biased;
+            signal = stop.requested() => return Ok(Some(signal.as_raw())),
+            round = rounds.recv() => round,
         };
-        let line = lines.next();
-        if matches!(&line, Ok(Some(record)) if encoders.skips(record)) {
-            continue;
-        }
-        let line = line.and_then(|line| line.map(prepare).transpose());
-        if line.is_err() {
-            batches.send_all().await?;
-        }
-        let line = line.with_context(|| format!("{sent} records written to {topic}"))?;
-        let Some(record) = line else { break };
-        let key = record.key.as_deref();
-        let index = match (arguments.partition.or(record.partition), key) {
-            (Some(partition), _) => batches.index(partition)?,
-            (None, Some(key)) => by_key(key, batches.count()),
-            (None, None) => turn % batches.count(),
+        let Some(round) = round else { return Ok(None) };
+        let mut sending = Box::pin(sender.send(round));
+        let signal = tokio::select! {
+            sent = &mut sending => { sent?; continue }
+            signal = stop.requested() => signal,
         };
-        let mut headers: Vec<_> =
-            record.headers.iter().map(|(key, value)| (&**key, value.as_deref())).collect();
-        let own = own_headers.iter();
-        headers.extend(own.map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))));
-        let value = record.value.as_deref();
-        let timestamp = record.timestamp.unwrap_or_else(|| clock.unix_millis());
-        let batch = &mut batches.open[index];
-        batch.append(timestamp, key, value, &headers)?;
-        sent += 1;
-        expiry.add(timestamp);
-        progress.add(1);
-        if batch.len() >= BATCH_BYTES {
-            batches.send(index).await?;
-            turn = turn.wrapping_add(1);
+        tokio::select! {
+            sent = sending => sent?,
+            _ = stop.requested() => {}
         }
-        if let Some(wait) = pace.as_mut().and_then(Pace::step) {
-            batches.send_all().await?;
-            tokio::time::sleep(wait).await;
-        }
+        return Ok(Some(signal.as_raw()));
     }
-    batches.send_all().await?;
-    drop(progress);
-    report(&arguments, sent, lines.uncommitted, &expiry)
 }
 
-fn report(arguments: &Produce, sent: u64, uncommitted: u64, expiry: &Expiry) -> Result<()> {
-    let topic = &arguments.topic;
-    note(format!("{sent} records written to {topic}"));
-    expiry.warn(topic, &arguments.bootstrap.suggested());
-    if uncommitted > 0 {
-        note(format!("{uncommitted} records of aborted or open transactions were left out"));
+fn report(arguments: &Produce, sender: Sender<'_>, ended: Result<ExitCode>) -> Result<ExitCode> {
+    let (topic, tally) = (&arguments.topic, sender.finish());
+    let mut written = format!("{} records written to {topic}", tally.written);
+    if tally.unanswered > 0 {
+        written += &format!(", and {} more may have been", tally.unanswered);
     }
-    Ok(output::result(
-        arguments.output.output,
-        &json!({ "topic": topic, "records": sent, "left_out": uncommitted, "expired": expiry.expired }),
-    )?)
-}
-
-fn open_input(arguments: &Produce) -> Result<(Format, Box<dyn Read>)> {
-    let format = match arguments.input {
-        DataFormat::Text => Format::Text(arguments.key_separator.clone()),
-        DataFormat::Json => Format::Json,
-    };
-    let input: Box<dyn Read> = match &arguments.file {
-        Some(path) => {
-            let opened = File::open(path);
-            Box::new(opened.with_context(|| format!("cannot read {}", path.display()))?)
-        }
-        None => Box::new(std::io::stdin().lock()),
-    };
-    Ok((format, input))
-}
-
-/// Makes the record of a line what is sent.
-fn prepared<'a>(
-    mut record: LineRecord<'a>,
-    arguments: &Produce,
-    encoders: &Encoders,
-) -> Result<LineRecord<'a>> {
-    record.value.take_if(|value| arguments.tombstones && value.is_empty());
-    encoders.encode(&mut record)?;
-    Ok(record)
+    if ended.is_ok() {
+        note(&written);
+    }
+    tally.expiry.warn(topic, &arguments.bootstrap.suggested());
+    if tally.left_out > 0 {
+        note(format!("{} records of aborted or open transactions were left out", tally.left_out));
+    }
+    let result = json!({
+        "topic": topic, "records": tally.written, "left_out": tally.left_out,
+        "expired": tally.expiry.expired,
+    });
+    let printed = output::result(arguments.output.output, &result);
+    let code = ended.context(written)?;
+    Ok(printed.map(|()| code)?)
 }
 
 /// Adds a hint to an error. Creating the topic is only suggested if it does not exist.
@@ -157,74 +135,4 @@ fn explained(error: ClientError, topic: &str, bootstrap: &Bootstrap) -> anyhow::
         _ => format!("cannot write to `{topic}`"),
     };
     anyhow::Error::new(error).context(text)
-}
-
-/// A limit of records per second.
-struct Pace {
-    interval: Duration,
-    next: Instant,
-}
-
-impl Pace {
-    fn new(per_second: u32) -> Self {
-        Self { interval: Duration::from_secs(1) / per_second, next: Instant::now() }
-    }
-
-    /// Counts a record; returns how long to wait before the next one.
-    fn step(&mut self) -> Option<Duration> {
-        self.next += self.interval;
-        let wait = self.next.saturating_duration_since(Instant::now());
-        // Shorter sleeps cost more in overhead than they last.
-        (wait >= PACE_MIN).then_some(wait)
-    }
-}
-
-/// The current batch of each partition.
-struct Batches<'a> {
-    client: &'a Client,
-    codec: Codec,
-    acks: i16,
-    bootstrap: &'a Bootstrap,
-    topic: &'a str,
-    partitions: Vec<i32>,
-    open: Vec<RecordBatchBuilder>,
-}
-
-impl<'a> Batches<'a> {
-    fn new(client: &'a Client, arguments: &'a Produce, partitions: Vec<i32>) -> Self {
-        let codec = arguments.compression;
-        let acks = arguments.acks.code();
-        let open = partitions.iter().map(|_| RecordBatchBuilder::new(codec)).collect();
-        let Produce { topic, bootstrap, .. } = arguments;
-        Self { client, codec, acks, bootstrap, topic, partitions, open }
-    }
-
-    fn count(&self) -> usize {
-        self.partitions.len()
-    }
-
-    fn index(&self, partition: i32) -> Result<usize> {
-        let at = self.partitions.iter().position(|one| *one == partition);
-        at.with_context(|| format!("{} has no partition {partition}", self.topic))
-    }
-
-    async fn send(&mut self, index: usize) -> Result<()> {
-        let empty = RecordBatchBuilder::new(self.codec);
-        let full = std::mem::replace(&mut self.open[index], empty).build()?;
-        let partition = self.partitions[index];
-        let sent = self.client.produce_with_acks(self.topic, partition, full, self.acks).await;
-        sent.map(drop).map_err(|error| explained(error, self.topic, self.bootstrap))
-    }
-
-    /// Sends the batches; returns whether there were any.
-    async fn send_all(&mut self) -> Result<bool> {
-        let mut any = false;
-        for index in 0..self.open.len() {
-            if !self.open[index].is_empty() {
-                self.send(index).await?;
-                any = true;
-            }
-        }
-        Ok(any)
-    }
 }

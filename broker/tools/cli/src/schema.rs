@@ -19,7 +19,11 @@ use super::text_file;
 
 pub(super) async fn run(mut arguments: Schema) -> Result<()> {
     // The registry has its own way into a tenant, which also allows changes.
-    let tenant = arguments.target.config.tenant.take();
+    let tenant = arguments.target.bootstrap.config.tenant.take();
+    if matches!(&arguments.command, SchemaCommand::Import(import) if import.from_topic.is_some()) {
+        // There, -b names the source.
+        arguments.target.bootstrap.bootstrap = None;
+    }
     let admin = AdminPort::of(&arguments.target).await?;
     let (client, format) = (&Client::new(&admin, tenant.as_deref()), arguments.output.output);
     match arguments.command {
@@ -64,7 +68,7 @@ pub(super) async fn run(mut arguments: Schema) -> Result<()> {
             show(format, &json!({ "subject": subject, "versions": deleted }), &text)
         }
         SchemaCommand::Import(import) => {
-            import::run(client, import, &arguments.target.config, format).await
+            import::run(client, import, &arguments.target.bootstrap.config, format).await
         }
     }
 }

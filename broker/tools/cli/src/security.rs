@@ -80,9 +80,7 @@ fn create(
 fn authority(dir: &Path) -> Result<Issuer<'static, KeyPair>> {
     let (certificate, key) = (dir.join(AUTHORITY), dir.join(AUTHORITY_KEY));
     if certificate.exists() {
-        let read = |path: &Path| {
-            fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
-        };
+        let read = |path: &Path| crate::text_file::read(path);
         let key = KeyPair::from_pem(&read(&key)?)
             .with_context(|| format!("{} has no private key", key.display()))?;
         let issuer = Issuer::from_ca_cert_pem(&read(&certificate)?, key);

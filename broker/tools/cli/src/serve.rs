@@ -16,6 +16,7 @@ use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_ENABLE, THREADS}
 use tokio::runtime::Runtime;
 
 use super::output::{bootstrap_option, line, note};
+use super::setup::Setup;
 use super::text_file::write_whole;
 use super::{descriptors, profile, service};
 
@@ -76,8 +77,17 @@ fn prepare(settings: &Settings) -> Result<(Runtime, Warnings)> {
 }
 
 /// Runs a node until Ctrl-C or SIGTERM.
-pub(super) fn until_stopped(settings: Settings, ready_file: Option<&Path>) -> Result<ExitCode> {
+pub(super) fn until_stopped(
+    settings: Settings,
+    setup: &Setup,
+    ready_file: Option<&Path>,
+) -> Result<ExitCode> {
     let ended = serve(settings, None, async |node, stop| {
+        let owner = node.owner();
+        tokio::select! {
+            done = setup.run(&owner) => done?,
+            _ = stop.requested() => return Ok(ExitCode::SUCCESS),
+        }
         suggest_release_build();
         announce(&ready_line(node), ready_file)?;
         stop.requested().await;

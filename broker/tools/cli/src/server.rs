@@ -12,6 +12,7 @@ use super::arguments::{Configured, Server};
 use super::drained;
 use super::output::note;
 use super::serve::until_stopped;
+use super::setup::Setup;
 
 pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
     let mut loader = loader(arguments.config.as_deref())?;
@@ -30,7 +31,8 @@ pub(super) fn run(arguments: &Server) -> Result<ExitCode> {
     for warning in loader.warnings() {
         note(format!("strandline: {warning}"));
     }
-    let serve = |settings| until_stopped(settings, arguments.ready_file.as_deref());
+    let setup = Setup::read(arguments.apply.as_deref())?;
+    let serve = |settings| until_stopped(settings, &setup, arguments.ready_file.as_deref());
     let settings = loader.finish()?;
     if !drained::can_start_over(&settings) {
         return serve(settings);

@@ -4,11 +4,10 @@ use anyhow::{Context as _, Result, ensure};
 use strandline_admin::pages::{HealthPage, StatusPage};
 use strandline_admin_api::Code;
 
-use super::admin::AdminPort;
 use super::arguments::Status;
 
 pub(super) async fn run(arguments: Status) -> Result<()> {
-    let admin = AdminPort::find(arguments.admin, &arguments.config).await?;
+    let admin = arguments.bootstrap.admin(arguments.admin).await?;
     let page = StatusPage::read(&admin).await;
     let format = arguments.output.output;
     // A tenant's user may not see a broker, but has a report of its own.

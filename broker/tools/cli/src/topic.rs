@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Error, Result, ensure};
 use serde_json::{Map, Value, json};
 use strandline_admin::answer::assignment;
+use strandline_admin::extents::extents;
 use strandline_admin::previews::Preview;
 use strandline_admin::topics::{self, SET_ON_TOPIC};
 use strandline_admin_api::types::{CloneTopic, DeletingChange, StoredTopic, UndeleteTopic};
@@ -58,10 +59,23 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
 async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat) -> Result<()> {
     match command {
         TopicCommand::Clone { .. } | TopicCommand::Undelete { .. } => Ok(()),
-        TopicCommand::Create { names, partitions, replication_factor, set } => {
+        TopicCommand::Create { names, partitions, replication_factor, set, if_not_exists } => {
             let create = async |name: String| {
                 let count =
-                    topics::create(client, &name, partitions, replication_factor, &set).await?;
+                    match topics::create(client, &name, partitions, replication_factor, &set).await
+                    {
+                        // A conflict may also be a name that differs only in `.` and `_`.
+                        Err(error) if if_not_exists => {
+                            let count = client.partitions(&name).await.map_err(|_| error)?.len();
+                            let result =
+                                json!({ "topic": name, "partitions": count, "existed": true });
+                            return Ok((
+                                result,
+                                format!("{name} exists already, with {count} partitions"),
+                            ));
+                        }
+                        count => count?,
+                    };
                 // The user may be allowed to create the topic but not to describe it.
                 let count = (count >= 0).then_some(count);
                 let with =
@@ -108,6 +122,9 @@ async fn empty(
     consent: Consent,
     format: DataFormat,
 ) -> Result<()> {
+    if let Some(name) = names.iter().find(|name| name.contains('/')) {
+        anyhow::bail!("only a user of its tenant can empty {name}");
+    }
     let (preview, dry_run) = (
         show_losses(client, &names, (DeletingChange::Empty, &[]), consent).await?,
         consent.dry_run,
@@ -191,19 +208,35 @@ async fn list(client: &Client, format: DataFormat, wanted: &[String]) -> Result<
     Ok(table(format, &["TOPIC", "PARTITIONS", "ID"], &rows.collect::<Vec<_>>())?)
 }
 
-const PARTITION_COLUMNS: [&str; 5] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR"];
+const PARTITION_COLUMNS: [&str; 9] = [
+    "PARTITION",
+    "LEADER",
+    "EPOCH",
+    "REPLICAS",
+    "ISR",
+    "START",
+    "END",
+    "LOCAL-BYTES",
+    "TIERED-BYTES",
+];
 
 async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Result<()> {
     let mut described = Vec::new();
     for name in names {
         let topic = topics::describe(client, name).await?;
+        let extents = extents(client, &topic).await;
         let row = |partition: &MetadataResponsePartition| {
+            let extent = extents.get(&partition.partition_index).copied().unwrap_or_default();
             vec![
                 json!(partition.partition_index),
                 json!(partition.leader_id),
                 json!(partition.leader_epoch),
                 json!(partition.replica_nodes),
                 json!(partition.isr_nodes),
+                json!(extent.start),
+                json!(extent.end),
+                json!(extent.local_bytes),
+                json!(extent.tiered_bytes),
             ]
         };
         let rows: Vec<Vec<Value>> = topic.partitions.iter().map(row).collect();

@@ -1,8 +1,8 @@
 //! `strandline user`: users and their passwords.
 
-use std::io::{self, IsTerminal as _, Read as _};
+use std::io::{self, IsTerminal as _};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::json;
 use strandline_admin::users;
@@ -77,7 +77,8 @@ fn password() -> Result<String> {
         tcsetattr(&input, OptionalActions::Flush, &before)?;
         read?;
     } else {
-        input.take(PASSWORD_BYTES_MAX).read_to_string(&mut text)?;
+        text = strandline_text::read_from(input, PASSWORD_BYTES_MAX)
+            .context("cannot read the password")?;
     }
     let password = text.trim_end_matches(['\r', '\n']);
     ensure!(!password.is_empty(), "the password is empty; give it on standard input");

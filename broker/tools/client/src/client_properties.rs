@@ -34,7 +34,12 @@ pub struct ClientProperties(BTreeMap<String, String>);
 
 impl FromIterator<(String, String)> for ClientProperties {
     fn from_iter<T: IntoIterator<Item = (String, String)>>(all: T) -> Self {
-        Self(all.into_iter().collect())
+        let mut all: BTreeMap<_, _> = all.into_iter().collect();
+        if let Some(path) = all.remove("ssl.ca.location").filter(|path| path != "probe") {
+            // The name that librdkafka has for it.
+            all.entry(TRUST_FILE.to_owned()).or_insert(path);
+        }
+        Self(all)
     }
 }
 

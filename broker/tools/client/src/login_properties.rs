@@ -29,7 +29,8 @@ pub(crate) fn login(
     properties: &ClientProperties,
     confinement: Option<&Confinement>,
 ) -> Result<Login> {
-    let name = properties.get("sasl.mechanism").context("sasl.mechanism is missing")?;
+    let name = properties.get("sasl.mechanism").or_else(|| properties.get("sasl.mechanisms"));
+    let name = name.context("sasl.mechanism is missing")?;
     let module = properties.get(JAAS).map(LoginModule::parse).transpose();
     let module = module.map_err(|error| anyhow!("{JAAS}: {error}"))?;
     let options = module.map(|module| module.options).unwrap_or_default();
@@ -39,9 +40,18 @@ pub(crate) fn login(
             Ok(Login::Token { source: given.token_source()?, extensions: given.extensions()? })
         }
         Some(mechanism) => {
-            ensure!(properties.get(JAAS).is_some(), "{JAAS} is missing");
-            let (user, password) =
-                (given.require("username", &[])?, given.require("password", &[])?);
+            ensure!(
+                properties.get(JAAS).or_else(|| properties.get("sasl.username")).is_some(),
+                "{JAAS} is missing"
+            );
+            // A file for both kinds of clients logs in as Java's does.
+            let own = |name: &str| {
+                given
+                    .require(name, &[])
+                    .or_else(|_| given.require(name, &[&format!("sasl.{name}")]))
+            };
+            let (user, password) = (own("username")?, own("password")?);
+
             Ok(Login::Password { mechanism, user, password: Secret::new(password) })
         }
         None if name == AWS_MSK_IAM => Ok(Login::AwsIam(given.aws_iam()?)),

@@ -73,7 +73,7 @@ impl TokenSource {
     pub async fn token(&self, address: &str) -> anyhow::Result<Secret> {
         match self {
             Self::File(path) => {
-                let token = tokio::fs::read_to_string(path).await;
+                let token = tokio::fs::read(path).await.and_then(|it| strandline_text::decode(&it));
                 let token = token.with_context(|| format!("cannot read {}", path.display()))?;
                 Ok(Secret::new(token.trim()))
             }

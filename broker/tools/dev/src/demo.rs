@@ -1,5 +1,5 @@
-//! `dev --demo`: topics with a month of generated history in the object store, a live producer and
-//! a consumer group.
+//! `dev --demo`: topics with a month of generated history in the object store, a live producer,
+//! consumer groups, a compacted topic with a schema, and a table.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,12 +8,15 @@ use anyhow::{Context as _, Result};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
-use strandline_admin::topics;
+use strandline_admin::partitioner::by_key;
+use strandline_admin::{offsets, topics};
 use strandline_admin_api::types::OffloadTopic;
 use strandline_client::{Client, GroupConsumer, LATEST};
 use strandline_protocol::clock::{Clock as _, SystemClock};
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::RecordBatchBuilder;
+use strandline_registry::Document;
+use strandline_registry::client::Client as Registry;
 
 const PARTITIONS: i32 = 3;
 const DAYS: i64 = 30;
@@ -21,6 +24,14 @@ const DAY_MS: i64 = 86_400_000;
 
 /// The group that reads the first topic.
 const GROUP: &str = "demo-billing";
+
+/// A group that has stopped two days before the end of the second topic.
+const LAGGING_GROUP: &str = "demo-analytics";
+
+const CUSTOMERS: &str = "demo-customers";
+
+/// The topic that is also an Iceberg table.
+const TABLE: &str = "demo-temperatures";
 
 /// The time between two live records of a topic.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -41,24 +52,27 @@ const TOPICS: [Topic; 3] = [
 ];
 
 /// What a user can try with the topics.
-pub const SUGGESTIONS: [&str; 4] = [
+pub const SUGGESTIONS: [&str; 5] = [
     "consume demo-orders -n 5",
+    "consume demo-customers --key customer-7 --current --decode",
     "tier ls",
     "replay demo-orders --from 7days --to 6days --out last-week.jsonl",
     "group describe demo-billing",
 ];
 
-/// Creates the topics that are missing, and moves their history to the object store. Partitions
-/// that have records stay as they are.
+/// Creates what is missing of the demo, and moves the history to the object store. Partitions that
+/// have records stay as they are.
 ///
 /// # Errors
 /// If the brokers refuse a request.
-pub async fn write_history(kafka: &Client, admin: &strandline_admin_api::Client) -> Result<()> {
+pub async fn create(kafka: &Client, admin: &strandline_admin_api::Client) -> Result<()> {
     let (known, mut random) = (kafka.metadata(None).await?.topics, SmallRng::seed_from_u64(0));
     for topic in &TOPICS {
         let (name, start_ms) = (topic.name, SystemClock::default().unix_millis() - DAYS * DAY_MS);
         if !known.iter().any(|known| known.name.as_deref() == Some(name)) {
-            let configs = ["retention.ms=90days".to_owned()];
+            let mut configs = vec!["retention.ms=90days".to_owned()];
+            configs
+                .extend((name == TABLE && has_table_writer()).then(|| "table.mode=raw".to_owned()));
             topics::create(kafka, name, Some(PARTITIONS), None, &configs).await?;
         }
         let mut is_new = false;
@@ -78,7 +92,65 @@ pub async fn write_history(kafka: &Client, admin: &strandline_admin_api::Client)
             offload.with_context(|| format!("cannot offload {name}"))?;
         }
     }
+    if !known.iter().any(|known| known.name.as_deref() == Some(CUSTOMERS)) {
+        write_customers(kafka, admin, &mut random).await?;
+        let behind: Vec<_> = (0..PARTITIONS)
+            .map(|partition| (partition, TOPICS[1].records_per_day * (DAYS - 2)))
+            .collect();
+        offsets::reset(kafka, LAGGING_GROUP, TOPICS[1].name, &behind).await?;
+    }
     Ok(())
+}
+
+fn has_table_writer() -> bool {
+    std::env::current_exe().is_ok_and(|own| own.with_file_name("strandline-table-writer").exists())
+}
+
+/// A compacted topic with a schema, in which each customer has two versions.
+async fn write_customers(
+    kafka: &Client,
+    admin: &strandline_admin_api::Client,
+    random: &mut SmallRng,
+) -> Result<()> {
+    topics::create(
+        kafka,
+        CUSTOMERS,
+        Some(PARTITIONS),
+        None,
+        &["cleanup.policy=compact".to_owned()],
+    )
+    .await?;
+    let (registry, subject) = (Registry::new(admin, None), format!("{CUSTOMERS}-value"));
+    let fields = json!([{ "name": "city", "type": "string" }, { "name": "points", "type": "int" }]);
+    let schema = json!({ "type": "record", "name": "Customer", "fields": fields }).to_string();
+    let document = Document { schema, ..Document::default() };
+    let id = registry.register(&subject, &document, false).await?.id.unwrap_or_default();
+    let (schema, now) =
+        (registry.parse(&subject, &document).await?, SystemClock::default().unix_millis());
+    for partition in 0..PARTITIONS {
+        let (keys, mut builder) =
+            (keys_of(TOPICS[0].entity, partition), RecordBatchBuilder::new(Codec::None));
+        for key in keys.iter().chain(&keys) {
+            let city = ["Lisbon", "Oslo", "Kyoto", "Nairobi"][random.random_range(0..4)];
+            let value = json!({ "city": city, "points": random.random_range(0..900) }).to_string();
+            builder.append(
+                now,
+                Some(key.as_bytes()),
+                Some(&schema.encode(id, None, value.as_bytes())?),
+                &[],
+            )?;
+        }
+        kafka.produce(CUSTOMERS, partition, builder.build()?).await?;
+    }
+    Ok(())
+}
+
+/// The keys that Kafka's default partitioner sends to a partition.
+fn keys_of(entity: &str, partition: i32) -> Vec<String> {
+    let is_there = |key: &String| {
+        Ok(by_key(key.as_bytes(), PARTITIONS as usize)) == usize::try_from(partition)
+    };
+    (0..300).map(|number| format!("{entity}-{number}")).filter(is_there).collect()
 }
 
 /// Produces to all topics and consumes the first one, until it is dropped. It continues after a
@@ -130,11 +202,10 @@ impl Topic {
         times: impl Iterator<Item = i64>,
         random: &mut SmallRng,
     ) -> Result<()> {
+        let keys = keys_of(self.entity, partition);
         let mut builder = RecordBatchBuilder::new(Codec::None);
         for time in times {
-            // A key stays in one partition.
-            let key =
-                format!("{}-{}", self.entity, random.random_range(0..100) * PARTITIONS + partition);
+            let key = &keys[random.random_range(0..keys.len())];
             let value = (self.value)(random).to_string();
             builder.append(time, Some(key.as_bytes()), Some(value.as_bytes()), &[])?;
         }

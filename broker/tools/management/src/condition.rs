@@ -19,7 +19,7 @@ use anyhow::Result;
 use serde_json::value::RawValue;
 use strandline_protocol::record_batch::RecordView;
 
-use crate::encoding::number_or_uuid;
+use crate::encoding::possible_number;
 
 #[derive(Debug, Clone)]
 pub struct Condition {
@@ -121,7 +121,7 @@ impl Comparison {
         };
         if self.steps.is_empty() {
             let string = || serde_json::from_slice::<String>(bytes).ok();
-            let decoded = number_or_uuid(bytes).or_else(string);
+            let decoded = possible_number(bytes).or_else(string);
             return Some(decoded.map_or_else(|| String::from_utf8_lossy(bytes), Cow::Owned));
         }
         // Raw values keep all digits of numbers, and build no tree.

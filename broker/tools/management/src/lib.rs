@@ -15,6 +15,7 @@ pub mod csv;
 pub mod departure;
 pub mod encoding;
 pub mod ends;
+pub mod extents;
 pub mod groups;
 pub mod json_record;
 pub mod lag;

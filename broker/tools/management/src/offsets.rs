@@ -116,7 +116,7 @@ pub enum Target {
 }
 
 impl Target {
-    /// From `earliest`, `latest`, an offset, or `@` and a time.
+    /// From `earliest`, `latest`, an offset, or a time. A time that is a number needs `@` before it.
     pub fn parse(text: &str) -> Result<Self> {
         if let Some(time) = text.strip_prefix('@') {
             return timestamp(time).map(Self::Time).map_err(|reason| anyhow!("`{time}`: {reason}"));
@@ -125,9 +125,11 @@ impl Target {
             "earliest" => Ok(Self::Earliest),
             "latest" => Ok(Self::Latest),
             _ => {
-                let offset: i64 = text.parse().with_context(|| {
-                    format!("`{text}` is not earliest, latest, an offset or @TIME")
-                })?;
+                let Ok(offset) = text.parse::<i64>() else {
+                    let unknown =
+                        |_| anyhow!("`{text}` is not earliest, latest, an offset or a time");
+                    return timestamp(text).map(Self::Time).map_err(unknown);
+                };
                 ensure!(offset >= 0, "offset {offset} is negative");
                 Ok(Self::Offset(offset))
             }

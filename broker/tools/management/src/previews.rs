@@ -89,10 +89,14 @@ pub fn encode(losses: Vec<Loss>) -> Bytes {
 pub fn describe(loss: &Loss) -> String {
     let undo = match loss.undo.as_ref().zip(loss.undo_until_ms) {
         Some((command, until_ms)) => {
-            format!("Until {}, `{command}` brings them back.", time(until_ms))
+            let limits: String = loss.undo_limits.iter().flat_map(|limit| [" ", limit]).collect();
+            let what =
+                if limits.is_empty() { "them back" } else { "back what the object store has" };
+            format!("Until {}, `{command}` brings {what}.{limits}", time(until_ms))
         }
         None if loss.topic.is_empty() => return describe_records(loss),
-        None => "That cannot be undone, because the topic is not in an object store.".to_owned(),
+        None => "That cannot be undone, because the topic is not uploaded to an object store."
+            .to_owned(),
     };
     format!("{} {undo}", describe_records(loss))
 }

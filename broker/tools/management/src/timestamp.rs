@@ -18,11 +18,14 @@ pub fn timestamp(text: &str) -> Result<i64, String> {
 }
 
 fn timestamp_at(text: &str, now_ms: i64) -> Result<i64, String> {
-    let text = text.trim();
+    let text = text.trim().trim_start_matches('@');
     if let Ok(number) = text.parse::<i64>() {
-        return Ok(if SECONDS.contains(&number) { number * 1_000 } else { number });
+        return Ok(of_number(number));
     }
-    if let Ok(age) = humantime::parse_duration(text) {
+    if text.eq_ignore_ascii_case("now") {
+        return Ok(now_ms);
+    }
+    if let Ok(age) = humantime::parse_duration(text.strip_prefix('-').unwrap_or(text)) {
         let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
         return Ok(now_ms.saturating_sub(age).max(0));
     }
@@ -31,6 +34,21 @@ fn timestamp_at(text: &str, now_ms: i64) -> Result<i64, String> {
          09:30+01:00; in UTC without an offset), or ms since 1970"
             .to_owned()
     })
+}
+
+/// A time in data: a date, or seconds or ms since 1970. Seconds may have a fraction.
+pub fn instant(text: &str) -> Option<i64> {
+    let text = text.trim();
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let Ok(number) = whole.parse::<i64>() else { return date(text) };
+    let ms: u16 = format!("{fraction:0<3.3}").parse().ok()?;
+    // A smaller number is more likely a year or a date without hyphens than a day in 1970.
+    let time = of_number(number) + if SECONDS.contains(&number) { ms.into() } else { 0 };
+    (SECONDS.end..SECONDS.end * 1_000).contains(&time).then_some(time)
+}
+
+fn of_number(number: i64) -> i64 {
+    if SECONDS.contains(&number) { number * 1_000 } else { number }
 }
 
 fn date(text: &str) -> Option<i64> {
@@ -68,6 +86,8 @@ mod tests {
         let now = 1_800_000_000_000;
         let cases = [
             ("1h", now - 3_600_000),
+            ("@-1h", now - 3_600_000),
+            ("now", now),
             (" 2days ", now - 172_800_000),
             ("2026-12-24", 1_798_070_400_000),
             ("2026-12-24T08:30:00Z", 1_798_101_000_000),

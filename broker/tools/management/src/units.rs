@@ -2,6 +2,9 @@
 
 use strandline_admin_api::types::GroupLag;
 
+/// Consumers commit every five seconds, so one that keeps up has up to about this much lag.
+const COMMIT_SECONDS: f64 = 10.0;
+
 pub fn size(bytes: f64) -> String {
     let (mut value, mut unit) = (bytes.abs(), "B");
     for larger in ["KiB", "MiB", "GiB", "TiB", "PiB"] {
@@ -34,7 +37,10 @@ pub fn seconds(ms: u64) -> String {
 pub fn outlook(group: &GroupLag) -> Option<String> {
     match (group.lag, group.catch_up_seconds) {
         (Some(1..), Some(seconds)) => Some(duration(seconds.max(1.0))),
-        (Some(1..), None) => group.consumed_per_second.map(|_| "not shrinking".to_owned()),
+        (Some(lag @ 1..), None) => group.consumed_per_second.map(|rate| {
+            if lag as f64 <= rate * COMMIT_SECONDS { "keeps up" } else { "not shrinking" }
+                .to_owned()
+        }),
         _ => None,
     }
 }

@@ -2,6 +2,8 @@
 //! staged incidents.
 
 mod every_command;
+mod files;
+mod help;
 mod incidents;
 mod lag;
 mod partial;
@@ -23,7 +25,7 @@ pub(crate) const SUITE: Suite = Suite {
     when: When::Always,
     class: Class::Waiting,
     budget_seconds: 120,
-    needs: &[Need::Python, Need::Minio],
+    needs: &[Need::Python, Need::Minio, Need::Kcat],
     inputs: &[],
     run,
 };
@@ -31,12 +33,19 @@ pub(crate) const SUITE: Suite = Suite {
 type Check = fn(&Path) -> Result<()>;
 
 /// The longest ones come first.
-const CHECKS: [(&str, Check); 10] = [
+const CHECKS: [(&str, Check); 17] = [
     ("group explain names the cause of each incident", incidents::run),
     ("every command prints JSON", every_command::run),
     ("readers wait for the store, and say so", store::run),
     ("lag is that of the records that are left", lag::run),
     ("commands tell what has not reached all brokers", partial::run),
+    ("a load survives the death of a leader, without duplicates", files::failover),
+    ("the examples in the help work", help::examples),
+    ("every command of a cluster takes -b", help::bootstrap),
+    ("files become the records that they hold", files::formats),
+    ("every end of a load counts its records", files::ends),
+    ("a group skips one record", records::reset),
+    ("a login stays with TLS, whatever its files look like", profiles::logins),
     ("a copy has no aborted records", records::copy),
     ("records are found by key and by condition", records::find),
     ("ordinary input is read as it is meant", records::input),

@@ -92,3 +92,29 @@ pub(super) fn input(dir: &Path) -> Result<()> {
     shell.refuses("quota delete --user alice producer_bytes_rate", "producer_byte_rate")?;
     broker.stop()
 }
+
+pub(super) fn reset(dir: &Path) -> Result<()> {
+    let (shell, mut broker) = Shell::with_broker(dir)?;
+    shell.run("topic create jobs -p 2")?;
+    shell.run("topic create jobs -p 5 --if-not-exists")?;
+    for partition in 0..2 {
+        shell.produce(&format!("jobs -p {partition}"), "a\nb\nc\n")?;
+    }
+    let committed = || {
+        anyhow::Ok(
+            shell.json("group describe workers")?["offsets"]
+                .as_array()
+                .map(|all| all.iter().map(|it| it["committed"].clone()).collect::<Vec<_>>()),
+        )
+    };
+    shell.refuses("group reset workers --topic jobs --shift-by 1", "no offset")?;
+    shell.refuses("group reset workers --topic jobs -p 2 --to 1", "2")?;
+    let file = shell.run("group reset workers --topic jobs --to 1h --export --execute")?;
+    ensure!(file == "jobs,0,0\njobs,1,0\n", "{file}");
+    shell.run("group reset workers --topic jobs:1 --shift-by 1 --execute")?;
+    ensure!(committed()? == Some(vec![json!(0), json!(1)]));
+    std::fs::write(dir.join("offsets.csv"), "\u{feff}jobs,0,2\r\n")?;
+    shell.run("group reset workers --from-file offsets.csv --execute")?;
+    ensure!(committed()? == Some(vec![json!(2), json!(1)]));
+    broker.stop()
+}

@@ -167,7 +167,8 @@ fn protected_copy(source: &Broker, cluster: &Cluster) -> Result<()> {
         described.contains("deletion.protection=true") && described.contains("retention.bytes=-1"),
         "{described}"
     );
-    ensure!(read_all(&here)?.len() == 110, "the copy has lost records");
+    // A fetch that was in flight when the link was deleted may have copied the skipped ones.
+    ensure!(matches!(read_all(&here)?.len(), 110..=160), "the copy has lost records");
     admin.run("link delete ledger").map(drop)
 }
 

@@ -48,6 +48,7 @@ pub(super) fn fixtures(laptop: &Laptop) -> Result<()> {
         let Some(&source) = blocks(&page, language).last() else {
             bail!("{PAGE} has no `{language}` block");
         };
+        let source = &source.replace("\"--with-parent\"", "\"--with-parent\", \"--nodes\", \"2\"");
         let file = save(&laptop.dir, source)?;
         let command = match language {
             "python" => Cmd::new(tools::python()?).args(["-m", "pytest"]).arg(file),
@@ -61,6 +62,7 @@ pub(super) fn fixtures(laptop: &Laptop) -> Result<()> {
                 Cmd::new(tools::java()?).args(launcher).args(["execute", "-c", "OrdersTest"])
             }
         };
+
         let printed = laptop.prepare(command).output()?;
         ensure!(printed.contains(passed), "the test in {language} printed: {printed}");
     }

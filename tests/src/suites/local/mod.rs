@@ -3,6 +3,7 @@
 mod lifecycle;
 mod manual;
 mod offload;
+mod second_day;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 type Check = fn(&Laptop) -> Result<()>;
 
-const CHECKS: [(&str, Check); 12] = [
+const CHECKS: [(&str, Check); 16] = [
     ("the command with MinIO, in a row and in parallel", manual::with_minio),
     ("the fixtures", manual::fixtures),
     ("the program of an archive", manual::archive),
@@ -42,6 +43,13 @@ const CHECKS: [(&str, Check); 12] = [
     ("options of a cluster take effect or are refused", lifecycle::cluster_options),
     ("a store in a directory is found again, and reset", lifecycle::named_directory),
     ("an offload leaves nothing on three disks", offload::cluster),
+    ("a reboot does not hold up a store in the data directory", second_day::reboot),
+    ("the store is found again, also in a renamed folder", second_day::store),
+    ("Ctrl-C leaves the brokers to the command's clean-up", second_day::interrupt),
+    (
+        "a file is applied before the ready line, and a reset leaves nothing",
+        second_day::apply_and_reset,
+    ),
     ("faults of the store", offload::faults),
     ("the demo", offload::demo),
     ("internal topics and units", offload::kafka_clients),

@@ -95,11 +95,18 @@ pub(super) fn demo(laptop: &Laptop) -> Result<()> {
         let hints: Vec<&str> = hints.map(|(_, words)| words).collect();
         let has_group = || Ok(laptop.client(&dev, "group list").output()?.contains("demo-billing"));
         wait_until("the group has joined", TIMEOUT, has_group)?;
-        ensure!(hints.len() == 4, "it suggests {hints:?}");
+        ensure!(hints.len() == 5, "it suggests {hints:?}");
         hints.iter().try_for_each(|words| laptop.client(&dev, words).output().map(drop))?;
         let replayed = std::fs::read_to_string(laptop.dir.join("last-week.jsonl"))?.lines().count();
         ensure!((297..=303).contains(&replayed), "a day has {replayed} orders");
         std::fs::remove_file(laptop.dir.join("last-week.jsonl"))?;
+        for key in laptop
+            .client(&dev, "consume demo-orders -n 10 --format %k,")
+            .output()?
+            .split_terminator(',')
+        {
+            laptop.client(&dev, &format!("consume demo-orders --key {key} --current")).output()?;
+        }
         let mut wire = Wire::connect(dev.all("bootstrap"))?;
         ensure!(
             wire.list_offset("demo-orders", 0, -4)? == 3_000,

@@ -23,12 +23,14 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     site.create_tenant("acme", None)?;
     run.check("a preview equals the deletion, and the notice undoes it", shortened(&site));
     run.check("a terminal is asked, and a script is not", asks(&site));
+
     run.check("an import says what retention deletes", import(&site));
     run.check("a protected topic refuses every deletion", protected(&site));
     run.check("defaults do not reach a protected topic", defaults(&site));
     run.check("apply keeps protections, administrators and suspensions", apply(&site));
     run.check("a restored tenant keeps its protections and its clones", restored_tenant(&site));
     run.check("the log has no errors", site.check_logs(&[]));
+    run.check("a preview promises only what the store has", unconfirmed(&site));
     run.check("a restored cluster keeps its protections", restored_cluster(&mut site));
     Ok(())
 }
@@ -152,6 +154,33 @@ fn asks(site: &Site) -> Result<()> {
     wait_for_count(site, "asked", 0)
 }
 
+fn unconfirmed(site: &Site) -> Result<()> {
+    let said = |topic| {
+        anyhow::Ok(
+            site.client(OWNER, &format!("topic empty {topic} --dry-run"))?
+                .finish()?
+                .succeeded()?
+                .all(),
+        )
+    };
+    create(site, "local", "--set remote.log.copy.disable=true")?;
+    let local = said("local")?;
+    owner(site, "topic delete local")?;
+    ensure!(local.contains("cannot be undone"), "{local}");
+    let (store, away) = (site.dir.join("store"), site.dir.join("away"));
+    std::fs::rename(&store, &away)?;
+    std::fs::write(&store, "")?;
+    let during = create(site, "unsent", FOREVER).and_then(|()| said("unsent"));
+    std::fs::remove_file(&store)?;
+    std::fs::rename(&away, &store)?;
+    ensure!(during.as_ref().is_ok_and(|text| text.contains("may be lost for good")), "{during:?}");
+    eventually(|| {
+        let after = said("unsent")?;
+        ensure!(after.contains("brings them back"), "{after}");
+        Ok(())
+    })
+}
+
 fn import(site: &Site) -> Result<()> {
     owner(site, "topic create imported -p 1 --set retention.ms=7d")?;
     let (recent, old) = (write(site, "imported", 0..5)?, write(site, "imported", 5..12)?);
@@ -220,6 +249,11 @@ fn defaults(site: &Site) -> Result<()> {
         "{said}"
     );
     wait_for_count(site, "inherits", 0)?;
+    let undo =
+        said.split('`').find(|text| text.contains("clone acme/inherits")).context("no command")?;
+    site.admin(OPERATOR, undo.trim_start_matches("strandline "))?.output()?;
+    let clone = eventually(|| owner(site, "topic describe inherits-recovered"))?;
+    ensure!(clone.contains("retention.ms=-1"), "the clone has the shortened default: {clone}");
     refuses(site.client(OWNER, "topic alter pinned --unset retention.ms")?, PROTECTED)?;
     site.client(OPERATOR, "cluster config --unset log.retention.ms")?.output()?;
     wait_for_count(site, "pinned", 10)
@@ -253,9 +287,16 @@ fn restored_tenant(site: &Site) -> Result<()> {
     site.admin(OPERATOR, "tier snapshot")?.output()?;
     let at = now();
     owner(site, "topic alter later --set deletion.protection=true")?;
-    for words in
-        ["tenant suspend acme", &format!("tenant restore acme --at {at}"), "tenant resume acme"]
-    {
+    create(site, "newer", "--set deletion.protection=true")?;
+    refuses(
+        site.admin(OPERATOR, &format!("tenant restore acme --at {at} --dry-run"))?,
+        "--keep newer",
+    )?;
+    for words in [
+        "tenant suspend acme",
+        &format!("tenant restore acme --at {at} --keep newer"),
+        "tenant resume acme",
+    ] {
         site.admin(OPERATOR, words)?.output()?;
     }
     for topic in ["later", "ledger"] {

@@ -89,6 +89,8 @@ impl Plan {
         for topic in &self.deleted {
             if topic.active_link().is_some() {
                 add(topic, "is written by a link");
+            } else if topic.is_protected() && self.restored.iter().all(|it| it.name != topic.name) {
+                add(topic, "is protected, and did not exist at that time");
             } else if !is_tiered(present.backup, topic) {
                 add(topic, "is not tiered, so its present records would be lost");
             } else if let Some(reason) = incomplete.get(&topic.id) {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use maud::{Markup, Render, html};
 use serde::de::IgnoredAny;
-use strandline_admin::encoding::{Encoding, has_controls, is_text, number_or_uuid};
+use strandline_admin::encoding::{Encoding, is_text, number_or_uuid};
 
 use super::format::clip;
 
@@ -24,17 +24,14 @@ impl Excerpt {
         }
         // A character may be cut at the end.
         let start = &bytes[..bytes.len().min(bytes_max + 4)];
-        let text = start.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-        let is_hex = (text.len() < start.len() && text.len() <= bytes_max) || has_controls(text);
-        let text = match is_hex {
-            true => start.iter().map(|byte| format!("{byte:02x} ")).collect(),
-            false => text.to_owned(),
+        let last = start.utf8_chunks().last().filter(|_| start.len() < bytes.len());
+        let start = &start[..start.len() - last.map_or(0, |chunk| chunk.invalid().len())];
+        let (encoding, text) = match Encoding::guess(start) {
+            encoding @ (Encoding::Text | Encoding::Escaped) => (encoding, encoding.decode(start)),
+            _ => (Encoding::Hex, None),
         };
-        Self {
-            text: clip(text.trim_end_matches(|c| is_hex && c == ' '), bytes_max),
-            encoding: if is_hex { Encoding::Hex } else { Encoding::Text },
-            len: bytes.len(),
-        }
+        let hex = || start.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ");
+        Self { text: clip(&text.unwrap_or_else(hex), bytes_max), encoding, len: bytes.len() }
     }
 }
 

@@ -69,15 +69,17 @@ pub(crate) async fn export(cx: &Context<'_>) -> Result<Response> {
 async fn positions(search: &mut Search<'_>) -> Result<(Vec<(i32, i64)>, bool)> {
     let clock = &search.cx.console.options.clock;
     let (mut positions, deadline) = (Vec::new(), clock.monotonic() + SEARCH_TIME_MAX);
+    let mut has_pending = false;
     while !search.starts.is_empty() && positions.len() < RECORDS_MAX && clock.monotonic() < deadline
     {
         search.wanted = RECORDS_MAX - positions.len();
         let step = search.step().await?;
+        has_pending |= step.found.iter().any(|record| record.outcome == Outcome::Pending);
         let visible = step.found.iter().filter(|record| record.outcome == Outcome::Visible);
         positions.extend(visible.map(|record| (record.partition, record.offset)));
         search.starts = step.next.into_iter().map(|(of, at)| (of, Target::Offset(at))).collect();
     }
-    Ok((positions, search.starts.is_empty()))
+    Ok((positions, search.starts.is_empty() && !has_pending))
 }
 
 /// Spreadsheets need the byte order mark to read UTF-8.

@@ -81,7 +81,7 @@ fn fill_in_part(
         // Browsers change these line breaks.
         let is_changed = bytes.contains(&b'\r') || (part == Part::Key && bytes.contains(&b'\n'));
         let encoding = match Encoding::guess(bytes) {
-            Encoding::Text if is_changed => Encoding::Hex,
+            Encoding::Text | Encoding::Escaped if is_changed => Encoding::Hex,
             encoding => encoding,
         };
         cx.fill_in(encoding_field, encoding.name());

@@ -60,6 +60,9 @@ fn shown(what: &str, bytes: Option<&[u8]>, view: &str, bytes_max: usize) -> Mark
         _ if guessed.is_some() => guessed.clone().unwrap_or_default(),
         "" | "json" if is_json(bytes) => indented(&String::from_utf8_lossy(bytes), bytes_max),
         "" | "json" if is_text(bytes) => start.into_owned(),
+        "" | "json" | "text" if Encoding::guess(bytes) == Encoding::Escaped => {
+            Encoding::Escaped.decode(&bytes[..bytes.len().min(2 * bytes_max)]).unwrap_or_default()
+        }
         "text" => start.into_owned(),
         _ => hex_dump(bytes, bytes_max),
     };
@@ -103,7 +106,9 @@ fn views(cx: &Context<'_>, value: Option<&[u8]>, is_decoded: bool) -> Markup {
         "decoded"
     } else if has_json {
         "json"
-    } else if value.is_none_or(is_text) {
+    } else if value
+        .is_none_or(|it| matches!(Encoding::guess(it), Encoding::Text | Encoding::Escaped))
+    {
         "text"
     } else {
         "hex"

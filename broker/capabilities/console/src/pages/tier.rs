@@ -60,7 +60,7 @@ pub(super) async fn cost(cx: &Context<'_>) -> Result<Page> {
         @if topics.is_empty() { (empty("Nothing is uploaded yet", "A segment is uploaded when it reaches segment.bytes or segment.ms.")) }
         @else {
             (figures([
-                ("Stored by topics", html! { (size(topics.iter().map(|topic| topic.bytes as f64).sum())) }),
+                ("Stored by topics, compressed", html! { (size(topics.iter().map(|topic| topic.bytes as f64).sum())) }),
                 ("Segments", html! { (count(topics.iter().map(|topic| topic.objects).sum::<u64>())) }),
                 ("Cost per month", html! { (money(total.sum())) }),
             ]))

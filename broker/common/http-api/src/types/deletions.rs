@@ -57,5 +57,7 @@ objects! {
         undo: Option<String>,
         /// Until when it does, in milliseconds since 1970.
         undo_until_ms: Option<i64>,
+        /// What that command may not bring back, in sentences.
+        undo_limits: Vec<String> = default,
     }
 }

@@ -13,6 +13,7 @@ pub struct DescribeClusterRequest {
     pub include_cluster_authorized_operations: bool,
     pub endpoint_type: i8,
     pub include_fenced_brokers: bool,
+    pub include_admin_port: bool,
 }
 
 impl Default for DescribeClusterRequest {
@@ -21,6 +22,7 @@ impl Default for DescribeClusterRequest {
             include_cluster_authorized_operations: Default::default(),
             endpoint_type: 1,
             include_fenced_brokers: Default::default(),
+            include_admin_port: Default::default(),
         }
     }
 }
@@ -32,7 +34,15 @@ impl DescribeClusterRequest {
         s.include_cluster_authorized_operations = r.bool()?;
         if v >= 1 { s.endpoint_type = r.i8()?; }
         if v >= 2 { s.include_fenced_brokers = r.bool()?; }
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 => s.include_admin_port = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -44,7 +54,10 @@ impl DescribeClusterRequest {
         if !(v >= 1) && s.endpoint_type != 1 { return Err(CodecError::NotInVersion { message: "DescribeClusterRequest", field: "endpoint_type", version: v }); }
         if v >= 2 { w.bool(s.include_fenced_brokers); }
         if !(v >= 2) && s.include_fenced_brokers { return Err(CodecError::NotInVersion { message: "DescribeClusterRequest", field: "include_fenced_brokers", version: v }); }
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.include_admin_port));
+            if s.include_admin_port { w.tagged_field(10001, |w| { w.bool(s.include_admin_port); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -56,6 +69,7 @@ impl DescribeClusterRequest {
         s.include_cluster_authorized_operations = g.bool();
         if v >= 1 { s.endpoint_type = g.i8(); }
         if v >= 2 { s.include_fenced_brokers = g.bool(); }
+        s.include_admin_port = g.bool();
         let _ = (g, v);
         s
     }

@@ -18,6 +18,8 @@ pub struct DescribeClusterResponse {
     pub controller_id: i32,
     pub brokers: Vec<DescribeClusterBroker>,
     pub cluster_authorized_operations: i32,
+    pub admin_port: u16,
+    pub admin_has_tls: bool,
 }
 
 impl Default for DescribeClusterResponse {
@@ -31,6 +33,8 @@ impl Default for DescribeClusterResponse {
             controller_id: -1,
             brokers: Default::default(),
             cluster_authorized_operations: -2147483648,
+            admin_port: Default::default(),
+            admin_has_tls: Default::default(),
         }
     }
 }
@@ -47,7 +51,16 @@ impl DescribeClusterResponse {
         s.controller_id = r.i32()?;
         s.brokers = r.array(f, "brokers", |r| Ok(DescribeClusterBroker::read(r, v)?))?;
         s.cluster_authorized_operations = r.i32()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 => s.admin_port = r.u16()?,
+                    10002 => s.admin_has_tls = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -63,7 +76,11 @@ impl DescribeClusterResponse {
         w.i32(s.controller_id);
         w.array(f, &s.brokers, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.i32(s.cluster_authorized_operations);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.admin_port != 0) + u32::from(s.admin_has_tls));
+            if s.admin_port != 0 { w.tagged_field(10001, |w| { w.u16(s.admin_port); Ok(()) })?; }
+            if s.admin_has_tls { w.tagged_field(10002, |w| { w.bool(s.admin_has_tls); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -80,6 +97,8 @@ impl DescribeClusterResponse {
         s.controller_id = g.i32();
         s.brokers = (0..g.count()).map(|_| DescribeClusterBroker::sample(g, v)).collect();
         s.cluster_authorized_operations = g.i32();
+        s.admin_port = g.u16();
+        s.admin_has_tls = g.bool();
         let _ = (g, v);
         s
     }

@@ -11,12 +11,14 @@ use crate::codec::{CodecError, Message, Reader, Records, Request, StrBytes, Uuid
 #[derive(Debug, Clone, PartialEq)]
 pub struct DescribeLogDirsRequest {
     pub topics: Option<Vec<DescribableLogDirTopic>>,
+    pub include_tiered: bool,
 }
 
 impl Default for DescribeLogDirsRequest {
     fn default() -> Self {
         Self {
             topics: Some(Default::default()),
+            include_tiered: Default::default(),
         }
     }
 }
@@ -26,7 +28,15 @@ impl DescribeLogDirsRequest {
         let f = v >= 2;
         let mut s = Self::default();
         s.topics = r.nullable_array(f, |r| Ok(DescribableLogDirTopic::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 if v >= 2 => s.include_tiered = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -34,7 +44,10 @@ impl DescribeLogDirsRequest {
         let f = v >= 2;
         let s = self;
         w.nullable_array(f, s.topics.as_deref(), |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(v >= 2 && s.include_tiered));
+            if v >= 2 && s.include_tiered { w.tagged_field(10001, |w| { w.bool(s.include_tiered); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -44,6 +57,7 @@ impl DescribeLogDirsRequest {
     pub(crate) fn sample(g: &mut dyn crate::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.topics = if g.null() { None } else { Some((0..g.count()).map(|_| DescribableLogDirTopic::sample(g, v)).collect()) };
+        if v >= 2 { s.include_tiered = g.bool(); }
         let _ = (g, v);
         s
     }

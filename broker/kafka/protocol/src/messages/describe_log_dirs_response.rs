@@ -152,12 +152,25 @@ impl DescribeLogDirsTopic {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct DescribeLogDirsPartition {
     pub partition_index: i32,
     pub partition_size: i64,
     pub offset_lag: i64,
     pub is_future_key: bool,
+    pub tiered_size: i64,
+}
+
+impl Default for DescribeLogDirsPartition {
+    fn default() -> Self {
+        Self {
+            partition_index: Default::default(),
+            partition_size: Default::default(),
+            offset_lag: Default::default(),
+            is_future_key: Default::default(),
+            tiered_size: -1,
+        }
+    }
 }
 
 impl DescribeLogDirsPartition {
@@ -168,7 +181,15 @@ impl DescribeLogDirsPartition {
         s.partition_size = r.i64()?;
         s.offset_lag = r.i64()?;
         s.is_future_key = r.bool()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    10001 if v >= 2 => s.tiered_size = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -179,7 +200,10 @@ impl DescribeLogDirsPartition {
         w.i64(s.partition_size);
         w.i64(s.offset_lag);
         w.bool(s.is_future_key);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(v >= 2 && s.tiered_size != -1));
+            if v >= 2 && s.tiered_size != -1 { w.tagged_field(10001, |w| { w.i64(s.tiered_size); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -192,6 +216,7 @@ impl DescribeLogDirsPartition {
         s.partition_size = g.i64();
         s.offset_lag = g.i64();
         s.is_future_key = g.bool();
+        if v >= 2 { s.tiered_size = g.i64(); }
         let _ = (g, v);
         s
     }

@@ -14,7 +14,7 @@ use strandline_settings::own_settings::{
     TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION,
     TIER_UPLOAD_MEMORY, TIER_URL,
 };
-use strandline_settings::{ConfigSource, Settings};
+use strandline_settings::{ConfigSource, Profile, Settings};
 use strandline_tiering::cache::remove_if_larger;
 use strandline_tiering::store::{Locator as _, MovingStore, ReadOnlyStore};
 use strandline_tiering::{
@@ -102,6 +102,8 @@ pub async fn open(
     options.idle_connections =
         IDLE_CONNECTIONS_MIN.max(defaults.upload_bytes / defaults.part_bytes);
     let store = open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?;
+    let is_private =
+        matches!(&location, StoreLocation::Directory(dir) if is_private(settings, dir));
     let create = settings.get(&TIER_CREATE_BUCKET);
     let bucket = matches!(location, StoreLocation::Bucket(_))
         .then(|| Bucket::new(location, options, create));
@@ -112,6 +114,7 @@ pub async fn open(
         writer: directory_id(&settings.data_dir()),
         start: metadata.incarnation(),
         machine: machine_id(&settings.data_dir()),
+        is_private,
         compresses: settings.get(&TIER_COMPRESSION) == "zstd",
         read_ahead_bytes: read_ahead,
         trash_retention: settings.get(&TIER_TRASH_RETENTION),
@@ -164,6 +167,19 @@ fn upload_bytes(settings: &Settings) -> usize {
     let configured = settings.get(&TIER_UPLOAD_MEMORY).map(i64::unsigned_abs);
     let bytes = configured.unwrap_or_else(|| upload_memory(settings.memory()));
     usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
+/// Whether a store is in the data directory, or beside those of the brokers of `dev --nodes`.
+fn is_private(settings: &Settings, store: &Path) -> bool {
+    let find = |dir: &Path| Some((dir.canonicalize().ok()?, dir.metadata().ok()?.dev()));
+    let Some(((data, device), (store, store_device))) = find(&settings.data_dir()).zip(find(store))
+    else {
+        return false;
+    };
+    let is_of_nodes = settings.profile() == Profile::Dev
+        && data.with_extension("toml").exists()
+        && store == data.with_file_name("tier");
+    device == store_device && (store.starts_with(&data) || is_of_nodes)
 }
 
 /// Tells a data directory from its copies: it keeps its inode and its time of birth, a copy gets new ones. The clone of a

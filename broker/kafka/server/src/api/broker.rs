@@ -1,6 +1,6 @@
 //! The state that request handlers share.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use strandline_activity::Clients;
 use strandline_backup::{PartitionRecovery, RestorePoints};
@@ -73,6 +73,8 @@ pub struct BrokerParts {
 pub struct Broker {
     pub(crate) node_id: i32,
     pub(crate) fetch_max_bytes: i32,
+    /// The number of the admin port and whether it has TLS, for commands that know only this broker.
+    pub admin_port: OnceLock<(u16, bool)>,
     pub(crate) settings: Arc<Settings>,
     pub(crate) metadata: Metadata,
     pub(crate) journal: Arc<Journal>,
@@ -171,6 +173,7 @@ impl Broker {
             registry: Registry::new(metadata.clone(), Arc::clone(&clock), is_read_only),
             quotas: Arc::new(Quotas::new(&settings, metadata.clone(), Arc::clone(&clock))),
             client_metrics: Arc::new(ClientMetrics::new(&settings, Arc::clone(&clock))),
+            admin_port: OnceLock::new(),
             clients: Arc::default(),
             shares: Arc::new(shares),
             share_sessions: ShareSessions::new(sessions.unwrap_or(1)),

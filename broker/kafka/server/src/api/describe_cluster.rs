@@ -52,7 +52,11 @@ pub async fn handle(
     } else {
         OPERATIONS_OMITTED
     };
+    let admin = broker.admin_port.get().copied().filter(|_| request.include_admin_port);
+    let (admin_port, admin_has_tls) = admin.unwrap_or_default();
     DescribeClusterResponse {
+        admin_port,
+        admin_has_tls,
         endpoint_type,
         cluster_id: StrBytes::from(topology.cluster_id.to_string()),
         controller_id: broker.metadata.controller_id(),

@@ -34,7 +34,7 @@ pub async fn handle(
     let (total_bytes, usable_bytes) = space(&directory);
     let result = DescribeLogDirsResult {
         log_dir: StrBytes::from(directory.to_string_lossy().into_owned()),
-        topics: topics(broker, context, wanted.as_ref()),
+        topics: topics(broker, context, wanted.as_ref(), request.include_tiered),
         total_bytes,
         usable_bytes,
         ..Default::default()
@@ -63,6 +63,7 @@ fn topics(
     broker: &Broker,
     context: &RequestContext,
     wanted: Option<&HashSet<(StrBytes, i32)>>,
+    include_tiered: bool,
 ) -> Vec<DescribeLogDirsTopic> {
     let topology = broker.metadata.topology();
     let mut topics: BTreeMap<StrBytes, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
@@ -75,11 +76,17 @@ fn topics(
         if wanted.is_some_and(|wanted| !wanted.contains(&(name.clone(), partition))) {
             continue;
         }
+        let tiered = broker
+            .tier
+            .as_ref()
+            .filter(|_| include_tiered)
+            .and_then(|tier| tier.range(log.topic_partition()).ok().flatten());
         topics.entry(name).or_default().push(DescribeLogDirsPartition {
             partition_index: partition,
             partition_size: i64::try_from(log.size_bytes()).unwrap_or(i64::MAX),
             offset_lag: 0,
             is_future_key: false,
+            tiered_size: tiered.and_then(|range| i64::try_from(range.bytes).ok()).unwrap_or(-1),
         });
     }
     let topic = |(name, mut partitions): (StrBytes, Vec<DescribeLogDirsPartition>)| {

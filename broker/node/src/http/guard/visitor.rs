@@ -76,6 +76,15 @@ impl Visitor {
         Self { user, host, standing: Standing::User, is_guest: false, asked: None, stages }
     }
 
+    /// Whoever has started the broker.
+    pub(in crate::http) fn owner(stages: &Arc<Stages>) -> Self {
+        let user = (Tenant::default(), Principal::owner());
+        Self {
+            standing: Standing::Owner,
+            ..Self::user(user, std::net::Ipv4Addr::LOCALHOST.into(), stages)
+        }
+    }
+
     /// This visitor while it inspects a tenant. Writes the audit line.
     pub(super) fn inspecting(self, tenant: &str) -> Result<Self> {
         self.identity()?;

@@ -33,7 +33,7 @@ pub(crate) enum UserCommand {
         /// How long the former password and its connections stay valid, at most 30 days
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         overlap: Duration,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },

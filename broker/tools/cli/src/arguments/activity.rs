@@ -12,7 +12,7 @@ pub(crate) struct Clients {
     pub(crate) bootstrap: Bootstrap,
     #[command(flatten)]
     pub(crate) output: Output,
-    /// Admin port of any broker [default: 127.0.0.1:9644]
+    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT", global = true)]
     pub(crate) admin: Option<String>,
     #[command(subcommand)]
@@ -36,7 +36,7 @@ pub(crate) struct Top {
     pub(crate) bootstrap: Bootstrap,
     #[command(flatten)]
     pub(crate) output: Output,
-    /// Admin port of any broker [default: 127.0.0.1:9644]
+    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
     /// Time between two updates

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::{CommandConfig, Output};
+use super::{Bootstrap, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct Apply {
@@ -23,8 +23,8 @@ pub(crate) struct Apply {
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
-    /// Admin port of any broker [default: 127.0.0.1:9644]
+    pub(crate) bootstrap: Bootstrap,
+    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
 }
@@ -34,8 +34,8 @@ pub(crate) struct Export {
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
-    /// Admin port of any broker [default: 127.0.0.1:9644]
+    pub(crate) bootstrap: Bootstrap,
+    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::{Bootstrap, CommandConfig, Output, Restore};
+use super::{Bootstrap, Output, Restore};
 
 #[derive(Debug, Args)]
 pub(crate) struct Cluster {
@@ -55,8 +55,8 @@ pub(crate) enum ClusterCommand {
         #[command(flatten)]
         output: Output,
         #[command(flatten)]
-        config: CommandConfig,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        bootstrap: Bootstrap,
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -65,8 +65,8 @@ pub(crate) enum ClusterCommand {
         #[command(flatten)]
         output: Output,
         #[command(flatten)]
-        config: CommandConfig,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        bootstrap: Bootstrap,
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -156,8 +156,8 @@ pub(crate) enum ClusterCommand {
         #[command(flatten)]
         output: Output,
         #[command(flatten)]
-        config: CommandConfig,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        bootstrap: Bootstrap,
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -189,8 +189,8 @@ pub(crate) struct CanStop {
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(flatten)]
-    pub(crate) config: CommandConfig,
-    /// Admin port of any broker [default: 127.0.0.1:9644]
+    pub(crate) bootstrap: Bootstrap,
+    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
 }

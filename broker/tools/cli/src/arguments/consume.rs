@@ -81,7 +81,7 @@ pub(crate) struct Consume {
     /// with --output json, also print binary data of 4, 8 or 16 bytes as an integer or a UUID
     #[arg(long)]
     pub(crate) decode: bool,
-    /// Admin port of any broker, for schemas [default: 127.0.0.1:9644]
+    /// Admin port of any broker, for schemas [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT", requires = "decode")]
     pub(crate) admin: Option<String>,
 }
@@ -135,6 +135,10 @@ impl Consume {
         anyhow::ensure!(
             !self.all_in_range || self.times().is_some(),
             "--all-in-range needs --from-timestamp or --until-timestamp"
+        );
+        anyhow::ensure!(
+            !self.all_in_range || self.times().is_none_or(|times| times.start <= times.end),
+            "--from-timestamp is after --until-timestamp"
         );
         Ok(self)
     }

@@ -41,9 +41,12 @@ pub(crate) struct Dev {
     /// later starts with that directory use it too
     #[arg(long, conflicts_with = "tier")]
     pub(crate) minio: bool,
-    /// Create topics with a month of history in the store, a live producer and a consumer group
+    /// Create topics with a month of history in the store, a live producer, groups and a schema
     #[arg(long)]
     pub(crate) demo: bool,
+    /// Create the topics, users and schemas of this file for `strandline apply`, before the ready line
+    #[arg(long, value_name = "FILE", env = strandline_settings::APPLY_VARIABLE)]
+    pub(crate) apply: Option<PathBuf>,
     /// Override a setting by its Kafka or Strandline name, e.g. num.partitions=4
     #[arg(long = "set", value_name = "NAME=VALUE")]
     pub(crate) set: Vec<String>,

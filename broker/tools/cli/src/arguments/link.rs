@@ -9,7 +9,10 @@ use super::Output;
 
 #[derive(Debug, Args)]
 pub(crate) struct Link {
-    /// Admin port of any broker of this cluster [default: 127.0.0.1:9644]
+    /// Bootstrap servers of this cluster [default: those of the profile, or 127.0.0.1:9092]
+    #[arg(long, short = 'b', value_name = "HOST:PORT", global = true)]
+    pub(crate) bootstrap: Option<String>,
+    /// Admin port of any broker of this cluster [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT", global = true)]
     pub(crate) admin: Option<String>,
     /// Profile of this cluster, as saved by `strandline profile set`
@@ -62,7 +65,10 @@ pub(crate) struct Verification {
 
 #[derive(Debug, Args)]
 pub(crate) struct Import {
-    /// Admin port of any broker of this cluster [default: 127.0.0.1:9644]
+    /// Bootstrap servers of this cluster [default: those of the profile, or 127.0.0.1:9092]
+    #[arg(long, short = 'b', value_name = "HOST:PORT")]
+    pub(crate) bootstrap: Option<String>,
+    /// Admin port of any broker of this cluster [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
     /// Profile of this cluster, as saved by `strandline profile set`
@@ -92,9 +98,6 @@ pub(crate) struct Import {
 pub(crate) struct Failback {
     /// Link name; an existing link with this name is updated
     pub(crate) name: String,
-    /// Bootstrap servers of this cluster [default: those of the profile, or 127.0.0.1:9092]
-    #[arg(long, short = 'b', value_name = "HOST:PORT")]
-    pub(crate) bootstrap: Option<String>,
     /// Bootstrap servers of the source cluster, HOST:PORT[,HOST:PORT]...
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) from: String,

@@ -106,8 +106,8 @@ pub(crate) struct SchemaImport {
     /// The topic in which the other registry keeps its schemas, usually _schemas
     #[arg(long, value_name = "TOPIC", conflicts_with = "from")]
     pub(crate) from_topic: Option<String>,
-    /// The cluster that has this topic [default: this one]
-    #[arg(long, short = 'b', value_name = "HOST:PORT", requires = "from_topic")]
+    /// With --from-topic, the cluster that has the topic; otherwise this cluster
+    #[arg(long, short = 'b', value_name = "HOST:PORT")]
     pub(crate) bootstrap: Option<String>,
     /// Client properties file with TLS and login settings for the other registry or cluster
     #[arg(long, value_name = "FILE")]
@@ -135,7 +135,7 @@ pub(crate) struct Encoding {
     /// As --schema, for keys
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) key_schema: Option<String>,
-    /// Admin port of any broker, for schemas [default: 127.0.0.1:9644]
+    /// Admin port of any broker, for schemas [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
 }

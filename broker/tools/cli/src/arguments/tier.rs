@@ -28,7 +28,7 @@ pub(crate) enum TierCommand {
     Objects {
         /// Only this topic
         topic: Option<String>,
-        /// Admin port of the broker [default: 127.0.0.1:9644]
+        /// Admin port of the broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -40,7 +40,7 @@ pub(crate) enum TierCommand {
     Verify {
         /// Only this topic
         topic: Option<String>,
-        /// Admin port of the broker [default: 127.0.0.1:9644]
+        /// Admin port of the broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -66,7 +66,7 @@ pub(crate) enum TierCommand {
         /// Show the cost of the traffic between zones, as the running brokers have counted it
         #[arg(long, conflicts_with_all = ["retention", "by_job"])]
         zones: bool,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -99,7 +99,7 @@ pub(crate) enum TierCommand {
         /// Adopt the store; without this option the missing objects are only listed
         #[arg(long)]
         execute: bool,
-        /// Admin port of the broker [default: 127.0.0.1:9644]
+        /// Admin port of the broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -122,7 +122,7 @@ pub(crate) enum TierCommand {
         /// Cancel the move that is in progress
         #[arg(long, conflicts_with = "url")]
         cancel: bool,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -133,13 +133,13 @@ pub(crate) enum TierCommand {
     Offload {
         /// The topic, or TENANT/TOPIC
         topic: String,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
     /// Create a restore point now
     Snapshot {
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
@@ -159,13 +159,13 @@ pub(crate) enum TierCommand {
         /// Check that all objects exist, but read the records of only a few partitions
         #[arg(long)]
         light: bool,
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
     /// List the restore points that `cluster restore` can use
     Snapshots {
-        /// Admin port of any broker [default: 127.0.0.1:9644]
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use strandline_dev::Stop;
 use strandline_node::cluster::{certificates_dir, init};
-use strandline_settings::Settings;
+use strandline_settings::{APPLY_VARIABLE, Settings};
 use strandline_transport::Authority;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, ChildStdin};
@@ -67,7 +67,7 @@ pub(super) async fn run(
         };
         let ready = Ready(&ready);
         tokio::select! {
-            code = session.attend(&ready, &first, stop) => code.map(Ended::With),
+            code = session.attend(&ready, None, &first, stop) => code.map(Ended::With),
             () = brokers.watch(data) => bail!("all brokers have exited"),
         }
     };
@@ -93,6 +93,8 @@ impl Broker {
         for name in node_files::overridden_variables(set) {
             command.env_remove(name);
         }
+        // Ctrl-C would otherwise stop them before the user's command has cleaned up.
+        command.process_group(0).env_remove(APPLY_VARIABLE);
         let process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
         let mut process = process.with_context(|| format!("cannot start {}", program.display()))?;
         Ok(Self { node, alive: process.stdin.take(), process })

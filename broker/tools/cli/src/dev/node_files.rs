@@ -89,7 +89,7 @@ fn node_directory(data: &Path, node: u32) -> PathBuf {
 
 pub(super) fn load(data: &Path, node: u32) -> Result<Settings> {
     let path = node_file(data, node);
-    let text = fs::read_to_string(&path).with_context(|| {
+    let text = strandline_text::read(&path).with_context(|| {
         format!(
             "there is no broker {node} in {}; create a cluster with `strandline dev --nodes N`",
             data.display()
@@ -97,6 +97,9 @@ pub(super) fn load(data: &Path, node: u32) -> Result<Settings> {
     })?;
     let mut loader = Loader::new(Profile::Dev, Machine::detect());
     loader.file(&path, &text)?;
+    for (setting, place) in NodeFile(text.parse()?).moved(data, node) {
+        loader.flag("--data", setting, &place.display().to_string())?;
+    }
     let own: Vec<String> = own().into_iter().flat_map(Setting::variables).collect();
     let is_shared = |name: &String| name.starts_with("STRANDLINE_") && !own.contains(name);
     loader.environment(std::env::vars().filter(|(name, _)| is_shared(name)))?;
@@ -113,6 +116,23 @@ pub(super) fn overridden_variables(set: &[String]) -> impl Iterator<Item = Strin
 struct NodeFile(toml::Table);
 
 impl NodeFile {
+    /// The new places of the directories that were inside `data` before that was renamed.
+    fn moved(&self, data: &Path, node: u32) -> Vec<(&'static Setting, PathBuf)> {
+        let path = |setting: &Setting| self.0.get(setting.name)?.as_str().map(Path::new);
+        let own = path(DATA_DIR.setting()).filter(|dir| dir.ends_with(format!("node-{node}")));
+        let (Some(former), Ok(data)) = (own.and_then(Path::parent), data.canonicalize()) else {
+            return Vec::new();
+        };
+        let inside = |setting: &'static Setting| {
+            Some((setting, data.join(path(setting)?.strip_prefix(former).ok()?)))
+        };
+        [DATA_DIR.setting(), TIER_URL.setting()]
+            .into_iter()
+            .filter(|_| former != data)
+            .filter_map(inside)
+            .collect()
+    }
+
     fn has(&self, setting: &Setting) -> bool {
         setting.names().any(|name| self.0.contains_key(name))
     }
@@ -134,6 +154,9 @@ pub(super) fn write(
     let saved = if path.exists() { crate::text_file::read(&path)? } else { String::new() };
     let saved = saved.parse().with_context(|| format!("cannot read {}", path.display()))?;
     let mut file = NodeFile(saved);
+    for (setting, place) in file.moved(data, node) {
+        file.set(setting, place.display());
+    }
     for (name, value) in set.iter().filter_map(|assignment| assignment.split_once('=')) {
         match broker_setting(name.trim()) {
             Some(setting) if own().iter().any(|own| own.name == setting.name) => {}

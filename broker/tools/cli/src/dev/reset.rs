@@ -6,14 +6,17 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
+use strandline_admin_api::TOKEN_FILE;
+use strandline_protocol::Uuid;
 use strandline_transport::{Authority, Certificates};
 
 use super::node_files::settings_of_nodes;
 use super::store::{FOUNDED, MINIO};
 use crate::output::{confirm, note};
 
-/// Every file in the data directory of a broker. `*` stands for any part of a name.
-const FILES: [&str; 31] = [
+/// Every file in the data directory of a broker. `*` stands for any part of a name, `**` for
+/// everything below, and `ID` for the id of a cluster.
+const FILES: &[&str] = &[
     "founding",
     "last-starts",
     "scrub/*scrub",
@@ -35,20 +38,20 @@ const FILES: [&str; 31] = [
     "metadata/snapshots/receiving.tmp",
     "chunk-cache/foyer-storage-direct-fs-*",
     "tier/owner",
-    "tier/*/*/*/*.segment",
-    "tier/*/*/*/manifest/*.page",
-    "tier/*/*/*/trash/*.trash",
-    "tier/*/backup/*/*.tail",
-    "tier/*/backup/*/tails/*.tail",
-    "tier/*/backup/*/*.point",
-    "stored-topics/journal/journal.lock",
-    "stored-topics/journal/journal-*",
-    "tier/*/backup/*/*.life",
+    "tier/ID/**",
+    "journal/purge.json",
+    "usage",
+    "stored-topics/journal/**",
+    "tenant-restore/journal/**",
+    "drill/journal/**",
+    TOKEN_FILE,
     FOUNDED,
 ];
 
 /// A broker's certificate files. Other programs use the same names.
 const CERTIFICATES: [&str; 4] = ["*.partial", "ca.key", "node.pem", "ca.pem"];
+
+const ID_CHARS: usize = 22;
 
 /// The file that a running broker locks.
 const LOCK: &str = "metadata/lock";
@@ -135,7 +138,9 @@ fn find(directory: &Path, pattern: &str, found: &mut Vec<PathBuf>) -> io::Result
         if !entry.file_name().to_str().is_some_and(|found| matches(name, found)) {
             continue;
         }
-        if !rest.is_empty() {
+        if name == "**" && entry.file_type()?.is_dir() {
+            find(&entry.path(), name, found)?;
+        } else if !rest.is_empty() {
             find(&entry.path(), rest, found)?;
         } else if entry.file_type()?.is_file() {
             found.push(entry.path());
@@ -148,6 +153,8 @@ fn matches(pattern: &str, name: &str) -> bool {
     // An object that is being written to a directory has a number after its name.
     let name = name.split('#').next().unwrap_or(name);
     match pattern.split_once('*') {
+        _ if pattern == "**" => true,
+        _ if pattern == "ID" => name.len() == ID_CHARS && name.parse::<Uuid>().is_ok(),
         None => name == pattern,
         Some((start, end)) => name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
     }
@@ -231,14 +238,17 @@ mod tests {
         write(dir.path(), &PROJECT);
         let refused = reset(dir.path()).unwrap_err().to_string();
         assert!(refused.contains("is not a data directory"), "{refused}");
-        let object = "tier/C/T/0/00000000000000000000-0000000000-PNvQ520oQsKSAHYGIWyvdw.segment#1";
+        let object = "tier/Jii-zPh-RjuqNjh3kxBMCg/T/0/00000000000000000000-0000000000-PNvQ520oQsKSAHYGIWyvdw.segment#1";
         let ours = [LOCK, "journal/journal-00000001.log", object, "node-1/metadata/lock"];
         write(dir.path(), &ours);
         let settings = "# Broker 1 of `strandline dev --nodes`.\n\"node.id\" = \"1\"\n";
         fs::write(dir.path().join("node-1.toml"), settings).unwrap();
         reset(dir.path()).unwrap();
         assert_eq!(left(dir.path()), PROJECT);
-        assert!(!dir.path().join("node-1").exists() && !dir.path().join("tier/C").exists());
+        assert!(
+            !dir.path().join("node-1").exists()
+                && !dir.path().join("tier/Jii-zPh-RjuqNjh3kxBMCg").exists()
+        );
     }
 
     #[test]

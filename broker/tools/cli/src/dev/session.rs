@@ -13,6 +13,7 @@ use crate::admin::AdminPort;
 use crate::arguments::Dev;
 use crate::output::note;
 use crate::serve::{self, Ended};
+use crate::setup::Setup;
 
 /// Environment variables; one without a value is removed.
 pub(super) type Variables = Vec<(&'static str, Option<OsString>)>;
@@ -21,6 +22,7 @@ pub(super) struct Session<'a> {
     pub(super) arguments: &'a Dev,
     /// For the command, beside the addresses.
     pub(super) variables: Variables,
+    pub(super) setup: Setup,
 }
 
 /// The addresses in a ready line. With several brokers, each is a list.
@@ -39,16 +41,18 @@ impl<'a> Ready<'a> {
 }
 
 impl Session<'_> {
-    /// Returns at a signal, or at the end of the command.
+    /// Returns at a signal, or at the end of the command. `owner` is the admin API of a broker in this
+    /// process.
     pub(super) async fn attend(
         &self,
         ready: &Ready<'_>,
+        owner: Option<strandline_admin_api::Client>,
         settings: &Settings,
         stop: &mut Stop,
     ) -> Result<ExitCode> {
         let Dev { exec, ready_file, with_parent, node, .. } = self.arguments;
         let client = tokio::select! {
-            client = self.prepare_demo(ready) => client.context("cannot create the demo")?,
+            client = self.prepare(ready, owner) => client?,
             signal = stop.requested() => return Ok(Ended::DuringStart(signal).code(!exec.is_empty())),
         };
         if !with_parent {
@@ -74,14 +78,28 @@ impl Session<'_> {
         }
     }
 
-    async fn prepare_demo(&self, ready: &Ready<'_>) -> Result<Option<Arc<Client>>> {
+    /// Returns the client of the demo.
+    async fn prepare(
+        &self,
+        ready: &Ready<'_>,
+        owner: Option<strandline_admin_api::Client>,
+    ) -> Result<Option<Arc<Client>>> {
+        if self.arguments.node.is_some() || self.setup.is_empty() && !self.arguments.demo {
+            return Ok(None);
+        }
+        let admin = match (owner, ready.first("admin")) {
+            (Some(owner), _) => owner,
+            (None, address) => {
+                let address = address.context("--apply and --demo need the admin port")?;
+                AdminPort::at(address.to_owned(), Security::default())?.clone()
+            }
+        };
+        self.setup.run(&admin).await?;
         if !self.arguments.demo {
             return Ok(None);
         }
-        let admin = ready.first("admin").context("it needs the admin port")?;
-        let admin = AdminPort::at(admin.to_owned(), Security::default())?;
         let client = Client::connect(ready.get("bootstrap"), ClientOptions::default()).await?;
-        demo::write_history(&client, &admin).await?;
+        Box::pin(demo::create(&client, &admin)).await.context("cannot create the demo")?;
         Ok(Some(Arc::new(client)))
     }
 

@@ -38,6 +38,18 @@ pub(super) fn noted_url(data: &Path) -> Option<String> {
     fs::read_to_string(data.join(FOUNDED)).ok().filter(|url| !url.is_empty())
 }
 
+/// The noted store, for a start that names none. The default one would lack the cluster's objects.
+pub(super) fn former(data: &Path) -> Result<Option<String>> {
+    let Some(url) = noted_url(data).filter(|_| !is_new(data)) else { return Ok(None) };
+    ensure!(
+        !matches!(url.parse(), Ok(StoreLocation::Directory(dir)) if !dir.exists()),
+        "the cluster in {} has its objects in {url}, which is missing. Name its new place with \
+         --tier, or start again with --reset",
+        data.display()
+    );
+    Ok(Some(url))
+}
+
 /// Makes a directory absolute, because the URL is saved.
 pub(super) fn resolve(url: &str) -> Result<String> {
     let StoreLocation::Directory(dir) = url.parse()? else { return Ok(url.to_owned()) };

@@ -12,7 +12,7 @@ use strandline_link::failback::{Difference, Failback, Loss, Step};
 use super::definition;
 use super::saved_records::SavedRecords;
 use crate::admin::AdminPort;
-use crate::arguments::{self, Bootstrap, CommandConfig, DataFormat, LinkSource};
+use crate::arguments::{self, Bootstrap, DataFormat, LinkSource};
 use crate::output::{changed, note, table};
 use crate::patterns::{NameKind, select};
 use crate::table::warn_of_lost_rows;
@@ -22,16 +22,15 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(
     admin: &AdminPort,
-    config: CommandConfig,
+    here: &Bootstrap,
     arguments: arguments::Failback,
     format: DataFormat,
 ) -> Result<()> {
-    let arguments::Failback { name, bootstrap, from, command_config, topics, groups, save, .. } =
-        arguments;
+    let arguments::Failback { name, from, command_config, topics, groups, save, .. } = arguments;
     let source = LinkSource { from, command_config, ..LinkSource::default() };
     let link = definition(&name, source, topics.clone(), groups)?;
     let there = Definition::read(&name, &link.settings()).connect().await?;
-    let here = Bootstrap { bootstrap, config }.connect().await?;
+    let here = here.connect().await?;
     let existing = here.metadata(None).await?.topics.into_iter().filter(|topic| !topic.is_internal);
     let existing: Vec<_> = existing.filter_map(|topic| Some(topic.name?.to_string())).collect();
     let (topics, mut failbacks) = (select(NameKind::Topic, &topics, &existing)?, Vec::new());

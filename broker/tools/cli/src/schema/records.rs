@@ -4,16 +4,17 @@ use std::borrow::Cow;
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin::configs::topic_value;
+use strandline_input::{CellType, Record};
 use strandline_protocol::record_batch::RecordView;
 use strandline_registry::client::{Client, Encoder, RemoteDecoder};
 use strandline_schema::Part;
+use strandline_schema::rows::{Member, Shape};
 use strandline_settings::SchemaValidation;
 use strandline_settings::topic_settings::CONFLUENT_SCHEMA_CONTEXT;
 
-use crate::admin::AdminPort;
-use crate::arguments::{ADMIN, Bootstrap, Consume, Encoding};
+use crate::arguments::{Bootstrap, Consume, Encoding};
 use crate::command_config::check_same_cluster;
-use crate::lines::LineRecord;
+
 use crate::output::note;
 
 /// The values that do not decode and are named one by one.
@@ -98,19 +99,37 @@ impl Encoders {
     }
 
     /// Whether it is a blank line, which no schema can encode.
-    pub(crate) fn skips(&self, record: &LineRecord<'_>) -> bool {
+    pub(crate) fn skips(&self, record: &Record<'_>) -> bool {
         self.0[1].is_some()
             && record.key.is_none()
             && record.value.as_ref().is_some_and(|value| value.trim_ascii().is_empty())
     }
 
-    /// Replaces the JSON in a record with its encoding.
-    pub(crate) fn encode(&self, record: &mut LineRecord<'_>) -> Result<()> {
+    /// The fields of the values' schema, for the columns of a CSV file.
+    pub(crate) fn cell_types(&self) -> Vec<(String, CellType)> {
+        let typed = |Member { name, shape, .. }| {
+            let kind = match shape {
+                Shape::Boolean => CellType::Boolean,
+                Shape::Text | Shape::Bytes | Shape::TimeText => CellType::Text,
+                Shape::Json | Shape::List(_) | Shape::Map(_) | Shape::Struct(_) => CellType::Json,
+                _ => CellType::Number,
+            };
+            (name, kind)
+        };
+        self.0[1].iter().flat_map(Encoder::fields).map(typed).collect()
+    }
+
+    /// Replaces the JSON in a record with its encoding. A plain key is text, or the JSON of another type.
+    pub(crate) fn encode(&self, record: &mut Record<'_>, has_plain_key: bool) -> Result<()> {
         let parts = [(Part::Key, &mut record.key), (Part::Value, &mut record.value)];
         for (encoder, (part, bytes)) in self.0.iter().zip(parts) {
             if let Some((encoder, bytes)) = encoder.as_ref().zip(bytes.as_mut()) {
-                let encoded =
-                    encoder.encode(bytes).with_context(|| format!("invalid {}", part.name()))?;
+                let mut encoded = encoder.encode(bytes);
+                if has_plain_key && part == Part::Key {
+                    let text = serde_json::to_vec(&String::from_utf8_lossy(bytes))?;
+                    encoded = encoder.encode(&text).or(encoded);
+                }
+                let encoded = encoded.with_context(|| format!("invalid {}", part.name()))?;
                 *bytes = Cow::Owned(encoded);
                 // Deserializers would prefer an id that the record had before it was decoded.
                 record.headers.retain(|(name, _)| **name != *part.header());
@@ -153,10 +172,7 @@ async fn connect(
     admin: Option<String>,
     bootstrap: &Bootstrap,
 ) -> Result<Client> {
-    // Brokers that are named outside a profile do not get the login of the default profile.
-    let is_named = bootstrap.config.profile.is_none() && bootstrap.named()?.is_some();
-    let admin = admin.or_else(|| is_named.then(|| ADMIN.to_owned()));
-    let registry = Client::new(&*AdminPort::new(admin, &bootstrap.config)?, None);
+    let registry = Client::new(&*bootstrap.admin(admin).await?, None);
     check_same_cluster(&registry.cluster_id().await?, kafka, "the brokers").await?;
     Ok(registry)
 }

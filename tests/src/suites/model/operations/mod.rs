@@ -34,6 +34,7 @@ mod inspect;
 mod kill;
 mod limit;
 mod link;
+mod load;
 mod lose_disk;
 mod lose_last;
 mod lose_majority;
@@ -117,6 +118,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     rebuild_table::OPERATION,
     undelete::OF_TABLE,
     preview::OPERATION,
+    load::OPERATION,
     protect::OPERATION,
     // Faults.
     kill::OPERATION,

@@ -1,0 +1,94 @@
+//! `strandline produce`. The doc comments are the `--help` texts.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use strandline_protocol::compression::Codec;
+
+use super::{Acks, Bootstrap, Encoding, Output, codec};
+
+#[derive(Debug, Args)]
+pub(crate) struct Produce {
+    #[command(flatten)]
+    pub(crate) bootstrap: Bootstrap,
+    #[command(flatten)]
+    pub(crate) output: Output,
+    /// Topic to write to
+    pub(crate) topic: String,
+    /// Files to read, which may be compressed with gzip or zstd [default: standard input]
+    pub(crate) files: Vec<PathBuf>,
+    /// Read this file instead of standard input; may be repeated
+    #[arg(long, value_name = "FILE")]
+    pub(crate) file: Vec<PathBuf>,
+    /// What a record is in the input
+    #[arg(long, value_enum, default_value_t = Input::Text, conflicts_with = "key_separator")]
+    pub(crate) input: Input,
+    /// Partition to write to [default: by key, otherwise round robin]
+    #[arg(long, short)]
+    pub(crate) partition: Option<i32>,
+    /// The key of every record
+    #[arg(long, short, value_name = "TEXT", conflicts_with_all = ["key_separator", "key_field"])]
+    pub(crate) key: Option<String>,
+    /// Separator between key and value in each line; \t is a tab [default: lines are values without
+    /// a key]
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) key_separator: Option<String>,
+    /// The column or JSON field that has the key, such as customer.id
+    #[arg(long, value_name = "NAME")]
+    pub(crate) key_field: Option<String>,
+    /// The column or JSON field that has the timestamp: a date, or Unix time in seconds or
+    /// milliseconds [default: now]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) timestamp_field: Option<String>,
+    /// The character between the cells of a CSV file; \t is a tab [default: detected]
+    #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
+    pub(crate) delimiter: Option<u8>,
+    /// The line of a CSV file that has the names of the columns [default: detected]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100))]
+    pub(crate) header_line: Option<u64>,
+    /// The encoding of text without a byte order mark, such as windows-1252 [default: utf-8]
+    #[arg(long = "encoding", value_name = "NAME", value_parser = strandline_input::encoding)]
+    pub(crate) text_encoding: Option<strandline_input::Encoding>,
+    /// Add this header to every record; may be repeated
+    #[arg(long = "header", value_name = "NAME=VALUE")]
+    pub(crate) headers: Vec<String>,
+    /// Send lines with an empty value as tombstones (null values), which delete their key from a
+    /// compacted topic
+    #[arg(long)]
+    pub(crate) tombstones: bool,
+    /// Compression codec
+    #[arg(long, default_value = "none", value_parser = codec(), alias = "compression-codec")]
+    pub(crate) compression: Codec,
+    /// Required acknowledgements: from all in-sync replicas, or from the leader only
+    #[arg(long, value_enum, default_value_t = Acks::All)]
+    pub(crate) acks: Acks,
+    /// Maximum number of records per second
+    #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) rate: Option<u32>,
+    #[command(flatten)]
+    pub(crate) encoding: Encoding,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Input {
+    /// Each line
+    Text,
+    /// Each row under the header, as a JSON object
+    Csv,
+    /// Each JSON value, or each item of one array
+    #[value(alias = "jsonl", alias = "ndjson")]
+    JsonValues,
+    /// Each line that `consume --output json` has printed
+    Json,
+    /// Each line that `kcat -C -J` has printed
+    Kcat,
+    /// Each file, byte for byte
+    Whole,
+}
+
+fn delimiter(text: &str) -> Result<u8, &'static str> {
+    match strandline_input::unescaped(text)[..] {
+        [byte] if !b"\"\r\n".contains(&byte) => Ok(byte),
+        _ => Err("expected one ASCII character, such as ; or \\t"),
+    }
+}

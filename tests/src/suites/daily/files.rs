@@ -1,0 +1,95 @@
+//! `produce` with files. How each format is read is tested in `strandline-input`.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use rustix::process::Signal;
+use strandline_harness::cluster::Cluster;
+use strandline_harness::command::Cmd;
+use strandline_harness::process::Process;
+use strandline_harness::tools;
+use strandline_harness::wait::wait_until;
+
+use super::shell::Shell;
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+pub(super) fn formats(dir: &Path) -> Result<()> {
+    let (shell, mut broker) = Shell::with_broker(dir)?;
+    shell.run("topic create sales packed binary copy -c retention.ms=-1")?;
+    let fields = r#"[{"name":"id","type":"long"},{"name":"item","type":"string"},{"name":"at","type":"string"}]"#;
+    fs::write(
+        dir.join("sale.avsc"),
+        format!(r#"{{"type":"record","name":"Sale","fields":{fields}}}"#),
+    )?;
+    shell.run("schema register sales-value sale.avsc")?;
+    fs::write(
+        dir.join("sales.csv"),
+        b"Sales;;\r\nID;Item;At\r\n7;\"M\xfcsli\r\n007\";2026-12-24\r\n;;\r\n",
+    )?;
+    let load = "produce sales --input csv --key-field id --timestamp-field at --schema sales-value sales.csv";
+    shell.refuses(load, "--encoding windows-1252")?;
+    shell.run(&format!("{load} --encoding windows-1252"))?;
+    let sale = r#"7 1798070400000 {"id":7,"item":"Müsli\n007","at":"2026-12-24"}"#;
+    shell.expect("consume sales --decode --format '%k %T %s'", sale)?;
+
+    fs::write(dir.join("a.json"), "[\n  {\"n\": 1.10},\n  {\"n\": 2}\n]\n")?;
+    Cmd::new("gzip").args(["-k", "a.json"]).dir(dir).output()?;
+    shell.run("produce packed --input json-values a.json.gz --file a.json")?;
+    shell.expect("consume packed", &"{\"n\":1.10}\n{\"n\":2}\n".repeat(2))?;
+    shell.refuses("produce packed --input json a.json", "--input json-values")?;
+    let warned = shell.command("produce packed a.json")?.finish()?.succeeded()?.stderr;
+    ensure!(warned.contains("--input json-values"), "{warned}");
+
+    shell.run("produce binary --input whole -k file --header from=test a.json.gz")?;
+    let kcat = format!(
+        "{} -C -J -e -q -b {} -t binary > kcat.jsonl",
+        tools::kcat()?.display(),
+        broker.bootstrap()
+    );
+    Cmd::new("sh").args(["-c", &kcat]).dir(dir).output()?;
+    shell.run("produce copy --input kcat kcat.jsonl")?;
+    shell.expect("consume copy -o json", &shell.run("consume binary -o json")?)?;
+    shell.expect(
+        "consume copy --format %S",
+        &fs::metadata(dir.join("a.json.gz"))?.len().to_string(),
+    )?;
+    broker.stop()
+}
+
+pub(super) fn ends(dir: &Path) -> Result<()> {
+    let (shell, mut broker) = Shell::with_broker(dir)?;
+    shell.run("topic create small -c max.message.bytes=2000")?;
+    shell.run("topic create large slow -c max.message.bytes=8MiB")?;
+    fs::write(dir.join("lines"), "some text\n".repeat(1_000) + &"x".repeat(3 << 20) + "\nlast\n")?;
+    shell.refuses("produce small lines", "1000 records written to small: lines: line 1001")?;
+    ensure!(shell.json("produce large lines")?["records"] == 1_002);
+    shell.refuses("produce large lines missing", "cannot read missing")?;
+    ensure!(shell.json("topic describe large")?[0]["partitions"][0]["end"] == 1_002);
+
+    let mut slow = Process::start("produce", shell.command("produce slow lines --rate 20")?)?;
+    wait_until("it has begun", TIMEOUT, || Ok(!shell.run("consume slow")?.is_empty()))?;
+    slow.signal(Signal::INT)?;
+    ensure!(slow.wait_end(TIMEOUT)?.code() == Some(130));
+    let count = format!("{} records written to slow", shell.run("consume slow")?.lines().count());
+    ensure!(slow.lines() == [count], "{:?}", slow.lines());
+    broker.stop()
+}
+
+pub(super) fn failover(dir: &Path) -> Result<()> {
+    let mut cluster = Cluster::start(&dir.join("data"), &[("journal.prealloc", "32MiB")])?;
+    let shell = Shell::new(dir, cluster.bootstrap(), cluster.admin_address(1)?)?;
+    shell.run("topic create loaded -p 1 -c max.message.bytes=2000")?;
+    let lines: String = (0..100_000).map(|number| format!("{number}\n")).collect();
+    fs::write(dir.join("lines"), &lines)?;
+    let partition = || anyhow::Ok(shell.json("topic describe loaded")?[0]["partitions"][0].take());
+    let leader = i32::try_from(partition()?["leader"].as_i64().context("no leader")?)?;
+    let mut load = Process::start("produce", shell.command("produce loaded lines")?)?;
+    wait_until("it has begun", TIMEOUT, || Ok(partition()?["end"].as_i64() > Some(1_000)))?;
+    cluster.kill(leader)?;
+    ensure!(load.wait_end(TIMEOUT)?.success(), "{:?}", load.lines());
+    ensure!(shell.run("consume loaded")? == lines, "the topic differs from the file");
+    cluster.start_again(leader)
+}

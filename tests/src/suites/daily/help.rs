@@ -1,0 +1,94 @@
+//! What `--help` promises.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use strandline_harness::broker::Broker;
+use strandline_harness::command::Cmd;
+use strandline_harness::workspace;
+
+use super::shell::{Shell, broker};
+
+/// In the order in which their examples build on each other.
+const WITH_EXAMPLES: [&str; 11] = [
+    "dev",
+    "topic create",
+    "topic",
+    "produce",
+    "consume",
+    "group",
+    "group reset",
+    "replay",
+    "schema",
+    "tier",
+    "user",
+];
+
+/// These work on files or on a store, and not on a running cluster.
+const LOCAL: [&str; 9] = [
+    "dev",
+    "server",
+    "config",
+    "security",
+    "journal",
+    "completion",
+    "profile",
+    "cluster init",
+    "cluster certificate",
+];
+
+fn help(command: &str) -> Result<String> {
+    Broker::command_line()?.args(command.split_whitespace()).arg("--help").output()
+}
+
+pub(super) fn examples(dir: &Path) -> Result<()> {
+    let mut broker = broker(dir)
+        .set("authorizer.class.name", "acl")
+        .set("super.users", "User:ANONYMOUS")
+        .start()?;
+    std::fs::create_dir(dir.join("bin"))?;
+    std::os::unix::fs::symlink(workspace::broker_program()?, dir.join("bin/strandline"))?;
+    let path = format!("{}/bin:{}", dir.display(), std::env::var("PATH")?);
+    for command in WITH_EXAMPLES {
+        let help = help(command)?;
+        let (_, examples) =
+            help.split_once("Examples:\n").with_context(|| format!("{command} has none"))?;
+        let shell = Cmd::new("bash").args(["-e", "-o", "pipefail", "-c", examples]).dir(dir);
+        let shell = shell.env("PATH", &path).env("XDG_CONFIG_HOME", dir);
+        shell.env("BOOTSTRAP_SERVERS", broker.bootstrap()).output().context(command)?;
+    }
+    broker.stop()
+}
+
+pub(super) fn bootstrap(dir: &Path) -> Result<()> {
+    let (mut pending, mut refusing) = (vec![String::new()], Vec::new());
+    while let Some(command) = pending.pop() {
+        let help = help(&command)?;
+        let listed = help.split_once("Commands:\n").map_or("", |(_, rest)| rest).lines();
+        let names =
+            listed.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
+        let names =
+            names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
+        let below: Vec<_> =
+            names.map(|name| format!("{command} {name}").trim().to_owned()).collect();
+        if below.is_empty()
+            && !help.contains("-b, --bootstrap")
+            && !help.contains("--config <FILE>")
+        {
+            refusing.push(command);
+        }
+        pending.extend(below.into_iter().filter(|name| !LOCAL.contains(&&**name)));
+    }
+    ensure!(refusing.is_empty(), "without -b: {refusing:?}");
+    let mut broker = broker(dir).start()?;
+    // The profile's admin port is wrong, and its address too.
+    let shell = Shell::new(dir, "127.0.0.1:1", "127.0.0.1:1")?;
+    for words in
+        ["status", "cluster status", "schema list", "link list", "export", "operation list"]
+    {
+        shell.run(&format!("{words} -b {}", broker.bootstrap()))?;
+    }
+    shell.run(&format!("profile set main -b {}", broker.bootstrap()))?;
+    shell.run("status")?;
+    broker.stop()
+}
