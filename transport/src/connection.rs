@@ -10,6 +10,7 @@ use std::{fmt, io};
 use aws_lc_rs::hmac;
 use parking_lot::Mutex;
 use quinn::{TransportConfig, VarInt};
+use quinn_proto::HashedConnectionIdGenerator;
 use rustls::pki_types::CertificateDer;
 use strandline_protocol::Uuid;
 use strandline_supervisor::Backoff;
@@ -481,6 +482,11 @@ fn bind(
 ) -> io::Result<quinn::Endpoint> {
     let reset_key = hmac::Key::new(hmac::HMAC_SHA256, &loaded.reset_key);
     let mut config = quinn::EndpointConfig::new(Arc::new(reset_key));
+    // With a random key, packets for a former process would be dropped instead of reset.
+    let id_key =
+        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &loaded.reset_key), b"connection ids");
+    let id_key = id_key.as_ref().iter().take(8).fold(0, |key, byte| key << 8 | u64::from(*byte));
+    config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
     config.max_udp_payload_size(DATAGRAM_BYTES_MAX).map_err(io::Error::other)?;
 
     quinn::Endpoint::new(

@@ -72,7 +72,7 @@ impl Node {
         authorizer: Option<Arc<dyn Authorizer>>,
     ) -> Result<Self, StartError> {
         check_super_users(&settings).map_err(StartError::Security)?;
-        let bound = bind(&settings).await?;
+        let mut bound = bind(&settings).await?;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
         let audit = Audit::open(&settings, Arc::clone(&clock));
         let (audit, audit_lines) = audit.map_err(StartError::Audit)?;
@@ -80,6 +80,7 @@ impl Node {
         if let Some(discovery) = &discovery {
             // Boxed: once in the life of a broker, and large.
             Box::pin(discovery.join_cluster(&mut settings)).await?;
+            bound.iter_mut().for_each(|bound| bound.advertise(&settings));
         }
         let exporter =
             Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;

@@ -96,6 +96,8 @@ external:
   # For TLSRoute: gateway listeners in passthrough mode.
   parentRefs: []
   tlsRouteApiVersion: gateway.networking.k8s.io/v1
+  # The addresses of gateways or load balancers that send the PROXY protocol to the brokers.
+  proxyNetworks: []
   # Allow access from outside without auth.enabled.
   allowAnonymous: false
 

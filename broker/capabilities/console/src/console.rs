@@ -2,12 +2,16 @@
 
 use std::sync::Arc;
 
+use strandline_metadata::Metadata;
 use strandline_protocol::clock::Clock;
 use strandline_resources::Blocking;
-use strandline_security::{Authenticator, Authorizer, TenantPool, Users};
+use strandline_security::{Authenticator, Authorizer, TenantPool, Users, refusal_of_tenant};
 use strandline_settings::Settings;
+use strandline_settings::own_settings::TENANT_USERS;
+use strandline_supervisor::{Phase, Supervisor};
 
 use crate::attempts::Attempts;
+use crate::forwarding::Forwarding;
 use crate::history::History;
 use crate::sessions::Sessions;
 use crate::submissions::Submissions;
@@ -49,7 +53,8 @@ pub struct ConsoleOptions {
 #[derive(Debug)]
 pub struct Console {
     pub(crate) options: ConsoleOptions,
-    pub(crate) sessions: Sessions,
+    pub(crate) sessions: Arc<Sessions>,
+    pub(crate) forwarding: Arc<Forwarding>,
     pub(crate) attempts: Attempts,
     pub(crate) history: History,
     pub(crate) submissions: Submissions,
@@ -59,9 +64,28 @@ pub struct Console {
 }
 
 impl Console {
-    pub fn new(options: ConsoleOptions) -> Self {
+    /// Begins to answer the browsers that reach other brokers, and to end the sessions of suspended
+    /// tenants.
+    pub fn start(options: ConsoleOptions, supervisor: &Supervisor) -> Self {
+        let (metadata, forwarding) = (options.usages.metadata.clone(), Arc::new(Forwarding::new()));
+        let sessions = Arc::new(Sessions::new(metadata.broker_id(), Arc::clone(&options.clock)));
+        if let Some(link) = options.usages.link.clone() {
+            supervisor.spawn(
+                "console_pages",
+                Phase::Background,
+                Arc::clone(&forwarding).serve(link),
+            );
+        }
+        if options.settings.get(&TENANT_USERS) {
+            supervisor.spawn(
+                "console_sessions",
+                Phase::Background,
+                end_suspended(metadata, Arc::clone(&sessions)),
+            );
+        }
         Self {
-            sessions: Sessions::new(Arc::clone(&options.clock)),
+            sessions,
+            forwarding,
             attempts: Attempts::default(),
             history: History::new(Arc::clone(&options.clock)),
             submissions: Submissions::default(),
@@ -70,5 +94,17 @@ impl Console {
             blocking: Blocking::new(THREADS),
             options,
         }
+    }
+}
+
+/// A session would otherwise go on when its tenant is resumed.
+async fn end_suspended(metadata: Metadata, sessions: Arc<Sessions>) {
+    let mut changes = metadata.watch();
+    while changes.changed().await.is_ok() {
+        let topology = metadata.topology();
+        sessions.end_all(|user| {
+            user.split_once('/')
+                .is_some_and(|(tenant, _)| refusal_of_tenant(&topology, tenant).is_some())
+        });
     }
 }

@@ -20,6 +20,7 @@ mod console;
 mod context;
 mod done;
 mod error;
+mod forwarding;
 mod history;
 mod html;
 mod inspection;

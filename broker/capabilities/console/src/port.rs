@@ -11,7 +11,6 @@ use crate::console::Login;
 #[derive(Debug)]
 pub struct AdminPort {
     pub api: Box<dyn AdminApi>,
-    pub number: u16,
     pub has_tls: bool,
     /// `None` without SASL.
     pub login: Option<Login>,
@@ -23,4 +22,5 @@ pub struct Peer {
     pub host: IpAddr,
     /// From its certificate.
     pub principal: Principal,
+    pub has_tls: bool,
 }

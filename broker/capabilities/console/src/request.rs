@@ -8,7 +8,7 @@ use axum::response::Response;
 use crate::console::Console;
 use crate::error::{Error, Result};
 use crate::port::{AdminPort, Peer};
-use crate::sessions::is_browser_id;
+use crate::sessions::home_of;
 
 /// Parameters of a request, those of its form included.
 const PARAMETERS_MAX: usize = 64;
@@ -67,13 +67,15 @@ impl Incoming<'_> {
 
     /// Whether the browser uses HTTPS, maybe with a proxy.
     pub(crate) fn is_https(&self) -> bool {
-        self.port.has_tls || self.header("x-forwarded-proto") == "https"
+        self.peer.has_tls || self.header("x-forwarded-proto") == "https"
     }
 
     /// Browsers send a cookie to all ports of a host.
     fn cookie_name(&self, suffix: &str) -> String {
         let prefix = if self.is_https() { "__Host-" } else { "" };
-        format!("{prefix}strandline-{}{suffix}", self.port.number)
+        // Behind a load balancer, the port that the browser sees is the same for all brokers.
+        let port = self.header("host").rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        format!("{prefix}strandline-{}{suffix}", port.unwrap_or(0_u16))
     }
 
     pub(crate) fn named_cookie(&self, suffix: &str) -> Option<&str> {
@@ -83,7 +85,7 @@ impl Incoming<'_> {
 
     /// The browser's id.
     pub(crate) fn cookie(&self) -> Option<String> {
-        self.named_cookie("").filter(|value| is_browser_id(value)).map(str::to_owned)
+        self.named_cookie("").filter(|value| home_of(value).is_some()).map(str::to_owned)
     }
 
     /// Gives the browser this id.

@@ -14,6 +14,7 @@ use strandline_supervisor::spawn_owned;
 
 use crate::context::Context;
 use crate::error::{Error, Result};
+use crate::forwarding::{self, Arrival};
 use crate::html::layout::{self, Frame};
 use crate::inspection;
 use crate::login::{self, Admission};
@@ -21,18 +22,18 @@ use crate::node::User;
 use crate::pages;
 use crate::port::{AdminPort, Peer};
 use crate::request::{Incoming, Parameters};
-use crate::sessions::new_browser_id;
+use crate::sessions::{home_of, random_id};
 use crate::submissions::ONCE;
 
 /// Maximum size of a form, for logged-in users and for all others.
-const FORM_BYTES_MAX: usize = 4 << 20;
-const LOGIN_BYTES_MAX: usize = 16 << 10;
+pub(crate) const FORM_BYTES_MAX: usize = 4 << 20;
+pub(crate) const LOGIN_BYTES_MAX: usize = 16 << 10;
 
-const FORM_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const FORM_TIMEOUT: Duration = Duration::from_secs(30);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Timeout for changes. Creating a restore point takes longest.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The script sets this header on its requests, so that they do not consume a pending notice.
 const IN_BACKGROUND: &str = "x-background";
@@ -82,16 +83,28 @@ async fn serve(
     Extension(peer): Extension<Peer>,
     request: Request,
 ) -> Response {
+    answer(port, (peer, Arrival::Direct), request).await
+}
+
+pub(crate) async fn answer(
+    port: Arc<AdminPort>,
+    from: (Peer, Arrival),
+    request: Request,
+) -> Response {
     if request.method() != Method::POST {
-        return handle(port, peer, request).await;
+        return handle(port, from, request).await;
     }
     // A browser abandons the first request of a double click. Its change has to end all the same, so
     // that the second request can tell whether it was made.
-    let handled = spawn_owned(handle(port, peer, request)).await;
+    let handled = spawn_owned(handle(port, from, request)).await;
     handled.unwrap_or_else(|_| layout::failure(&Error::unavailable("The change was interrupted.")))
 }
 
-async fn handle(port: Arc<AdminPort>, peer: Peer, mut request: Request) -> Response {
+async fn handle(
+    port: Arc<AdminPort>,
+    (peer, arrival): (Peer, Arrival),
+    mut request: Request,
+) -> Response {
     let Some(console) = port.api.console() else {
         let text = "The broker is starting, or is waiting for a majority of its cluster. See strandline \
              cluster status.";
@@ -107,9 +120,21 @@ async fn handle(port: Arc<AdminPort>, peer: Peer, mut request: Request) -> Respo
         parameters: Parameters::default(),
         browser: String::new(),
     };
-    let cookie = incoming.cookie();
-    incoming.browser = cookie.clone().unwrap_or_else(new_browser_id);
-    let response = Box::pin(respond(&mut incoming, request)).await;
+    console.forwarding.serve_at(&port);
+    let (own, home) = (
+        console.options.usages.metadata.broker_id(),
+        incoming.cookie().as_deref().and_then(home_of),
+    );
+    let is_live = |id: &i32| console.options.usages.metadata.topology().is_live(*id, None);
+    if let Some(home) = home.filter(|id| *id != own && arrival == Arrival::Direct).filter(is_live) {
+        match Box::pin(forwarding::forward(&mut incoming, home, request)).await {
+            Ok(response) => return response,
+            Err(again) => request = again,
+        }
+    }
+    let cookie = incoming.cookie().filter(|_| home == Some(own));
+    incoming.browser = cookie.clone().unwrap_or_else(|| console.sessions.new_browser());
+    let response = Box::pin(respond(&mut incoming, arrival, request)).await;
     let response = response.unwrap_or_else(|error| layout::failure(&error));
     match cookie {
         Some(_) => response,
@@ -117,8 +142,19 @@ async fn handle(port: Arc<AdminPort>, peer: Peer, mut request: Request) -> Respo
     }
 }
 
-async fn respond(incoming: &mut Incoming<'_>, request: Request) -> Result<Response> {
+async fn respond(
+    incoming: &mut Incoming<'_>,
+    arrival: Arrival,
+    request: Request,
+) -> Result<Response> {
     let admission = login::admit(incoming).await?;
+    if arrival == (Arrival::Forwarded { needs_login: true })
+        && matches!(admission, Admission::User { has_session: false, .. })
+    {
+        return Err(Error::forbidden(
+            "The brokers do not ask for the same login. Delete the cookie.",
+        ));
+    }
     let asked = request.uri().to_string();
     incoming.parameters.read(request.uri().query().unwrap_or_default().as_bytes())?;
     if incoming.is_post {
@@ -222,7 +258,7 @@ async fn page(incoming: &Incoming<'_>, user: User, has_session: bool) -> Result<
         host: incoming.header("host"),
         parameters: &incoming.parameters,
         csrf: console.sessions.sign(login::CSRF, browser),
-        once: once.map_or_else(new_browser_id, str::to_owned),
+        once: once.map_or_else(random_id, str::to_owned),
         filled_in: Default::default(),
     };
     let mut frame = Frame { has_session, done: None, refusal: None };

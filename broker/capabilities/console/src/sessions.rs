@@ -1,4 +1,7 @@
 //! Browser sessions. Each browser has a random id in a cookie, and gets a new id when it logs in.
+//!
+//! The id begins with that of the broker which has made it. Only that broker knows the session, and
+//! the others pass its requests on: see `forwarding.rs`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,12 +27,14 @@ const NOTICES_MAX: usize = 32;
 
 const ID_BYTES: usize = 32;
 
-pub(crate) fn new_browser_id() -> String {
+pub(crate) fn random_id() -> String {
     BASE64.encode(random_bytes::<ID_BYTES>())
 }
 
-pub(crate) fn is_browser_id(text: &str) -> bool {
-    BASE64.decode(text).is_ok_and(|bytes| bytes.len() == ID_BYTES)
+/// The broker that has made the id of a browser; `None` if the text is no such id.
+pub(crate) fn home_of(browser: &str) -> Option<i32> {
+    let bytes = BASE64.decode(browser).ok().filter(|bytes| bytes.len() == ID_BYTES)?;
+    bytes.first_chunk().copied().map(i32::from_be_bytes)
 }
 
 /// Who has logged in, and what must remain true for the session to continue.
@@ -52,6 +57,7 @@ struct Session {
 
 #[derive(Debug)]
 pub(crate) struct Sessions {
+    broker: i32,
     clock: Arc<dyn Clock>,
     secret: hmac::Key,
     /// Oldest first.
@@ -60,9 +66,20 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(broker: i32, clock: Arc<dyn Clock>) -> Self {
         let secret = hmac::Key::new(hmac::HMAC_SHA256, &random_bytes::<32>());
-        Self { clock, secret, sessions: Mutex::default(), notices: Mutex::default() }
+        Self { broker, clock, secret, sessions: Mutex::default(), notices: Mutex::default() }
+    }
+
+    pub(crate) fn new_browser(&self) -> String {
+        let mut bytes = random_bytes::<ID_BYTES>();
+        bytes[..4].copy_from_slice(&self.broker.to_be_bytes());
+        BASE64.encode(bytes)
+    }
+
+    /// Ends the sessions of the users for whom `is_over` holds.
+    pub(crate) fn end_all(&self, is_over: impl Fn(&str) -> bool) {
+        self.sessions.lock().retain(|session| !is_over(&session.user.name));
     }
 
     /// A value for one purpose and one browser that only this process can compute.
@@ -83,7 +100,7 @@ impl Sessions {
 
     /// Returns the new id of the browser.
     pub(crate) fn begin(&self, user: SessionUser, lifetime: Option<Duration>) -> String {
-        let (browser, now) = (new_browser_id(), self.clock.monotonic());
+        let (browser, now) = (self.new_browser(), self.clock.monotonic());
         let expires = now + lifetime.map_or(LIFETIME, |lifetime| lifetime.min(LIFETIME));
         let mut sessions = self.sessions.lock();
         sessions.retain(|session| session.expires > now);
@@ -136,7 +153,7 @@ mod tests {
     #[test]
     fn sessions_end_with_their_time_and_when_a_user_has_too_many() {
         let clock = Arc::new(ManualClock::default());
-        let sessions = Sessions::new(Arc::clone(&clock) as _);
+        let sessions = Sessions::new(7, Arc::clone(&clock) as _);
         let user = |name: &str| SessionUser {
             name: name.to_owned(),
             password_keys: Vec::new(),
@@ -145,6 +162,7 @@ mod tests {
         let short = sessions.begin(user("a"), Some(Duration::from_secs(5)));
         let many: Vec<_> =
             (0..=SESSIONS_PER_USER_MAX).map(|_| sessions.begin(user("b"), None)).collect();
+        assert_eq!(home_of(&short), Some(7));
         assert!(sessions.user(&short).is_some() && sessions.user(&many[0]).is_none());
         clock.advance(Duration::from_secs(5));
         assert!(sessions.user(&short).is_none() && sessions.user(&many[1]).is_some());

@@ -1,11 +1,12 @@
 //! Findings about the brokers, the metadata group and the clocks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_admin_api::types::{HealthFinding, HealthKind};
 use strandline_metadata::controller::{Replacement, replacements};
 use strandline_metadata::{
     BrokerRegistration, ClockProblem, MemberStatus, Metadata, Topology, describe_clock_difference,
+    level,
 };
 
 use crate::partitions::about_partitions;
@@ -103,6 +104,39 @@ pub(crate) fn replacement(topology: &Topology, members: &[MemberStatus]) -> Vec<
     let others = topology.brokers.values().filter(|it| it.is_fenced && is_manual(it.broker_id));
     let lost = automatic.iter().map(in_slot).chain(others.filter_map(|it| at_address(it)));
     lost.chain(unregistered(topology, members).map(not_started)).collect()
+}
+
+/// The addresses that several live brokers advertise.
+pub(crate) fn shared_addresses(topology: &Topology) -> Vec<HealthFinding> {
+    let mut brokers = BTreeMap::<_, Vec<i32>>::new();
+    for broker in topology.live_brokers() {
+        // A loopback address is meant for commands on each broker's own machine.
+        let is_own =
+            |at: usize, host: &str| at > 0 && matches!(host, "localhost" | "127.0.0.1" | "::1");
+        for (_, it) in broker.listeners.iter().enumerate().filter(|(at, it)| !is_own(*at, &it.host))
+        {
+            brokers
+                .entry((&*it.name, it.host.to_ascii_lowercase(), it.port))
+                .or_default()
+                .push(broker.broker_id);
+        }
+    }
+    // An older broker could not read a report with the new kind.
+    let kind = if level::allows(topology.level, level::SIXTH) {
+        HealthKind::SharedAddress
+    } else {
+        HealthKind::RefusesWrites
+    };
+    let finding = |((name, host, port), brokers): ((&str, String, _), Vec<i32>)| {
+        let finding = kind.finding(
+            format!("{} brokers have {name}://{host}:{port} in advertised.listeners", brokers.len()),
+            "Clients cannot reach the leader of a partition, so their requests time out.",
+            "Give each its own name, as in b{id}.example.com, and route by the TLS server name: see \
+             docs/operations/endpoint.md.",
+        );
+        HealthFinding { brokers, ..finding.about(name) }
+    };
+    brokers.into_iter().filter(|(_, brokers)| brokers.len() > 1).map(finding).collect()
 }
 
 /// The members of the metadata group that have never registered as brokers.

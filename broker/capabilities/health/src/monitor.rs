@@ -177,6 +177,7 @@ impl HealthMonitor {
         }
         report.findings.extend((!has_leader).then(|| cluster::no_majority(&members, &reachable)));
         report.findings.extend(cluster::replacement(&topology, &members));
+        report.findings.extend(cluster::shared_addresses(&topology));
         report.findings.extend(partitions::findings(&topology, settings));
         report.findings.extend(self.sources().iter().flat_map(|source| source.cluster_findings()));
         let mut last = self.0.last.lock();

@@ -232,6 +232,32 @@ settings! {
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
         };
+    PROXY_PROTOCOL_NETWORKS: Vec<String> = BrokerStatic "proxy.protocol.networks",
+        "Addresses or ranges of the load balancers in front of a listener. Their connections must \
+         begin with a PROXY header of version 1 or 2, which names the client's address. Others \
+         connect without one." {
+            default: Fallback::Text(""),
+            validator: ADDRESS_RANGES,
+            per_listener: true,
+        };
+    ADVERTISED_BOOTSTRAP: Option<String> = BrokerStatic "advertised.bootstrap",
+        "The HOST:PORT that leads to any broker of a listener, for the client properties that \
+         tenants get. Without it, they list all brokers." {
+            validator: ADDRESS,
+            per_listener: true,
+        };
+    SSL_PINNED_CERTIFICATES: Option<String> = BrokerStatic "ssl.pinned.certificates.location",
+        "A PEM file with client certificates that are accepted byte for byte, and never as issuers. \
+         A new file is used without a restart, and closes the connections of those that it lacks." {
+            validator: Validator::NonEmpty,
+            per_listener: true,
+        };
+    SSL_CRL_LOCATION: Option<String> = BrokerStatic "ssl.crl.location",
+        "A PEM or DER file with revocation lists for client certificates. A new file is used \
+         without a restart, and closes the connections that it names." {
+            validator: Validator::NonEmpty,
+            per_listener: true,
+        };
     DIAGNOSTICS_FORMAT: String = BrokerStatic "diagnostics.format",
         "The format of the broker's log output: human or json; auto is human on a terminal and \
          json elsewhere." {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 
 use super::broker_settings::{
-    ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, DATA_DIR, LISTENERS,
+    ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, DATA_DIR, LISTENERS, NODE_ID,
 };
 use super::listeners::{ListenerAddress, parse_listeners};
 use super::loader::{Loader, Place};
@@ -212,9 +212,13 @@ impl Settings {
         self.for_clients(&self.get(&LISTENERS))
     }
 
-    /// The configured addresses for clients.
+    /// The configured addresses for clients. `{id}` in a host stands for the id of this broker.
     pub fn advertised_listeners(&self) -> Vec<ListenerAddress> {
-        self.for_clients(&self.get(&ADVERTISED_LISTENERS).unwrap_or_default())
+        let mut all = self.for_clients(&self.get(&ADVERTISED_LISTENERS).unwrap_or_default());
+        for address in &mut all {
+            address.host = address.host.replace("{id}", &self.get(&NODE_ID).to_string());
+        }
+        all
     }
 
     /// Kafka serves no records on a controller listener, so it often requires no login.

@@ -11,6 +11,7 @@
 mod bearer;
 mod certificate;
 mod error;
+mod exact;
 mod jaas;
 mod key_set;
 mod mechanism;
@@ -23,10 +24,13 @@ mod secret;
 pub use bearer::{BearerMessage, REFUSED_TOKEN};
 pub use certificate::{Validity, subject_name, validity};
 pub use error::SaslError;
+pub use exact::{ClientVerifier, ServerVerifier};
 pub use jaas::LoginModule;
 pub use key_set::{KeySet, Token, TokenError, TokenRules};
 pub use mechanism::{Mechanism, ScramHash};
-pub use pem::{KeyStore, PemError, PemSource, TrustStore, provider};
+pub use pem::{
+    KeyStore, PemError, PemSource, TrustStore, pinned_certificates, provider, revocation_lists,
+};
 pub use pkcs12::Role;
 pub use plain::PlainMessage;
 pub use scram::{

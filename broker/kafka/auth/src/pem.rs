@@ -9,7 +9,7 @@ use rustls::RootCertStore;
 use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, ServerName};
 use rustls::server::ParsedCertificate;
 use rustls::sign::CertifiedKey;
 
@@ -51,6 +51,12 @@ pub enum PemError {
     /// A PKCS12 file that is damaged or not supported.
     #[error("cannot read {0} as PKCS12 ({1}): it is damaged, or its key has another password")]
     Pkcs12(String, String),
+    /// A PKCS12 file whose integrity is protected as RFC 9579 says.
+    #[error(
+        "{0} is protected with PBMAC1, which is not supported. Convert it with OpenSSL 3.4 or later: \
+     `openssl pkcs12 -in {0} -noenc -out store.pem`. In cert-manager, use PEM or the profile Modern2023"
+    )]
+    Pbmac1(String),
     /// The text has no certificate.
     #[error("{0} has no certificate: `-----BEGIN CERTIFICATE-----` is missing")]
     NoCertificate(String),
@@ -131,6 +137,7 @@ impl PemSource {
         }
         match pkcs12::to_pem(&bytes, password, role) {
             Ok(text) => Ok(text.into_bytes()),
+            Err(_) if pkcs12::has_pbmac1(&bytes) => Err(PemError::Pbmac1(self.name())),
             Err(p12_keystore::error::Error::MacError(_)) => {
                 Err(PemError::Password(self.name(), role.password_setting()))
             }
@@ -212,6 +219,8 @@ fn is_encrypted(bytes: &[u8]) -> bool {
 pub struct TrustStore {
     /// For rustls.
     pub roots: Arc<RootCertStore>,
+    /// The same certificates, which a peer may also show as its own.
+    pub certificates: Vec<CertificateDer<'static>>,
 }
 
 impl TrustStore {
@@ -221,12 +230,50 @@ impl TrustStore {
     /// [`PemError`].
     pub fn read(source: &PemSource) -> Result<Self, PemError> {
         let (name, bytes) = (source.name(), source.read(Role::Trust)?);
-        let mut roots = RootCertStore::empty();
-        for certificate in certificates(&bytes, &name)? {
-            let added = roots.add(certificate);
+        let (mut roots, certificates) = (RootCertStore::empty(), certificates(&bytes, &name)?);
+        for certificate in &certificates {
+            let added = roots.add(certificate.clone());
             added.map_err(|error| PemError::Malformed(name.clone(), error.to_string()))?;
         }
-        Ok(Self { roots: Arc::new(roots) })
+        Ok(Self { roots: Arc::new(roots), certificates })
+    }
+}
+
+/// Reads a list of certificates, which may be empty.
+///
+/// # Errors
+/// [`PemError`].
+pub fn pinned_certificates(source: &PemSource) -> Result<Vec<CertificateDer<'static>>, PemError> {
+    let bytes = source.read(Role::Trust)?;
+    let is_comment = |line: &[u8]| matches!(line.trim_ascii().first(), None | Some(b'#'));
+    if bytes.split(|byte| *byte == b'\n').all(is_comment) {
+        Ok(Vec::new())
+    } else {
+        certificates(&bytes, &source.name())
+    }
+}
+
+/// Reads one revocation list in DER, or any number in PEM.
+///
+/// # Errors
+/// [`PemError`], also if there is none: a file that is being rewritten must not lift a revocation.
+pub fn revocation_lists(
+    path: &Path,
+) -> Result<Vec<CertificateRevocationListDer<'static>>, PemError> {
+    let name = path.display().to_string();
+    let bytes = std::fs::read(path).map_err(|error| PemError::Unreadable(name.clone(), error))?;
+    if pkcs12::is_pkcs12(&bytes) {
+        return Ok(vec![bytes.into()]);
+    }
+    let text = strandline_text::decode(&bytes)
+        .map_err(|error| PemError::Unreadable(name.clone(), error))?;
+    match CertificateRevocationListDer::pem_slice_iter(text.as_bytes())
+        .collect::<Result<Vec<_>, _>>()
+    {
+        Ok(lists) if lists.is_empty() => {
+            Err(PemError::Malformed(name, "`-----BEGIN X509 CRL-----` is missing".to_owned()))
+        }
+        lists => lists.map_err(|error| PemError::Malformed(name, error.to_string())),
     }
 }
 

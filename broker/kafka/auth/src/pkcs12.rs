@@ -30,6 +30,12 @@ pub(crate) fn is_pkcs12(bytes: &[u8]) -> bool {
     matches!(bytes, [0x30, 0x80..=0x84, ..])
 }
 
+/// Whether the bytes have the object identifier 1.2.840.113549.1.5.14.
+pub(crate) fn has_pbmac1(bytes: &[u8]) -> bool {
+    const OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x05\x0e";
+    bytes.windows(OID.len()).any(|window| window == OID)
+}
+
 pub(crate) fn to_pem(bytes: &[u8], password: &str, role: Role) -> Result<String, Error> {
     let certificate = |of: &Certificate| section("CERTIFICATE", of.as_der());
     if role == Role::Keys {

@@ -3,25 +3,31 @@
 //! The files are reloaded when they change. A certificate that clients would currently reject never
 //! replaces one that they accept. A warning about an expiring certificate is logged once a day.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwap;
-use rustls::pki_types::CertificateDer;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{ServerConfig, SupportedProtocolVersion};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::ClientCertVerifier as _;
+use rustls::{CertificateError, ServerConfig, SupportedProtocolVersion};
 use strandline_auth::{
-    KeyStore, PemError, PemSource, Secret, TrustStore, Validity, provider, subject_name, validity,
+    ClientVerifier, KeyStore, PemError, PemSource, Secret, TrustStore, Validity,
+    pinned_certificates, provider, revocation_lists, subject_name, validity,
 };
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::ListenerSettings;
+use strandline_settings::own_settings::{SSL_CRL_LOCATION, SSL_PINNED_CERTIFICATES};
 use strandline_settings::security_settings::{
     SSL_CLIENT_AUTH, SSL_ENABLED_PROTOCOLS, SSL_KEY_PASSWORD, SSL_KEYSTORE_CERTIFICATE_CHAIN,
     SSL_KEYSTORE_KEY, SSL_KEYSTORE_LOCATION, SSL_KEYSTORE_PASSWORD, SSL_PRINCIPAL_MAPPING_RULES,
     SSL_TRUSTSTORE_CERTIFICATES, SSL_TRUSTSTORE_LOCATION, SSL_TRUSTSTORE_PASSWORD,
 };
+
+use tokio::sync::watch;
 
 use super::principal::Principal;
 use super::principal_mapping::PrincipalMapping;
@@ -34,6 +40,9 @@ const DAY: i64 = 86_400;
 
 /// How often the files and the expiry date are checked while no clients connect.
 const WATCH_INTERVAL: Duration = Duration::from_secs(600);
+
+/// The same if a file can revoke certificates.
+const REVOCATION_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Whether clients need a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,16 +58,19 @@ struct Options {
     listener: String,
     key_store: PemSource,
     trust_store: Option<PemSource>,
+    pinned: Option<PemSource>,
+    revocations: Option<PathBuf>,
     client_auth: ClientAuth,
     versions: Vec<&'static SupportedProtocolVersion>,
 }
 
-/// Times of the last changes of both files.
-type Changed = [Option<SystemTime>; 2];
+/// Times of the last changes of the files.
+type Changed = [Option<SystemTime>; 4];
 
 #[derive(Debug, Clone)]
 struct Loaded {
     config: Arc<ServerConfig>,
+    verifier: Option<Arc<ClientVerifier>>,
     /// When clients accept the certificate; `None` if that cannot be read.
     validity: Option<Validity>,
     changed: Changed,
@@ -72,6 +84,7 @@ pub struct ServerTls {
     options: Options,
     mapping: PrincipalMapping,
     loaded: ArcSwap<Loaded>,
+    reloads: watch::Sender<()>,
     clock: Arc<dyn Clock>,
     /// The time of the last warning about the end of the certificate, in seconds since 1970.
     warned: AtomicI64,
@@ -94,6 +107,7 @@ impl ServerTls {
             options,
             mapping,
             loaded: ArcSwap::from_pointee(loaded),
+            reloads: watch::Sender::new(()),
             clock: Arc::new(SystemClock::default()),
             warned: AtomicI64::new(0),
         };
@@ -108,9 +122,38 @@ impl ServerTls {
 
     /// Checks the files and the expiry date even while no clients connect. Never returns.
     pub async fn watch(self: Arc<Self>) {
+        let revokes = self.options.pinned.is_some() || self.options.revocations.is_some();
         loop {
-            tokio::time::sleep(WATCH_INTERVAL).await;
+            tokio::time::sleep(if revokes { REVOCATION_INTERVAL } else { WATCH_INTERVAL }).await;
             self.current();
+        }
+    }
+
+    /// Ends when the certificates that a client has just shown are revoked, or no longer pinned. Their
+    /// expiry, or a new truststore, leaves a connection open.
+    pub fn revoked(
+        self: &Arc<Self>,
+        chain: Option<&[CertificateDer<'static>]>,
+    ) -> impl Future<Output = ()> + Send + 'static + use<> {
+        let revokes = self.options.pinned.is_some() || self.options.revocations.is_some();
+        let (this, chain) =
+            (Arc::clone(self), chain.filter(|_| revokes).unwrap_or_default().to_vec());
+        let (mut reloads, accepted) = (self.reloads.subscribe(), UnixTime::now());
+        async move {
+            let Some((own, issuers)) = chain.split_first() else {
+                return std::future::pending().await;
+            };
+            // The files may have been replaced during the handshake, so the first check counts every error.
+            let mut is_strict = true;
+            loop {
+                let Some(verifier) = this.loaded.load().verifier.clone() else { return };
+                match verifier.verify_client_cert(own, issuers, accepted) {
+                    Err(error) if is_strict || error == CertificateError::Revoked.into() => return,
+                    _ => is_strict = verifier.pins(own),
+                }
+                // The sender is a part of `this`.
+                let _ = reloads.changed().await;
+            }
         }
     }
 
@@ -137,6 +180,7 @@ impl ServerTls {
                 tracing::info!(%listener, "using the new certificates");
                 let config = Arc::clone(&fresh.config);
                 self.loaded.store(Arc::new(fresh));
+                self.reloads.send_replace(());
                 self.warned.store(0, Ordering::Relaxed);
                 self.warn_of_end();
                 config
@@ -258,7 +302,9 @@ impl Options {
                 let path = settings.get(&SSL_TRUSTSTORE_LOCATION)?;
                 Some(PemSource::File(path.into(), settings.get(&SSL_TRUSTSTORE_PASSWORD)))
             });
-        if client_auth != ClientAuth::None && trust_store.is_none() {
+        let pinned =
+            settings.get(&SSL_PINNED_CERTIFICATES).map(|path| PemSource::File(path.into(), None));
+        if client_auth != ClientAuth::None && trust_store.is_none() && pinned.is_none() {
             return Err(format!(
                 "{} needs {}: a file with the certificates of the CAs that issue client \
                  certificates",
@@ -272,13 +318,32 @@ impl Options {
             listener: settings.listener().to_owned(),
             key_store,
             trust_store,
+            pinned,
+            revocations: settings.get(&SSL_CRL_LOCATION).map(PathBuf::from),
             client_auth,
             versions: versions.map(|(_, version)| *version).collect(),
         })
     }
 
     fn changed(&self) -> Changed {
-        [self.key_store.modified(), self.trust_store.as_ref().and_then(PemSource::modified)]
+        let [trusted, pinned] = [&self.trust_store, &self.pinned].map(|it| it.as_ref()?.modified());
+        let revoked =
+            self.revocations.as_ref().and_then(|path| path.metadata().ok()?.modified().ok());
+        [self.key_store.modified(), trusted, pinned, revoked]
+    }
+
+    fn verifier(&self) -> Result<ClientVerifier, String> {
+        let failed = |name: &'static str| move |error: PemError| format!("{name}: {error}");
+        let trusted = self.trust_store.as_ref().map(TrustStore::read).transpose();
+        let pinned = self.pinned.as_ref().map(pinned_certificates).transpose();
+        let lists = self.revocations.as_deref().map(revocation_lists).transpose();
+        let verifier = ClientVerifier::new(
+            trusted.map_err(failed(SSL_TRUSTSTORE_LOCATION.name))?,
+            &pinned.map_err(failed(SSL_PINNED_CERTIFICATES.name))?.unwrap_or_default(),
+            lists.map_err(failed(SSL_CRL_LOCATION.name))?.unwrap_or_default(),
+            self.client_auth == ClientAuth::Required,
+        );
+        verifier.map_err(|reason| format!("{}: {reason}", SSL_CRL_LOCATION.name))
     }
 
     fn load(&self) -> Result<Loaded, String> {
@@ -293,20 +358,10 @@ impl Options {
             .with_protocol_versions(&self.versions)
             .map_err(failed)?;
         let is_asked = self.client_auth != ClientAuth::None;
-        let builder = match self.trust_store.as_ref().filter(|_| is_asked) {
+        let verifier = is_asked.then(|| self.verifier()).transpose()?.map(Arc::new);
+        let builder = match &verifier {
             None => builder.with_no_client_auth(),
-            Some(source) => {
-                let trusted = TrustStore::read(source);
-                let trusted = trusted.map_err(|error| of(SSL_TRUSTSTORE_LOCATION.name, &error))?;
-                let verifier =
-                    WebPkiClientVerifier::builder_with_provider(trusted.roots, provider());
-                let verifier = match self.client_auth {
-                    ClientAuth::Required => verifier,
-                    _ => verifier.allow_unauthenticated(),
-                };
-                let verifier = verifier.build().map_err(|error| error.to_string())?;
-                builder.with_client_cert_verifier(verifier)
-            }
+            Some(verifier) => builder.with_client_cert_verifier(Arc::clone(verifier) as _),
         };
         let mut config = builder.with_single_cert(own.chain, own.key).map_err(failed)?;
         if is_asked {
@@ -314,7 +369,7 @@ impl Options {
             config.send_tls13_tickets = 0;
             config.session_storage = Arc::new(NoServerSessionStorage {});
         }
-        Ok(Loaded { config: Arc::new(config), validity, changed, refused: None })
+        Ok(Loaded { config: Arc::new(config), verifier, validity, changed, refused: None })
     }
 }
 

@@ -7,6 +7,11 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 /// What webpki says about a certificate without extensions.
 const OLD_VERSION: &str = "UnsupportedCertVersion";
 
+const AUTHORITY: &str = "CaUsedAsEndEntity";
+
+/// Why a client was refused or disconnected.
+pub const REVOKED: &str = "the client's certificate is revoked";
+
 /// Why a client or the broker refused the other; `None` if the connection ended for another reason.
 pub fn tls_refusal(error: &io::Error) -> Option<String> {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<Error>());
@@ -30,9 +35,15 @@ fn humane(error: &Error) -> String {
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         ) => "the client's certificate was issued by a CA that is not in ssl.truststore.location",
         Error::InvalidCertificate(other) if format!("{other:?}").contains(OLD_VERSION) => {
-            "the client's certificate has X.509 version 1 or 2, but TLS requires version 3. With \
-             openssl, sign it with -extfile"
+            "the client's certificate has X.509 version 1 or 2, whose chain cannot be verified. Add it \
+             to ssl.pinned.certificates.location, or sign it again: echo extendedKeyUsage=clientAuth \
+             > ext; openssl x509 -req -extfile ext ..."
         }
+        Error::InvalidCertificate(other) if format!("{other:?}").contains(AUTHORITY) => {
+            "the client's certificate is an authority, such as a self-signed one, and is not in \
+     ssl.pinned.certificates.location"
+        }
+        Error::InvalidCertificate(CertificateError::Revoked) => REVOKED,
         Error::AlertReceived(
             AlertDescription::UnknownCA
             | AlertDescription::BadCertificate

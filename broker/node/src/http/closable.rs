@@ -4,26 +4,41 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Fuse, FusedFuture as _, select};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::CancellationToken;
 
 /// Fails all reads and writes once its token is cancelled.
-#[derive(Debug)]
 pub(super) struct Closable {
     socket: TcpStream,
-    closed: Pin<Box<WaitForCancellationFutureOwned>>,
+    closed: Fuse<BoxFuture<'static, ()>>,
+}
+
+impl std::fmt::Debug for Closable {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.socket.fmt(f)
+    }
 }
 
 impl Closable {
     pub(super) fn new(socket: TcpStream, closed: CancellationToken) -> Self {
-        Self { socket, closed: Box::pin(closed.cancelled_owned()) }
+        Self { socket, closed: closed.cancelled_owned().boxed().fuse() }
+    }
+
+    /// Also closes it when `event` ends.
+    pub(super) fn close_after(&mut self, event: impl Future<Output = ()> + Send + 'static) {
+        if !self.closed.is_terminated() {
+            let former = std::mem::replace(&mut self.closed, Fuse::terminated());
+            self.closed = select(former, Box::pin(event)).map(drop).boxed().fuse();
+        }
     }
 
     fn socket(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut TcpStream>> {
-        match self.closed.as_mut().poll(cx) {
-            Poll::Ready(()) => Err(io::ErrorKind::ConnectionAborted.into()),
-            Poll::Pending => Ok(Pin::new(&mut self.socket)),
+        match self.closed.is_terminated() || self.closed.poll_unpin(cx).is_ready() {
+            true => Err(io::ErrorKind::ConnectionAborted.into()),
+            false => Ok(Pin::new(&mut self.socket)),
         }
     }
 }

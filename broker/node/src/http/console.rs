@@ -29,7 +29,7 @@ impl AdminApi for Sessions {
 }
 
 /// The pages of the console, if there is one.
-pub(super) fn routes(process: &Arc<Process>, guard: &Guard, number: u16) -> Router {
+pub(super) fn routes(process: &Arc<Process>, guard: &Guard) -> Router {
     if !process.settings.get(&CONSOLE_ENABLE) {
         return Router::new();
     }
@@ -38,9 +38,14 @@ pub(super) fn routes(process: &Arc<Process>, guard: &Guard, number: u16) -> Rout
         .clone()
         .map(|authenticator| Login { listener: ADMIN.to_owned(), authenticator });
     let api = Box::new(Sessions(Arc::clone(process)));
-    let port = AdminPort { api, number, has_tls: guard.tls.is_some(), login };
-    let name_peer = |ConnectInfo(peer): ConnectInfo<Peer>, mut request: Request| async move {
-        let peer = strandline_console::Peer { host: peer.address.ip(), principal: peer.principal };
+    let has_tls = guard.tls.is_some();
+    let port = AdminPort { api, has_tls, login };
+    let name_peer = move |ConnectInfo(peer): ConnectInfo<Peer>, mut request: Request| async move {
+        let peer = strandline_console::Peer {
+            host: peer.address.ip(),
+            principal: peer.principal,
+            has_tls,
+        };
         request.extensions_mut().insert(peer);
         request
     };

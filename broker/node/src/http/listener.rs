@@ -1,7 +1,7 @@
 //! Accepts connections of the admin port, with or without TLS.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use axum::extract::connect_info::Connected;
 use axum::serve::{IncomingStream, Listener};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
-use strandline_security::{Principal, ServerTls, Tenant, tls_refusal};
+use socket2::SockRef;
+use strandline_security::{Principal, Proxies, Tenant, tls_refusal};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Interval;
@@ -95,12 +96,19 @@ impl Listener for AdminListener {
                 continue;
             };
             let Some(connection) = self.connections.open() else { continue };
-            let stream = Closable::new(socket, connection.closed.clone());
+            // A client that has vanished would otherwise keep a request, or a balancer's slot.
+            let _ = SockRef::from(&socket).set_keepalive(true);
+            let (local, closed) = (socket.local_addr(), connection.closed.clone());
+            let stream = Closable::new(socket, closed);
             // ACLs name IPv4 addresses as such, not as a socket for both families does.
             let address = (address.ip().to_canonical(), address.port()).into();
             let peer = Peer::new(address, Some(connection));
-            let Some(tls) = &self.guard.tls else { return (Either::Left(stream), peer) };
-            self.handshakes.spawn(encrypted(self.guard.clone(), Arc::clone(tls), stream, peer));
+            if self.guard.tls.is_none() && !self.guard.proxies.contains(address.ip()) {
+                return (Either::Left(stream), peer);
+            }
+            if let Ok(local) = local {
+                self.handshakes.spawn(introduced(self.guard.clone(), stream, peer, local.ip()));
+            }
         }
     }
 
@@ -109,13 +117,23 @@ impl Listener for AdminListener {
     }
 }
 
-/// `None` if the client cannot be accepted.
-async fn encrypted(
+/// Reads the PROXY header and makes the TLS handshake. `None` if the client cannot be accepted.
+async fn introduced(
     guard: Guard,
-    tls: Arc<ServerTls>,
-    stream: Closable,
+    mut stream: Closable,
     mut peer: Peer,
+    local: IpAddr,
 ) -> Option<(Stream, Peer)> {
+    if guard.proxies.contains(peer.address.ip()) {
+        let client = Proxies::client(&mut stream, local).await;
+        if let Some(error) =
+            client.as_ref().err().filter(|it| it.kind() == io::ErrorKind::InvalidData)
+        {
+            guard.login_refused(peer.address.ip(), &error.to_string());
+        }
+        peer.address = client.ok()?;
+    }
+    let Some(tls) = &guard.tls else { return Some((Either::Left(stream), peer)) };
     let accepting = TlsAcceptor::from(tls.current()).accept(stream);
     let accepted = tokio::time::timeout(HANDSHAKE_TIMEOUT, accepting).await.ok()?;
     let accepted = accepted.map_err(|error| tls_refusal(&error)).and_then(|stream| {
@@ -123,8 +141,10 @@ async fn encrypted(
         Ok((stream, principal))
     });
     match accepted {
-        Ok((stream, principal)) => {
+        Ok((mut stream, principal)) => {
             peer.principal = principal;
+            let (socket, session) = stream.get_mut();
+            socket.close_after(tls.revoked(session.peer_certificates()));
             Some((Either::Right(stream), peer))
         }
         Err(reason) => {

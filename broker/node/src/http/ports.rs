@@ -77,7 +77,7 @@ impl HttpPorts {
             if let Some(warning) = guard.warning(address) {
                 tracing::warn!("{warning}");
             }
-            let routes = admin_routes(process, &guard, address.port());
+            let routes = admin_routes(process, &guard);
             serve(process, AdminListener::new(socket, guard), routes);
         }
         Ok(ports)
@@ -121,7 +121,7 @@ async fn bind(
     Ok(Some((listener, bound)))
 }
 
-fn admin_routes(process: &Arc<Process>, guard: &Guard, port: u16) -> Router {
+fn admin_routes(process: &Arc<Process>, guard: &Guard) -> Router {
     // These have no rights of their own: see `Guard::check`.
     let plain = Router::new()
         .route("/healthz", get(probes::healthy))
@@ -142,7 +142,7 @@ fn admin_routes(process: &Arc<Process>, guard: &Guard, port: u16) -> Router {
     }
     let checking =
         middleware::from_fn_with_state((guard.clone(), Arc::clone(process)), Guard::check);
-    console::routes(process, guard, port).merge(token_route(guard)).merge(guarded.layer(checking))
+    console::routes(process, guard).merge(token_route(guard)).merge(guarded.layer(checking))
 }
 
 /// What applications need, with the guard of the admin port: the schema registry and the catalog.

@@ -336,17 +336,20 @@ impl Wiring<'_> {
             Some(Login { listener: listener.name.clone(), authenticator })
         });
         let mut encrypted = listeners().filter_map(|listener| listener.tls.as_ref());
-        Console::new(ConsoleOptions {
-            usages,
-            registry: self.forwarding.broker.registry.clone(),
-            settings: Arc::clone(&process.settings),
-            clock: Arc::clone(&process.clock),
-            users: access.users.clone(),
-            authorizer: Arc::clone(&access.authorizer),
-            bootstrap: reachable(self.forwarding.listener.bound).to_string(),
-            client_login,
-            clients_need_certificate: encrypted.any(|tls| tls.needs_certificate()),
-        })
+        Console::start(
+            ConsoleOptions {
+                usages,
+                registry: self.forwarding.broker.registry.clone(),
+                settings: Arc::clone(&process.settings),
+                clock: Arc::clone(&process.clock),
+                users: access.users.clone(),
+                authorizer: Arc::clone(&access.authorizer),
+                bootstrap: reachable(self.forwarding.listener.bound).to_string(),
+                client_login,
+                clients_need_certificate: encrypted.any(|tls| tls.needs_certificate()),
+            },
+            &process.supervisor,
+        )
     }
 
     fn clients(&self) -> Clients {

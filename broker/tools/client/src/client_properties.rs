@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use rustls::client::WebPkiServerVerifier;
+
 use rustls::{ClientConfig, RootCertStore};
-use strandline_auth::{KeyStore, PemSource, Role, Secret, TrustStore, provider};
+use strandline_auth::{KeyStore, PemSource, Role, Secret, ServerVerifier, TrustStore, provider};
 
 use crate::login_properties::login;
-use crate::skip_hostname_check::SkipHostnameCheck;
+
 use crate::{Confinement, Security};
 
 const TRUST_FILE: &str = "ssl.truststore.location";
@@ -132,24 +132,17 @@ impl ClientProperties {
     }
 
     fn tls(&self) -> Result<Arc<ClientConfig>> {
-        let roots = match self.store(Role::Trust, &[TRUST_TEXT]) {
-            Some(source) => TrustStore::read(&source).context(TRUST_FILE)?.roots,
-            None => Arc::new(system_roots()?),
+        let trusted = match self.store(Role::Trust, &[TRUST_TEXT]) {
+            Some(source) => TrustStore::read(&source).context(TRUST_FILE)?,
+            None => TrustStore { roots: Arc::new(system_roots()?), certificates: Vec::new() },
         };
         let builder = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(rustls::DEFAULT_VERSIONS)?;
         // Kafka's way to accept a certificate for any host.
         let any_name =
             self.0.get("ssl.endpoint.identification.algorithm").is_some_and(String::is_empty);
-        let builder = if any_name {
-            let verifier =
-                WebPkiServerVerifier::builder_with_provider(roots, provider()).build()?;
-            builder
-                .dangerous()
-                .with_custom_certificate_verifier(Arc::new(SkipHostnameCheck(verifier)))
-        } else {
-            builder.with_root_certificates(roots)
-        };
+        let verifier = ServerVerifier::new(trusted, !any_name).map_err(anyhow::Error::msg)?;
+        let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
         let config = match self.store(Role::Keys, &[KEY_TEXT, CHAIN_TEXT]) {
             Some(source) => {
                 let own = KeyStore::read(&source).context(KEY_FILE)?;

@@ -18,7 +18,7 @@ mod login_properties;
 mod oauth;
 mod offset_lookup;
 mod security;
-mod skip_hostname_check;
+
 mod subscription;
 mod transactional_producer;
 mod versions;

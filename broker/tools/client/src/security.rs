@@ -121,6 +121,11 @@ fn humane(error: &io::Error) -> String {
         )) => "the broker's certificate is from an unknown authority; add that authority's \
              certificate to ssl.truststore.location"
             .to_owned(),
+        Some(rustls::Error::InvalidCertificate(CertificateError::Other(other))) => format!(
+            "the broker's certificate has X.509 version 1 or is an authority ({other}). Add the \
+     certificate itself to ssl.truststore.location, or sign another with `openssl x509 -req \
+     -extfile FILE`, where FILE sets subjectAltName"
+        ),
         Some(rustls::Error::InvalidMessage(_)) => {
             "the listener does not speak TLS; see security.protocol".to_owned()
         }

@@ -60,6 +60,7 @@ restarts nothing.
 {{- $defaults := dict "default.replication.factor" (ternary 3 1 $isCluster) "min.insync.replicas" (ternary 2 1 $isCluster) -}}
 {{- $_ := set $defaults "schema.registry.listener" (printf "0.0.0.0:%s" (include "strandline.registryPort" .)) -}}
 {{- if and .Values.racks.label .Values.racks.localReads }}{{ $_ := set $defaults "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" }}{{ end -}}
+{{- with .Values.external.proxyNetworks }}{{ $_ := set $defaults "listener.name.external.proxy.protocol.networks" (join "," .) }}{{ end -}}
 {{- if .Values.tls.enabled }}{{ $_ := set $defaults "ssl.keystore.location" "/etc/strandline/tls" }}{{ end -}}
 {{- if .Values.auth.enabled }}{{ $_ := set $defaults "authorizer.class.name" "acl" }}{{ end -}}
 {{- $_ := set $fixed "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") -}}

@@ -42,7 +42,7 @@ pub(crate) async fn admit(incoming: &mut Incoming<'_>) -> Result<Admission> {
         return admitted(peer.principal.clone(), false);
     }
     let login = port.login.as_ref().or(console.options.client_login.as_ref());
-    let is_protected = port.has_tls && login.is_some();
+    let is_protected = peer.has_tls && login.is_some();
     if !is_protected && !is_trusted(incoming) {
         return Err(Error::forbidden(
             "Without TLS and a login, the console is available only from this machine, as \

@@ -10,7 +10,6 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine as _};
 use super::provider::{Grant, Provider, Refusal};
 use crate::error::{Error, Result};
 use crate::request::Incoming;
-use crate::sessions::new_browser_id;
 
 pub(super) const START: &str = "/console/login/oidc";
 pub(super) const CALLBACK: &str = "/console/login/callback";
@@ -28,7 +27,7 @@ pub(super) async fn start(
     provider: &Provider,
     next: &str,
 ) -> Result<Response> {
-    let (sessions, browser) = (&incoming.console.sessions, new_browser_id());
+    let (sessions, browser) = (&incoming.console.sessions, incoming.console.sessions.new_browser());
     let challenge = digest(&SHA256, sessions.sign(VERIFIER, &browser).as_bytes());
     let next = BASE64.encode(if next.len() <= NEXT_MAX { next } else { "/" });
     let mut address = provider.authorization_address().await?;

@@ -17,6 +17,8 @@ choices! {
         RefusesWrites = "refuses_writes",
         /// Offset commits are refused.
         RefusesCommits = "refuses_commits",
+        /// Several brokers advertise one address, so clients cannot choose between them.
+        SharedAddress = "shared_address",
         /// Records cannot be read from the object store.
         Reads = "reads",
         /// The object store has a newer history than the brokers.

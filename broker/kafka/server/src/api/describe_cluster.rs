@@ -52,7 +52,12 @@ pub async fn handle(
     } else {
         OPERATIONS_OMITTED
     };
-    let admin = broker.admin_port.get().copied().filter(|_| request.include_admin_port);
+    // Behind a load balancer, the port has another address.
+    let admin = broker
+        .admin_port
+        .get()
+        .copied()
+        .filter(|_| request.include_admin_port && context.listener.proxies.is_empty());
     let (admin_port, admin_has_tls) = admin.unwrap_or_default();
     DescribeClusterResponse {
         admin_port,

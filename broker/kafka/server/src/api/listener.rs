@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use strandline_security::{Authenticator, ServerTls};
+use strandline_security::{Authenticator, Proxies, ServerTls};
 use strandline_settings::broker_settings::LISTENER_SECURITY_PROTOCOL_MAP;
 use strandline_settings::{ListenerAddress, Settings};
 
@@ -63,6 +63,8 @@ pub struct Listener {
     pub tls: Option<Arc<ServerTls>>,
     /// The mechanisms; `None` without SASL.
     pub authenticator: Option<Arc<Authenticator>>,
+    /// The load balancers in front of it.
+    pub proxies: Proxies,
 }
 
 impl Listener {
@@ -75,23 +77,29 @@ impl Listener {
         address: &ListenerAddress,
         bound: SocketAddr,
     ) -> Result<Self, String> {
-        let advertised =
-            settings.advertised_listeners().into_iter().find(|a| a.name == address.name).map(|a| {
-                AdvertisedAddress {
-                    host: if a.host.is_empty() { machine_name() } else { a.host },
-                    port: if a.port == 0 { bound.port() } else { a.port },
-                }
-            });
         let protocol = security_protocol(settings, &address.name)?;
         let (tls, authenticator) = secured(settings, &address.name, protocol)?;
-        Ok(Self {
+        let proxies = Proxies::new(settings.of_listener(&address.name));
+        let mut listener = Self {
             name: address.name.clone(),
             security_protocol: protocol,
             bound,
-            advertised,
+            advertised: None,
             tls,
             authenticator,
-        })
+            proxies,
+        };
+        listener.advertise(settings);
+        Ok(listener)
+    }
+
+    /// Takes the address for clients from the settings. It can depend on the broker's id.
+    pub fn advertise(&mut self, settings: &Settings) {
+        let own = settings.advertised_listeners().into_iter().find(|it| it.name == self.name);
+        self.advertised = own.map(|own| AdvertisedAddress {
+            host: if own.host.is_empty() { machine_name() } else { own.host },
+            port: if own.port == 0 { self.bound.port() } else { own.port },
+        });
     }
 
     /// The address for a client that is connected to the local address `local`.

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::panics;
 use strandline_resources::{LogRateLimit, yield_now};
-use strandline_security::{Principal, ServerTls};
+use strandline_security::{Principal, Proxies, REVOKED, ServerTls};
 use strandline_settings::broker_settings::{
     MAX_CONNECTIONS, MAX_CONNECTIONS_PER_IP, MAX_CONNECTIONS_PER_IP_OVERRIDES,
     SOCKET_LISTEN_BACKLOG_SIZE, SOCKET_RECEIVE_BUFFER_BYTES, SOCKET_SEND_BUFFER_BYTES,
@@ -46,11 +47,15 @@ const LISTEN_BACKLOG: i32 = 4_096;
 /// Refused connections that are kept open for a while, so that their clients do not come back at once.
 const DELAYED_MAX: usize = 1_000;
 
+/// Connections of load balancers whose PROXY header has not arrived yet.
+const AWAITING_HEADER_MAX: usize = 1_000;
+
 /// Counts open connections, in total and by address.
 #[derive(Debug, Default)]
 pub(super) struct Connections {
     open: AtomicUsize,
     delayed: AtomicUsize,
+    awaiting_header: AtomicUsize,
     next_id: AtomicU64,
     by_address: Mutex<HashMap<IpAddr, usize>>,
     unauthenticated: Arc<UnauthenticatedConnections>,
@@ -195,6 +200,13 @@ impl BoundListener {
         &self.listener
     }
 
+    /// Renews the address for clients, once the broker knows its id and before anything shares it.
+    pub fn advertise(&mut self, settings: &Settings) {
+        Arc::get_mut(&mut self.listener)
+            .expect("only the start of a node has it")
+            .advertise(settings);
+    }
+
     /// Accepts clients from now on. Before that they are refused, and try another broker.
     ///
     /// # Errors
@@ -225,7 +237,10 @@ impl Acceptor {
         tasks: TaskTracker,
         shutdown: CancellationToken,
     ) {
-        let descriptors = descriptors_for_connections();
+        let (listener, descriptors) = (self.listener, descriptors_for_connections());
+        let admission =
+            Arc::new(Admission { broker, listener, connections, tasks, shutdown, descriptors });
+        let Admission { broker, listener, tasks, shutdown, .. } = &*admission;
         loop {
             let accepted = tokio::select! {
                 accepted = self.socket.accept() => accepted,
@@ -248,33 +263,72 @@ impl Acceptor {
                 yield_now().await;
                 continue;
             }
-            let address = peer.ip().to_canonical();
-            let limits = Limits::of(&broker.settings, address, descriptors);
-            let admitted = match broker.quotas.connect(address) {
-                Ok(()) => connections.admit(address, limits),
-                Err(delay) => {
-                    tasks.spawn(close_later(Arc::clone(&connections), stream, delay));
-                    broker.metrics.connection_refused("connection_creation_rate");
-                    yield_now().await;
-                    continue;
-                }
-            };
-            match admitted {
-                Ok(admitted) => {
-                    broker.metrics.connections_accepted.inc();
-                    let listener = Arc::clone(&self.listener);
-                    let (broker, shutdown) = (Arc::clone(&broker), shutdown.clone());
-                    tasks.spawn(run(broker, listener, stream, peer, admitted, shutdown));
-                }
-                Err(reason) => {
-                    broker.metrics.connection_refused(reason);
-                    if let Some(more) = connections.log_rate_limit.admit(broker.clock.monotonic()) {
-                        tracing::warn!(%peer, reason, more, "refused a connection");
-                    }
-                }
+            if listener.proxies.contains(peer.ip()) {
+                tasks.spawn(Arc::clone(&admission).admit_proxied(stream, peer));
+            } else {
+                admission.admit(stream, peer);
             }
             // Yield so that new connections cannot starve existing ones.
             yield_now().await;
+        }
+    }
+}
+
+/// What an accepted connection passes through before it is served.
+struct Admission {
+    broker: Arc<Broker>,
+    listener: Arc<Listener>,
+    connections: Arc<Connections>,
+    tasks: TaskTracker,
+    shutdown: CancellationToken,
+    descriptors: usize,
+}
+
+impl Admission {
+    async fn admit_proxied(self: Arc<Self>, mut stream: TcpStream, proxy: SocketAddr) {
+        let Ok(local) = stream.local_addr() else { return };
+        let client = match self.connections.awaiting_header.fetch_add(1, Ordering::Relaxed) {
+            ..AWAITING_HEADER_MAX => Proxies::client(&mut stream, local.ip()).await,
+            _ => Err(io::Error::new(io::ErrorKind::InvalidData, "too many PROXY headers are late")),
+        };
+        self.connections.awaiting_header.fetch_sub(1, Ordering::Relaxed);
+        match client {
+            Ok(client) => self.admit(stream, client),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                self.refuse(proxy, "proxy_header", &error.to_string())
+            }
+            // Load balancers check whether the port is open.
+            Err(_) => {}
+        }
+    }
+
+    fn admit(&self, stream: TcpStream, peer: SocketAddr) {
+        let (Self { broker, listener, connections, tasks, shutdown, .. }, address) =
+            (self, peer.ip().to_canonical());
+        if let Err(delay) = broker.quotas.connect(address) {
+            tasks.spawn(close_later(Arc::clone(connections), stream, delay));
+            return broker.metrics.connection_refused("connection_creation_rate");
+        }
+        match connections.admit(address, Limits::of(&broker.settings, address, self.descriptors)) {
+            Ok(admitted) => {
+                broker.metrics.connections_accepted.inc();
+                tasks.spawn(run(
+                    Arc::clone(broker),
+                    Arc::clone(listener),
+                    stream,
+                    peer,
+                    admitted,
+                    shutdown.clone(),
+                ));
+            }
+            Err(reason) => self.refuse(peer, reason, reason),
+        }
+    }
+
+    fn refuse(&self, peer: SocketAddr, label: &'static str, reason: &str) {
+        self.broker.metrics.connection_refused(label);
+        if let Some(more) = self.connections.log_rate_limit.admit(self.broker.clock.monotonic()) {
+            tracing::warn!(%peer, reason, more, "refused a connection");
         }
     }
 }
@@ -335,7 +389,7 @@ async fn run(
 
 async fn serve_tls(
     broker: Arc<Broker>,
-    tls: &ServerTls,
+    tls: &Arc<ServerTls>,
     stream: TcpStream,
     mut context: RequestContext,
     unauthenticated: Option<UnauthenticatedConnection>,
@@ -359,7 +413,16 @@ async fn serve_tls(
             if let Err(error) = context.identify(&broker.settings, principal) {
                 return (CloseReason::Authentication(error.to_string()), context);
             }
-            authenticate_and_serve(broker, stream, context, unauthenticated, shutdown).await
+            let (revoked, closing) = (tls.revoked(certificates(&stream)), shutdown.child_token());
+            let mut serving =
+                pin!(authenticate_and_serve(broker, stream, context, unauthenticated, &closing));
+            tokio::select! {
+                ended = &mut serving => ended,
+                () = revoked => {
+                    closing.cancel();
+                    (CloseReason::Authentication(REVOKED.to_owned()), serving.await.1)
+                }
+            }
         }
         Err(ended) => (ended, context),
     }
@@ -400,6 +463,7 @@ fn bind_socket(settings: &Settings, target: SocketAddr) -> io::Result<Socket> {
     socket.set_reuse_address(true)?;
     socket.set_nonblocking(true)?;
     // Accepted sockets inherit these.
+    socket.set_keepalive(true)?;
     if let Ok(bytes) = usize::try_from(settings.get(&SOCKET_RECEIVE_BUFFER_BYTES)) {
         socket.set_recv_buffer_size(bytes)?;
     }

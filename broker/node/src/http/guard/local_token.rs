@@ -54,7 +54,7 @@ impl LocalToken {
     }
 
     fn is_local(&self, peer: IpAddr) -> bool {
-        peer.to_canonical().is_loopback() || peer == self.address.ip()
+        peer.to_canonical().is_loopback() || (peer == self.address.ip() && !peer.is_unspecified())
     }
 
     /// Writes the file, unless it is up to date.

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use axum::http::HeaderMap;
 use strandline_admin_api::{Code, Problem, Result};
-use strandline_security::{Authenticator, Principal, ServerTls, refusal_of_tenant};
+use strandline_security::{Authenticator, Principal, Proxies, ServerTls, refusal_of_tenant};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTHORIZER_CLASS_NAME, LISTENER_SECURITY_PROTOCOL_MAP};
 use strandline_settings::listeners::ADMIN;
@@ -39,6 +39,7 @@ use strandline_broker::api::{Listener, SecurityProtocol, secured, security_proto
 #[derive(Debug, Clone)]
 pub(super) struct Guard {
     pub(super) tls: Option<Arc<ServerTls>>,
+    pub(super) proxies: Proxies,
     /// That of the port itself.
     pub(super) authenticator: Option<Arc<Authenticator>>,
     /// That of the first client listener with SASL.
@@ -83,6 +84,7 @@ impl Guard {
             .then(|| Arc::new(LocalToken::create(&settings.data_dir(), address)));
         Ok(Self {
             tls,
+            proxies: Proxies::new(settings.of_listener(ADMIN)),
             authenticator,
             client_authenticator,
             is_cluster_secured,

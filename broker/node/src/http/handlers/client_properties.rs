@@ -3,6 +3,7 @@
 use strandline_auth::{Mechanism, ScramHash};
 use strandline_metadata::{Listener, Topology};
 use strandline_settings::Settings;
+use strandline_settings::own_settings::ADVERTISED_BOOTSTRAP;
 use strandline_settings::security_settings::{SASL_ENABLED_MECHANISMS, SASL_PLAIN_WITHOUT_TLS};
 
 use strandline_broker::api::SecurityProtocol;
@@ -31,7 +32,10 @@ pub(super) fn client_properties(
     Some(format!(
         "bootstrap.servers={}\nsecurity.protocol={protocol}\nsasl.mechanism={}\n\
          sasl.jaas.config={module} required username=\"{}\" password=\"{}\";\n",
-        addresses.join(","),
+        settings
+            .of_listener(&chosen.name)
+            .get(&ADVERTISED_BOOTSTRAP)
+            .unwrap_or_else(|| addresses.join(",")),
         mechanism.name(),
         escaped(user),
         escaped(password),

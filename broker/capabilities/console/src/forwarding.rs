@@ -1,0 +1,196 @@
+//! Passes the requests of a browser to the broker that has its session (ADR 0034).
+//!
+//! A load balancer sends each connection to another broker. Sessions, notices and submitted forms
+//! stay in the memory of one, so nothing of them is ever stored, and a logout has one place to end.
+
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use axum::body::{Body, to_bytes};
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use axum::response::Response;
+use bytes::{Buf as _, Bytes};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use strandline_security::Principal;
+use strandline_transport::{FRAME_BYTES_MAX, Lane, Link, LinkError, Service, answer};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::error::{Error, Result};
+use crate::html::layout;
+use crate::login::{self, Admission};
+use crate::port::{AdminPort, Peer};
+use crate::request::Incoming;
+use crate::server::{self, CHANGE_TIMEOUT, FORM_BYTES_MAX, FORM_TIMEOUT, LOGIN_BYTES_MAX};
+
+const PAGES: Service = Service(24);
+
+/// Their senders are not known yet, so few large forms are held at once.
+const LARGE_FORMS_MAX: usize = 8;
+
+/// What the other broker gets beyond its own timeout.
+const MARGIN: Duration = Duration::from_secs(5);
+
+/// How a request has reached this broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Arrival {
+    Direct,
+    /// With `needs_login`, the broker that got it admits nobody without a session.
+    Forwarded {
+        needs_login: bool,
+    },
+}
+
+type Headers = Vec<(String, Vec<u8>)>;
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Question {
+    is_post: bool,
+    uri: String,
+    headers: Headers,
+    host: IpAddr,
+    principal: String,
+    has_tls: bool,
+    needs_login: bool,
+}
+
+/// Status and headers; `None` from a broker that has no sessions.
+type Answer = Option<(u16, Headers)>;
+
+#[derive(Debug)]
+pub(crate) struct Forwarding {
+    /// Set by the first request, before which this broker has no sessions.
+    port: OnceLock<Weak<AdminPort>>,
+    large_forms: Semaphore,
+}
+
+impl Forwarding {
+    pub(crate) fn new() -> Self {
+        Self { port: OnceLock::new(), large_forms: Semaphore::new(LARGE_FORMS_MAX) }
+    }
+
+    pub(crate) fn serve_at(&self, port: &Arc<AdminPort>) {
+        self.port.get_or_init(|| Arc::downgrade(port));
+    }
+
+    pub(crate) async fn serve(self: Arc<Self>, link: Arc<dyn Link>) {
+        let respond = move |frame| {
+            let port = self.port.get().and_then(Weak::upgrade);
+            async move { respond(port, frame).await.map_err(|error| LinkError::Lost(error.to_string())) }
+        };
+        answer(&link, PAGES, respond).await;
+    }
+}
+
+/// The response of the broker `home`, or the request again if this broker has to answer it.
+pub(crate) async fn forward(
+    incoming: &mut Incoming<'_>,
+    home: i32,
+    request: Request,
+) -> Result<Response, Request> {
+    let (head, body) = request.into_parts();
+    let (question, body) = match question(incoming, head.uri.to_string(), body).await {
+        Ok(asked) => asked,
+        Err(error) => return Ok(layout::failure(&error)),
+    };
+    let asking = async {
+        let (link, frame) =
+            (incoming.console.options.usages.link.as_ref(), pack(&question, &body)?);
+        let asking = strandline_replica::request(link, home, Lane::Bulk, PAGES, frame);
+        let (answer, body): (Answer, _) = unpack(timeout(CHANGE_TIMEOUT + MARGIN, asking).await??)?;
+        let Some((status, headers)) = answer else { return Ok(None) };
+        let mut response = Response::new(Body::from(body));
+        (*response.status_mut(), *response.headers_mut()) =
+            (StatusCode::from_u16(status)?, header_map(headers)?);
+        anyhow::Ok(Some(response))
+    };
+    match asking.await {
+        Ok(Some(response)) => Ok(response),
+        Err(error) if incoming.is_post => Ok(layout::failure(&Error::unavailable(format!(
+            "Broker {home} has this session, and did not respond ({error}). Check whether the change was made."
+        )))),
+        Ok(None) | Err(_) => Err(Request::from_parts(head, body.into())),
+    }
+}
+
+/// Fails if this broker would refuse the browser whatever its session.
+async fn question(
+    incoming: &mut Incoming<'_>,
+    uri: String,
+    body: Body,
+) -> Result<(Question, Bytes)> {
+    let Peer { host, principal, has_tls } = incoming.peer.clone();
+    let admission = login::admit(incoming).await;
+    incoming.peer.host = host;
+    let needs_login = matches!(admission?, Admission::Unknown(_));
+    let is_small = !incoming.is_post
+        || incoming.header("content-length").parse().is_ok_and(|len: usize| len <= LOGIN_BYTES_MAX);
+    let reading = async {
+        match is_small {
+            true => to_bytes(body, LOGIN_BYTES_MAX).await.ok(),
+            false => {
+                let _place = incoming.console.forwarding.large_forms.acquire().await;
+                to_bytes(body, FORM_BYTES_MAX).await.ok()
+            }
+        }
+    };
+    let body = timeout(FORM_TIMEOUT, reading).await.ok().flatten().ok_or_else(|| {
+        Error::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            format!("The form is incomplete, or has more than {FORM_BYTES_MAX} bytes."),
+        )
+    })?;
+    let (is_post, headers, principal) =
+        (incoming.is_post, listed(&incoming.headers), principal.to_string());
+    Ok((Question { is_post, uri, headers, host, principal, has_tls, needs_login }, body))
+}
+
+async fn respond(port: Option<Arc<AdminPort>>, frame: Bytes) -> anyhow::Result<Bytes> {
+    let Some(port) = port else { return pack(&Answer::None, &[]) };
+    let (Question { is_post, uri, headers, host, principal, has_tls, needs_login }, body) =
+        unpack(frame)?;
+    let method = if is_post { Method::POST } else { Method::GET };
+    let mut request = Request::builder().method(method).uri(uri).body(Body::from(body))?;
+    *request.headers_mut() = header_map(headers)?;
+    let peer = Peer {
+        host,
+        principal: Principal::parse(&principal).context("invalid principal")?,
+        has_tls,
+    };
+    let (head, body) = server::answer(port, (peer, Arrival::Forwarded { needs_login }), request)
+        .await
+        .into_parts();
+    pack(
+        &Some((head.status.as_u16(), listed(&head.headers))),
+        &to_bytes(body, FRAME_BYTES_MAX).await?,
+    )
+}
+
+fn listed(headers: &HeaderMap) -> Headers {
+    headers.iter().map(|(name, value)| (name.to_string(), value.as_bytes().to_vec())).collect()
+}
+
+fn header_map(headers: Headers) -> anyhow::Result<HeaderMap> {
+    let header = |(name, value): (String, Vec<u8>)| {
+        Ok((HeaderName::try_from(name)?, HeaderValue::try_from(value)?))
+    };
+    headers.into_iter().map(header).collect()
+}
+
+/// The length of the head, the head as JSON, and the body.
+fn pack(head: &impl Serialize, body: &[u8]) -> anyhow::Result<Bytes> {
+    let head = serde_json::to_vec(head)?;
+    Ok([&u32::try_from(head.len())?.to_be_bytes()[..], &head, body].concat().into())
+}
+
+fn unpack<T: DeserializeOwned>(mut frame: Bytes) -> anyhow::Result<(T, Bytes)> {
+    let len = frame.try_get_u32()? as usize;
+    Ok((
+        serde_json::from_slice(frame.get(..len).context("the frame is too short")?)?,
+        frame.slice(len..),
+    ))
+}
