@@ -1,63 +1,25 @@
 //! Which package may know which. And which packages of others must not come in, or not twice.
 
+use std::collections::HashMap;
+use std::path::Path;
+
 use anyhow::Result;
+use strandline_harness::workspace;
 
 use super::metadata;
 
-/// Packages of the workspace from the bottom to the top: each may use those above its line.
-const ORDER: &[&str] = &[
-    // Takes the place of a dependency of raft-log, see its module docs.
-    "base2histogram",
-    "strandline-features",
-    "strandline-seeds",
-    "strandline-supervisor",
-    "strandline-checksum",
-    "strandline-protocol",
-    "strandline-codegen",
-    "strandline-auth",
-    "strandline-client",
-    "strandline-load",
-    "strandline-admin-api",
-    "strandline-transport",
-    "strandline-log",
-    "strandline-bucket",
-    "strandline-tiering",
-    "strandline-metadata",
-    "strandline-metadata-fixture",
-    "strandline-metrics",
-    "strandline-settings",
-    "strandline-resources",
-    "strandline-telemetry",
-    "strandline-security",
-    "strandline-admin",
-    "strandline-schema",
-    "strandline-registry",
-    "strandline-table-protocol",
-    "strandline-table-writer",
-    "strandline-tables",
-    "strandline-apply",
-    "strandline-kubernetes",
-    "strandline-replica",
-    "strandline-dev",
-    "strandline-health",
-    "strandline-operations",
-    "strandline-tenancy",
-    "strandline-metering",
-    "strandline-backup",
-    "strandline-repair",
-    "strandline-deletion",
-    "strandline-coordinator",
-    "strandline-activity",
-    "strandline-erasure",
-    "strandline-link",
-    "strandline-console",
-    "strandline-broker",
-    "strandline-node",
-    "strandline-harness",
-    "strandline",
-    "strandline-simulation",
-    "strandline-tests",
-    "strandline-bench",
+/// Folders from the bottom to the top. A package uses those in its own folder and in lower layers.
+const LAYERS: &[&[&str]] = &[
+    &["broker/common", "tests/seeds"],
+    &["transport", "broker/log"],
+    &["tiering", "metadata"],
+    &["broker/kafka"],
+    &["broker/capabilities"],
+    &["broker/server"],
+    &["broker/node"],
+    &["broker/tools"],
+    &["tests"],
+    &["bench"],
 ];
 
 /// What packages must not use although it is below them: data paths know nothing of the metadata, and tests start the built
@@ -119,20 +81,37 @@ const SINGLE: &[&str] =
     &["rustls", "hyper", "zstd", "zstd-safe", "zstd-sys", "tokio", "bytes", "http", "aws-lc-rs"];
 
 pub(crate) fn direction() -> Result<Vec<String>> {
-    let mut complaints = Vec::new();
-    for package in metadata::read()?.members() {
-        let Some(at) = ORDER.iter().position(|name| *name == package.name) else {
-            complaints.push(format!("`{}` has no line in tests/src/tidy", package.name));
+    let (mut complaints, metadata) = (Vec::new(), metadata::read()?);
+    let places: HashMap<&str, _> = metadata
+        .members()
+        .map(|package| (package.name.as_str(), place_of(&package.manifest_path)))
+        .collect();
+    for package in metadata.members() {
+        let Some((layer, folder)) = places[package.name.as_str()] else {
+            complaints
+                .push(format!("the folder of `{}` has no layer in tests/src/tidy", package.name));
             continue;
         };
         let forbidden = FORBIDDEN.iter().find(|(name, _)| *name == package.name);
         let forbidden = forbidden.map_or(&[][..], |(_, names)| names);
-        let may_use = |name: &&str| ORDER[..at].contains(name) && !forbidden.contains(name);
+        let may_use = |name: &&str| {
+            let place = places.get(name).copied().flatten();
+            place.is_some_and(|place| place.0 < layer || place.1 == folder)
+                && !forbidden.contains(name)
+        };
         for sibling in package.siblings().filter(|name| !may_use(name)) {
             complaints.push(format!("`{}` must not depend on `{sibling}`", package.name));
         }
     }
     Ok(complaints)
+}
+
+/// The layer and the folder of a package.
+fn place_of(manifest: &Path) -> Option<(usize, &'static str)> {
+    let inside = manifest.strip_prefix(workspace::root()).ok()?;
+    LAYERS.iter().enumerate().find_map(|(layer, folders)| {
+        folders.iter().find(|folder| inside.starts_with(folder)).map(|folder| (layer, *folder))
+    })
 }
 
 /// Plain `cargo test` covers every crate of the broker.

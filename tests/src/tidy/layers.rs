@@ -7,9 +7,9 @@ use super::sizes::code_of;
 
 /// Source directories and their modules, from the bottom to the top.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("broker/kafka/server/src", &["api", "server"]),
+    ("broker/server/src", &["api", "server"]),
     (
-        "broker/kafka/log/src",
+        "broker/log/src",
         &[
             "signal",
             "disk",

@@ -28,6 +28,7 @@ pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) version: String,
     pub(crate) license: Option<String>,
+    pub(crate) manifest_path: PathBuf,
     pub(crate) targets: Vec<Target>,
     dependencies: Vec<Dependency>,
 }

@@ -171,9 +171,7 @@ mod tests {
         let code =
             "// anew\nf(\"nothing fits\");\n#[cfg(test)]\nmod tests {\n    f(\"anew\");\n}\n";
         assert_eq!(terms("broker/tools/cli/src/a.rs", code), [(2, "nothing fits")]);
-        for path in
-            ["broker/node/tests/a.rs", "broker/kafka/server/src/a_test.rs", "bench/src/a.rs"]
-        {
+        for path in ["broker/node/tests/a.rs", "broker/server/src/a_test.rs", "bench/src/a.rs"] {
             assert!(terms(path, code).is_empty(), "{path}");
         }
     }

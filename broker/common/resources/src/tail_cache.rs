@@ -1,9 +1,6 @@
 //! The tail cache of the journal uses memory that other pools and other programs leave free.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-use strandline_log::Journal;
 
 use super::heap::return_free_memory;
 use super::machine_memory::MachineMemory;
@@ -17,11 +14,15 @@ const BORROWING_INTERVAL: Duration = Duration::from_millis(100);
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Changes the limit of the cache as other pools and programs grow and shrink; never ends.
-pub async fn limit_tail_cache(journal: Arc<Journal>, memory: MemoryBudget) {
+pub async fn limit_tail_cache(
+    memory: MemoryBudget,
+    cached: impl Fn() -> usize,
+    set_limit: impl Fn(usize),
+) {
     let share = memory.pool(PoolName::TailCache).limit();
     let mut trimmed = Instant::now();
     loop {
-        let cached = journal.tail_cache_bytes() as u64;
+        let cached = cached() as u64;
         let held = ProcessMemory::read().map_or(0, |of| of.anonymous).saturating_sub(cached);
         if trimmed.elapsed() >= INTERVAL && memory.has_much_outside_pools(held) {
             return_free_memory();
@@ -31,7 +32,7 @@ pub async fn limit_tail_cache(journal: Arc<Journal>, memory: MemoryBudget) {
         let borrows = cached > share / 2;
         let limit = if borrows { memory.tail_cache_bytes(held) } else { share };
         let limit = MachineMemory::read().map(|of| of.spares(cached)).fold(limit, u64::min);
-        journal.limit_tail_cache(usize::try_from(limit).unwrap_or(usize::MAX));
+        set_limit(usize::try_from(limit).unwrap_or(usize::MAX));
         tokio::time::sleep(if borrows { BORROWING_INTERVAL } else { INTERVAL }).await;
     }
 }

@@ -96,7 +96,12 @@ impl Replicas {
         };
         joined.health.add(Arc::new(health));
         apply_metadata::start(applier, all(), supervisor);
-        let limiting = limit_tail_cache(journal(), process.memory.clone());
+        let (measured, limited) = (journal(), journal());
+        let limiting = limit_tail_cache(
+            process.memory.clone(),
+            move || measured.tail_cache_bytes(),
+            move |bytes| limited.limit_tail_cache(bytes),
+        );
         supervisor.spawn("tail_cache", Phase::Background, limiting);
         supervisor.spawn("wake_producers", Phase::Replication, all().wake_producers());
         let inventory = tier.clone().map(|tier| TierInventory::new(metadata(), tier));

@@ -18,7 +18,7 @@ impl Schema {
     /// Reads the facts that the codec is generated from.
     pub(super) fn load() -> Result<Self> {
         let mut schema = Self { requests: HashMap::new(), responses: HashMap::new() };
-        let folder = workspace::root().join("broker/kafka/protocol/codegen/facts");
+        let folder = workspace::root().join("broker/common/protocol/codegen/facts");
         for entry in std::fs::read_dir(&folder)? {
             let text = std::fs::read_to_string(entry?.path())?;
             for message in facts::parse(&text)? {

@@ -16,7 +16,7 @@ use crate::registry;
 const RECORDS: [(&str, &str); 7] = [
     ("broker/capabilities/backup/schema", "broker/capabilities/backup/src/records/generated.rs"),
     ("broker/capabilities/repair/schema", "broker/capabilities/repair/src/records/generated.rs"),
-    ("broker/kafka/log/schema", "broker/kafka/log/src/format/generated.rs"),
+    ("broker/log/schema", "broker/log/src/format/generated.rs"),
     ("broker/kafka/replica/schema", "broker/kafka/replica/src/records/generated.rs"),
     ("metadata/schema", "metadata/src/records/generated.rs"),
     ("tiering/schema", "tiering/src/format/generated.rs"),
@@ -34,8 +34,8 @@ const RECORDS_ATTRIBUTES: &str = "#![cfg_attr(rustfmt, rustfmt_skip)]\n\
 /// Writes all files, or with `check` only returns those that differ.
 pub(crate) fn generate(root: &Path, check: bool) -> Result<Vec<PathBuf>> {
     let mut files: BTreeMap<PathBuf, String> = BTreeMap::new();
-    let protocol = root.join("broker/kafka/protocol/src");
-    let messages = read(&root.join("broker/kafka/protocol/codegen/facts"))?;
+    let protocol = root.join("broker/common/protocol/src");
+    let messages = read(&root.join("broker/common/protocol/codegen/facts"))?;
     for message in &messages {
         let title = format!("Kafka's {}.", message.name);
         let code = emit::preamble(&title, Home::Protocol, MESSAGE_ATTRIBUTES)

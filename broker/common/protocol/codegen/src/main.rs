@@ -2,7 +2,7 @@
 //!
 //! `extract` reads the schemas in a `kafka-clients` jar and writes the facts of every message, without
 //! prose, in the compact text that `README.md` describes. `generate` turns facts into code: Kafka's
-//! messages into `broker/kafka/protocol`, our own lasting records into the crates that own them.
+//! messages into `broker/common/protocol`, our own lasting records into the crates that own them.
 
 mod emit;
 mod emit_fields;
@@ -44,7 +44,7 @@ fn main() -> Result<ExitCode> {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .ancestors()
         .nth(4)
-        .context("the package lies in broker/kafka/protocol/codegen")?
+        .context("the package lies in broker/common/protocol/codegen")?
         .to_owned();
     match Arguments::parse().command {
         Command::Extract { jar } => extract::run(&jar, &root)?,

@@ -59,7 +59,7 @@ struct JsonField {
 
 /// Writes one facts file a message. Messages without versions are gone and left out.
 pub(crate) fn run(jar: &Path, root: &Path) -> Result<()> {
-    let folder = root.join("broker/kafka/protocol/codegen/facts");
+    let folder = root.join("broker/common/protocol/codegen/facts");
     fs::create_dir_all(&folder)?;
     let mut archive = zip::ZipArchive::new(fs::File::open(jar)?)?;
     for index in 0..archive.len() {

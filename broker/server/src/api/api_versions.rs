@@ -209,7 +209,7 @@ mod tests {
     /// The table in `docs/compatibility.md` is what is advertised.
     #[test]
     fn the_documented_table_matches_the_code() {
-        let document = include_str!("../../../../../docs/compatibility.md");
+        let document = include_str!("../../../../docs/compatibility.md");
         let rows: Vec<&str> = document
             .lines()
             .skip_while(|line| *line != "| key | API | versions |")
