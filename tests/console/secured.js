@@ -153,7 +153,12 @@ module.exports = {
     await admin.sees("The erasure of its records has begun.");
   },
 
-  async "the audit log is live, and has what was done in the console"(admin) {
+  async "the audit log is live, and has what was done in the console"(admin, enter) {
+    // The page has only the latest events.
+    const alice = await enter();
+    await alice.open("/");
+    await alice.logIn("alice", "wrong", 403);
+    await alice.leave();
     await admin.open("/console/audit");
     strandline("topic create audited");
     await admin.sees(/CreateTopics Topic audited/);
@@ -161,7 +166,7 @@ module.exports = {
     await admin.submit("Filter", { "Event contains": "User:alice" });
     const events = (await admin.rows("Events")).map((row) => row.slice(1, 4).join(" ")).join("\n");
     assert.match(events, /^login refused User:alice ADMIN/m);
-    assert.match(events, /^denied User:alice DeleteTopics Delete Topic orders/m);
+    assert.match(events, /^denied User:alice ADMIN Alter Cluster kafka-cluster POST/m);
   },
 
   async "an open admin port is no way around the login of clients"(admin, enter) {

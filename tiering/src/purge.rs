@@ -145,14 +145,22 @@ impl<'a> Purge<'a> {
     }
 
     /// Removes what it finds of `topics`, and returns whether it has found anything. All rounds of
-    /// a purge must be for the same topics.
+    /// a purge must be for the same topics. `table_folders` are those of their tenant.
     ///
     /// # Errors
     /// See [`PurgeError`]. What is visible goes first, so a refusal leaves only old versions.
-    pub async fn round(&mut self, topics: &HashSet<Uuid>) -> Result<bool, PurgeError> {
+    pub async fn round(
+        &mut self,
+        topics: &HashSet<Uuid>,
+        table_folders: &[String],
+    ) -> Result<bool, PurgeError> {
         let mut found = 0;
-        let prefixes = topics.iter().flat_map(|id| [self.keys.topic(*id), self.keys.table(*id)]);
-        let prefixes: Vec<Path> = prefixes.collect();
+        let prefixes =
+            topics.iter().flat_map(|id| [self.keys.topic(*id), self.keys.table(None, *id)]);
+        let mut prefixes: Vec<Path> = prefixes.collect();
+        for folder in table_folders {
+            prefixes.extend(topics.iter().map(|id| self.keys.table(Some(folder), *id)));
+        }
         for prefix in &prefixes {
             found += self.delete_objects(prefix).boxed().await?;
         }

@@ -73,6 +73,7 @@ impl Image {
         let prefix = format!("{name}/");
         self.tables.change_metered(|usage| usage.forget_totals(name));
         self.tables.change_registries(|registries| registries.remove(name));
+        self.topology.retire_table_folder(name);
         self.delete_users(&prefix);
         self.delete_operator_acls(&prefix);
         self.delete_operator_quotas(&prefix);

@@ -220,7 +220,8 @@ impl Image {
         index: u64,
         command: CreateStoredTopic,
     ) -> Outcome {
-        let CreateStoredTopic { topic, origins, histories, table_may_differ } = command;
+        let CreateStoredTopic { topic, origins, histories, table_may_differ, table_state } =
+            command;
         let topic_id = topic.topic_id;
         if histories.len() != topic.partitions.len() {
             return Err(Refusal::Malformed);
@@ -239,6 +240,7 @@ impl Image {
         topic.origins = Arc::from(origins);
         // Another table may have taken its name meanwhile.
         let table = note.former.as_ref().and_then(|former| former.table.as_deref());
+        let table = table.or_else(|| (table_state.version > 0).then_some(&table_state));
         topic.table = table
             .map(|table| Arc::new(TableStateRecord { name: StrBytes::default(), ..table.clone() }));
         if table_may_differ && level::allows(self.topology.level, level::FIFTH) {

@@ -31,6 +31,9 @@ const PREDECESSORS: &str = "predecessors";
 /// The resource with the changes of configs that delete most of a topic, by topic id.
 const SHORTENED: &str = "shortened";
 
+/// By tenant, the number of its deletions.
+const TABLE_FOLDERS: &str = "table.folders";
+
 /// The result of a restore drill, or of a verification of the objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DrillRecord {
@@ -115,6 +118,26 @@ impl Topology {
         let name = topic_id.to_string();
         self.backup_value(PREDECESSORS, &name).is_some()
             && self.configs_mut(resource_type::BACKUP, PREDECESSORS).remove(&name).is_some()
+    }
+
+    /// The folders of all tenants that have had this name, the current one first.
+    pub fn table_folders(&self, tenant: &str) -> impl Iterator<Item = String> {
+        (0..=self.retired_table_folders(tenant))
+            .rev()
+            .map(move |number| format!("{tenant}.{number}"))
+    }
+
+    fn retired_table_folders(&self, tenant: &str) -> u32 {
+        self.backup_value(TABLE_FOLDERS, tenant).and_then(|count| count.parse().ok()).unwrap_or(0)
+    }
+
+    /// Credentials for the tables of a deleted tenant must not open those of the next one.
+    pub(crate) fn retire_table_folder(&mut self, tenant: &str) {
+        if crate::level::allows(self.level, crate::level::SIXTH) {
+            let count = self.retired_table_folders(tenant) + 1;
+            self.configs_mut(resource_type::BACKUP, TABLE_FOLDERS)
+                .insert(tenant.to_owned(), count.to_string());
+        }
     }
 
     /// What brokers have noted about changes of configs that delete most of a topic.

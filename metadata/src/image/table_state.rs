@@ -51,6 +51,29 @@ impl Topic {
             || used.iter().any(|of| registry.schema(&of.context, of.id).is_none())
     }
 
+    /// The state with which the topic that replaces this one, and has its records below `ends`,
+    /// continues its table.
+    pub fn table_for_successor(
+        &self,
+        tables: &Tables,
+        mut ends: Vec<i64>,
+    ) -> Option<TableStateRecord> {
+        let table = self.table.as_ref().filter(|table| table.exists())?;
+        let mut progress = table.progress.clone();
+        for (end, shared) in ends.iter_mut().zip(&progress.restored_ends) {
+            *end = (*end).min(*shared);
+        }
+        progress.rebuild_may_differ = self.table_rebuild_risk(tables, false).is_some();
+        (progress.restored_ends, progress.unclean_epochs) = (ends, -1);
+        Some(TableStateRecord {
+            version: 1,
+            progress,
+            schemas: table.schemas.clone(),
+            acknowledged_commit: table.acknowledged_commit,
+            ..Default::default()
+        })
+    }
+
     /// Why a new upsert table may have other rows than the current one, if it may. Records below
     /// the start of the log count only with `counts_deleted`.
     pub fn table_rebuild_risk(
@@ -87,6 +110,15 @@ impl TableStateRecord {
         if self.schemas.len() <= TABLE_SCHEMAS_MAX && !self.schemas.contains(&schema) {
             self.schemas.push(schema);
         }
+    }
+
+    /// The id of the topic whose files it has yet to copy.
+    pub fn source_topic(&self) -> Option<&str> {
+        self.progress
+            .location
+            .rsplit('/')
+            .next()
+            .filter(|_| !self.progress.restored_ends.is_empty())
     }
 
     /// Whether the table was created and not dropped since.

@@ -2228,6 +2228,7 @@ pub struct CreateStoredTopic {
     pub origins: Vec<Uuid>,
     pub histories: Vec<StoredHistory>,
     pub table_may_differ: bool,
+    pub table_state: TableStateRecord,
 }
 
 impl CreateStoredTopic {
@@ -2241,6 +2242,7 @@ impl CreateStoredTopic {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.table_may_differ = r.bool()?,
+                    1 => s.table_state = TableStateRecord::read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -2256,8 +2258,9 @@ impl CreateStoredTopic {
         w.array(f, &s.origins, |w, x| { w.uuid(*x); Ok(()) })?;
         w.array(f, &s.histories, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(s.table_may_differ));
+            w.unsigned_varint(u32::from(s.table_may_differ) + u32::from(s.table_state != TableStateRecord::default()));
             if s.table_may_differ { w.tagged_field(0, |w| { w.bool(s.table_may_differ); Ok(()) })?; }
+            if s.table_state != TableStateRecord::default() { w.tagged_field(1, |w| { s.table_state.write(w, v)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -2271,6 +2274,7 @@ impl CreateStoredTopic {
         s.origins = (0..g.count()).map(|_| g.uuid()).collect();
         s.histories = (0..g.count()).map(|_| StoredHistory::sample(g, v)).collect();
         s.table_may_differ = g.bool();
+        s.table_state = TableStateRecord::sample(g, v);
         let _ = (g, v);
         s
     }
@@ -4102,6 +4106,8 @@ pub struct TableStateRecord {
     pub is_blocked: bool,
     pub progress: TableProgress,
     pub schemas: Vec<TableSchema>,
+    pub acknowledged_commit: i64,
+    pub is_tenants_problem: bool,
 }
 
 impl TableStateRecord {
@@ -4120,6 +4126,8 @@ impl TableStateRecord {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.schemas = r.array(f, "schemas", |r| Ok(TableSchema::read(r, v)?))?,
+                    1 => s.acknowledged_commit = r.i64()?,
+                    2 => s.is_tenants_problem = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -4140,8 +4148,10 @@ impl TableStateRecord {
         w.bool(s.is_blocked);
         s.progress.write(w, v)?;
         if f {
-            w.unsigned_varint(u32::from(!s.schemas.is_empty()));
+            w.unsigned_varint(u32::from(!s.schemas.is_empty()) + u32::from(s.acknowledged_commit != 0) + u32::from(s.is_tenants_problem));
             if !s.schemas.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.schemas, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+            if s.acknowledged_commit != 0 { w.tagged_field(1, |w| { w.i64(s.acknowledged_commit); Ok(()) })?; }
+            if s.is_tenants_problem { w.tagged_field(2, |w| { w.bool(s.is_tenants_problem); Ok(()) })?; }
         }
         Ok(())
     }
@@ -4160,6 +4170,8 @@ impl TableStateRecord {
         s.is_blocked = g.bool();
         s.progress = TableProgress::sample(g, v);
         s.schemas = (0..g.count()).map(|_| TableSchema::sample(g, v)).collect();
+        s.acknowledged_commit = g.i64();
+        s.is_tenants_problem = g.bool();
         let _ = (g, v);
         s
     }
@@ -4182,6 +4194,9 @@ pub struct TableProgress {
     pub rebuild_may_differ: bool,
     pub accepted_configs: i32,
     pub unclean_epochs: i64,
+    pub differences: Vec<StrBytes>,
+    pub differed_commit: i64,
+    pub restored_ends: Vec<i64>,
 }
 
 impl Default for TableProgress {
@@ -4202,6 +4217,9 @@ impl Default for TableProgress {
             rebuild_may_differ: Default::default(),
             accepted_configs: Default::default(),
             unclean_epochs: -1,
+            differences: Default::default(),
+            differed_commit: Default::default(),
+            restored_ends: Default::default(),
         }
     }
 }
@@ -4228,6 +4246,9 @@ impl TableProgress {
                     0 => s.rebuild_may_differ = r.bool()?,
                     1 => s.accepted_configs = r.i32()?,
                     2 => s.unclean_epochs = r.i64()?,
+                    3 => s.differences = r.array(f, "differences", |r| Ok(r.string(f, "differences")?))?,
+                    4 => s.differed_commit = r.i64()?,
+                    5 => s.restored_ends = r.array(f, "restored_ends", |r| Ok(r.i64()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -4252,10 +4273,13 @@ impl TableProgress {
         s.rows.write(w, v)?;
         s.rejected.write(w, v)?;
         if f {
-            w.unsigned_varint(u32::from(s.rebuild_may_differ) + u32::from(s.accepted_configs != 0) + u32::from(s.unclean_epochs != -1));
+            w.unsigned_varint(u32::from(s.rebuild_may_differ) + u32::from(s.accepted_configs != 0) + u32::from(s.unclean_epochs != -1) + u32::from(!s.differences.is_empty()) + u32::from(s.differed_commit != 0) + u32::from(!s.restored_ends.is_empty()));
             if s.rebuild_may_differ { w.tagged_field(0, |w| { w.bool(s.rebuild_may_differ); Ok(()) })?; }
             if s.accepted_configs != 0 { w.tagged_field(1, |w| { w.i32(s.accepted_configs); Ok(()) })?; }
             if s.unclean_epochs != -1 { w.tagged_field(2, |w| { w.i64(s.unclean_epochs); Ok(()) })?; }
+            if !s.differences.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.differences, |w, x| { w.string(f, x)?; Ok(()) })?; Ok(()) })?; }
+            if s.differed_commit != 0 { w.tagged_field(4, |w| { w.i64(s.differed_commit); Ok(()) })?; }
+            if !s.restored_ends.is_empty() { w.tagged_field(5, |w| { w.array(f, &s.restored_ends, |w, x| { w.i64(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -4280,6 +4304,9 @@ impl TableProgress {
         s.rebuild_may_differ = g.bool();
         s.accepted_configs = g.i32();
         s.unclean_epochs = g.i64();
+        s.differences = (0..g.count()).map(|_| g.string()).collect();
+        s.differed_commit = g.i64();
+        s.restored_ends = (0..g.count()).map(|_| g.i64()).collect();
         let _ = (g, v);
         s
     }

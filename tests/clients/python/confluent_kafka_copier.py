@@ -6,6 +6,7 @@ import sys
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import records
+from librdkafka import security
 
 # One of so many transactions is aborted on purpose.
 ABORTED = 8
@@ -30,7 +31,7 @@ def clients(opts, transactional_id):
         # When all brokers are down, librdkafka forgets them, but keeps one as the group's coordinator: then
         # `send_offsets_to_transaction` never returns (its issues 5511 and 5456).
         "metadata.recovery.strategy": "none",
-    }
+    } | security(opts)
     # Only a single member is killed, and needs short timeouts. With them, several members would abandon their SyncGroup
     # requests while the leader is slow.
     if not opts.members:

@@ -7,6 +7,9 @@ of what happens to the next commits: `unanswered` (it is made, but fails), `refu
 With `glue` after the port, it wants changes signed with AWS Signature Version 4, and stores the names
 of columns in lower case. With `polaris`, a token expires after each commit with status 419, and no
 location is allowed until `POST /allow`.
+
+It always has the demands of other catalogs: one snapshot per removal (Iceberg before 1.9),
+`stage-create` (Nessie), an empty location, and `purgeRequested=false` to keep the files (Lakekeeper).
 """
 
 import base64
@@ -70,6 +73,8 @@ def commit(name, request):
     fault = faults.pop(0) if faults else None
     if fault == "refused":
         return failure(503, "try later")
+    if any(len(update.get("snapshot-ids", [])) > 1 for update in request["updates"]):
+        return failure(500, "Invalid set of snapshot ids to remove. Expected one value")
     if fault == "overtaken":
         overtake(name)
     for update in request["updates"] if KIND == "glue" else []:
@@ -106,6 +111,10 @@ def answer(method, path, body):
         case "POST", ["namespaces", space, "tables"]:
             if (space, body["name"]) in tables:
                 return failure(409, "it exists")
+            if "stage-create" not in body:
+                return failure(400, "stage-create is missing")
+            if any(files for _, _, files in os.walk(body["location"].removeprefix("file://"))):
+                return failure(400, "the location is not empty")
             if not state["is_allowed"]:
                 return failure(403, f"Invalid locations '[{body['location']}]': not in the allowed locations")
             layout = Schema.model_validate(body["schema"]), UNPARTITIONED_PARTITION_SPEC, UNSORTED_SORT_ORDER
@@ -155,6 +164,8 @@ class Handler(BaseHTTPRequestHandler):
                 return failure(403, "the signature does not match")
             case _ if KIND != "glue" and self.command != "GET" and login != f"Bearer token-{state['token']}":
                 return failure(419 if login else 401, "log in")
+            case _ if self.command == "DELETE" and not self.path.endswith("?purgeRequested=false"):
+                return failure(400, "this would delete the files")
             case ["v1", "config"]:
                 return 200, {"defaults": {}, "overrides": {"prefix": "lake"}}
         return answer(self.command, self.path.removeprefix(PREFIX).split("?")[0].split("/"), json.loads(body or "{}"))

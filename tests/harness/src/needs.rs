@@ -21,6 +21,8 @@ pub enum Need {
     Faketime,
     /// kcat.
     Kcat,
+    /// HAProxy, dnsmasq, OpenSSL and curl.
+    Haproxy,
     /// The Java client.
     Java,
     /// ruff, shellcheck, eslint and tsc. It is never unavailable: only their own checks are skipped.
@@ -87,6 +89,10 @@ impl Need {
             Self::Nftables => tools::nft().map(drop),
             Self::Faketime => tools::faketime().map(drop),
             Self::Kcat => tools::kcat().map(drop),
+            Self::Haproxy => tools::haproxy()
+                .and_then(|_| tools::openssl())
+                .and_then(|_| tools::curl())
+                .map(drop),
             Self::Java => tools::java_client_classes().map(drop),
             Self::Linters => {
                 let linters = [

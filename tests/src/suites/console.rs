@@ -161,7 +161,7 @@ fn browser(dir: &Path, cluster: &Cluster, console: &str) -> Result<Cmd> {
         .env("BOOTSTRAP_SERVERS", cluster.address(1)?))
 }
 
-fn report(run: &mut Run, mode: &str, browser: Cmd) -> Result<()> {
+pub(super) fn report(run: &mut Run, mode: &str, browser: Cmd) -> Result<()> {
     let printed = browser.output()?;
     for line in printed.lines() {
         match line.strip_prefix("failed ") {

@@ -18,6 +18,7 @@ mod crash;
 mod daily;
 mod deploy;
 mod differential;
+mod endpoint;
 mod eos;
 mod faults;
 mod fixtures;
@@ -86,6 +87,7 @@ pub(crate) const SUITES: &[Suite] = &[
     security::QUOTAS_SUITE,
     logins::SUITE,
     console::SUITE,
+    endpoint::SUITE,
     daily::SUITE,
     admin::SUITE,
     admin::APPLY_SUITE,

@@ -5,7 +5,7 @@
 //! CLUSTER/TOPIC/PARTITION/BASE-EPOCH-UUID.segment                 batches and footer
 //! CLUSTER/TOPIC/PARTITION/manifest/VERSION-EPOCH-LEVEL-UUID.page  manifest page
 //! CLUSTER/TOPIC/PARTITION/trash/DUE-EPOCH-UUID.trash              what may be deleted from DUE on
-//! CLUSTER/tables/TOPIC/...                                        the topic's Iceberg tables
+//! CLUSTER/tables/[TENANT.N/]TOPIC/...                             the topic's Iceberg tables
 //! CLUSTER/backup/...                                              see [`crate::backup`]
 //! ```
 //!
@@ -129,9 +129,10 @@ impl Keys {
         Path::from_iter([&*self.cluster_id.to_string(), "tables"])
     }
 
-    /// Prefix of the Iceberg tables of a topic.
-    pub fn table(&self, topic_id: Uuid) -> Path {
-        Path::from_iter([&*self.cluster_id.to_string(), "tables", &*topic_id.to_string()])
+    /// Prefix of the Iceberg tables of a topic, which may be in the folder of its tenant.
+    pub fn table(&self, folder: Option<&str>, topic_id: Uuid) -> Path {
+        let (cluster, topic) = (self.cluster_id.to_string(), topic_id.to_string());
+        Path::from_iter([&*cluster, "tables"].into_iter().chain(folder).chain([&*topic]))
     }
 
     /// Reads a key of any partition of a topic, and which one; `None` for anything that we did not

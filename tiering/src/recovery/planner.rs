@@ -201,6 +201,8 @@ impl Planner {
         let original = history.original();
         let mut folders = original.key.split('/').skip(1).peekable();
         let is_of_table = folders.next_if_eq(&"tables").is_some();
+        // The folder of a tenant.
+        folders.next_if(|folder| is_of_table && folder.contains('.'));
         let phase = match original.key.rsplit_once('.') {
             _ if original.is_latest => return Ok(Verdict::Leave),
             Some((_, "segment" | "page" | "tail" | "life" | "usage")) => Phase::Records,

@@ -171,8 +171,9 @@ impl StoreEraser {
             listed => (listed?, None),
         };
         self.check_unused(erasure, &topics)?;
+        let folders: Vec<_> = service.metadata.topology().table_folders(&erasure.tenant).collect();
         for _ in 0..ROUNDS_MAX {
-            let has_found = purge.round(&topics).boxed().await;
+            let has_found = purge.round(&topics, &folders).boxed().await;
             let kept_until_ms = self.remember_kept(erasure, purge.kept_until_ms()).boxed().await?;
             let has_found = has_found?;
             if self.place().await? != place {

@@ -18,7 +18,8 @@ use futures::FutureExt as _;
 use strandline_log::{JournalOptions, LogError};
 use strandline_metadata::controller::{clone_schemas, place_on_live};
 use strandline_metadata::records::{
-    CreateStoredTopic, CreateTopic, ReserveTopic, SetConfigs, StoredHistory, config_values,
+    CreateStoredTopic, CreateTopic, ReserveTopic, SetConfigs, StoredHistory, TableStateRecord,
+    config_values,
 };
 use strandline_metadata::{
     DeletedTopic, FormerTopic, Metadata, ProposeError, Refusal, Tables, Topic, Topology, level,
@@ -222,9 +223,16 @@ pub(crate) struct WrittenTopic {
     pub(crate) logs: Vec<RestoredLog>,
     /// The size of its records.
     bytes: u64,
+    table: Option<TableStateRecord>,
 }
 
 impl WrittenTopic {
+    /// Lets it continue the table that `former` has in `point`.
+    pub(crate) fn inherit_table(&mut self, point: &Point, former: &Topic) {
+        let ends = self.logs.iter().map(|log| log.offsets.end).collect();
+        self.table = former.table_for_successor(point.metadata.tables(), ends);
+    }
+
     /// Adds the topic to the metadata.
     pub(crate) async fn create(&self, metadata: &Metadata) -> Result<(), StoredTopicError> {
         let (target, histories) = (&self.target, self.histories.clone());
@@ -251,7 +259,8 @@ impl WrittenTopic {
             topic,
             origins: target.origins.clone(),
             histories,
-            table_may_differ: target.table_may_differ,
+            table_may_differ: target.table_may_differ && self.table.is_none(),
+            table_state: self.table.clone().unwrap_or_default(),
         };
         metadata.propose(create).await?;
         Ok(())
@@ -602,7 +611,7 @@ impl StoredTopics {
         });
         let written = logs.for_each_log(partitions.collect(), CONCURRENT_PARTITIONS).await?;
         let (histories, logs, sizes): (_, _, Vec<u64>) = written.into_iter().collect();
-        Ok(WrittenTopic { target, histories, logs, bytes: sizes.iter().sum() })
+        Ok(WrittenTopic { target, histories, logs, bytes: sizes.iter().sum(), table: None })
     }
 
     async fn write_partition(

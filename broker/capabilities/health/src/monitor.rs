@@ -239,7 +239,9 @@ impl MetricsSource for HealthMonitor {
         let report = self.last();
         for kind in HealthKind::VALUES {
             // Other notices have alerts of their own, or need none.
-            let counts = |it: &&HealthFinding| !it.is_notice || it.kind == HealthKind::TenantLimit;
+            let counts = |it: &&HealthFinding| {
+                !(it.is_notice || it.is_up_to_tenant) || it.kind == HealthKind::TenantLimit
+            };
             let count = report.findings.iter().filter(counts).filter(|it| it.kind == *kind).count();
             samples.push(Sample::labelled("health_findings", kind.word(), count as f64));
         }

@@ -61,6 +61,7 @@ impl Viewer<'_> {
         if !self.tenant.is_empty() {
             shown.brokers.clear();
         }
+        shown.is_notice |= self.tenant.is_empty() && finding.is_up_to_tenant;
         match &finding.topic {
             Some(topic) => shown.topic = Some(self.own_name(topic)?.to_owned()),
             None if !self.sees_all_topics && can_name_topics(finding.kind) => shown.cause = None,

@@ -17,6 +17,9 @@ pub(crate) const PRECISION: &str = "connect.decimal.precision";
 /// From here on, Debezium means PostgreSQL's `infinity`.
 const INFINITE: u64 = 9_223_372_036_825_200_000;
 
+/// The same as a date, which has overflowed. `-infinity` is the next number.
+const INFINITE_DAYS: i64 = -2_147_472_692;
+
 /// What an integer counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Temporal {
@@ -52,6 +55,8 @@ impl Temporal {
 
     pub(crate) fn read(self, number: i64, shape: &Shape) -> Result<Datum<'static>> {
         match self {
+            Self::Days if number == INFINITE_DAYS => Ok(rows::last_date(true)),
+            Self::Days if number == INFINITE_DAYS + 1 => Ok(rows::last_date(false)),
             Self::Days => rows::date(number.try_into().unwrap_or(i32::MAX)),
             Self::Time(unit) => match number.checked_mul(unit) {
                 Some(micros) => rows::time(micros, shape),

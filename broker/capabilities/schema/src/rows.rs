@@ -156,6 +156,19 @@ impl RowFormat {
         &self.shape
     }
 
+    /// Reads the nested records other than `used` as JSON, which can hold any of their values.
+    #[must_use]
+    pub fn checking_only(mut self, used: &[&str]) -> Self {
+        if let Shape::Struct(members) = &mut self.shape {
+            for member in members.iter_mut().filter(|member| !used.contains(&&*member.name)) {
+                if matches!(member.shape, Shape::Struct(_)) {
+                    member.shape = Shape::Json;
+                }
+            }
+        }
+        self
+    }
+
     /// The full name of the record or message, or the title of a JSON Schema.
     pub fn type_name(&self) -> Option<&str> {
         self.type_name.as_deref()
@@ -254,6 +267,11 @@ pub(crate) fn zoned_timestamp(micros: Option<i64>) -> Result<Datum<'static>> {
     let is_close =
         |micros: &i64| micros.abs_diff(nearest(*micros)) <= MICROS_PER_DAY.unsigned_abs();
     timestamp(micros.filter(is_close).map(nearest))
+}
+
+/// What stands for an infinite date.
+pub(crate) fn last_date(is_future: bool) -> Datum<'static> {
+    Datum::Int(if is_future { *DAYS.end() } else { *DAYS.start() } as i32)
 }
 
 /// What stands for an infinite time.

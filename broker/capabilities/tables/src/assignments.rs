@@ -51,7 +51,9 @@ impl Tables {
         let can_work = *table.name == *name
             && topic.partitions.len() <= PARTITIONS_MAX
             && topology.tier_store_id != Uuid::ZERO
-            && !is_store_moving(topology);
+            && !is_store_moving(topology)
+// Its schemas come back after its topics.
+&& topology.tenant(&topic.tenant).is_none_or(|tenant| tenant.restore.is_none());
         (has_work && can_work).then(|| Assignment {
             cluster_id: topology.cluster_id.to_string(),
             topic_id: topic.id.to_string(),
@@ -64,11 +66,12 @@ impl Tables {
             rejected_name: format!("{name}{REJECTED_SUFFIX}"),
             name,
             store: location.store.clone(),
-            prefix: location.prefix(topic),
-            location: location.url(topic),
+            prefix: location.prefix(topology, topic),
+            location: location.url(topology, topic),
             retention,
             snapshot_retention,
             rebuilds_exactly: rebuild != TableRebuild::Lossy,
+            keeps_unchanged: level::allows(topology.level, level::SIXTH),
             definition,
         })
     }

@@ -7,14 +7,14 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 use strandline_admin_api::{Code, Result};
-use strandline_metadata::Limit;
+
 use strandline_settings::own_settings::{
     TABLE_CATALOG_CREDENTIAL, TABLE_CATALOG_OAUTH_SCOPE, TABLE_CATALOG_OAUTH_URL,
     TABLE_CATALOG_SIGV4_REGION, TABLE_CATALOG_SIGV4_SERVICE, TABLE_CATALOG_TOKEN,
     TABLE_CATALOG_WAREHOUSE, TABLE_WRITER_RATE, TABLE_WRITER_THREADS, TIER_TRASH_RETENTION,
 };
 use strandline_table_protocol::{
-    Answer, Assignment, Call, ExternalCatalog, Frame, PROTOCOL, Problem, Setup, Start, Stored, Time,
+    Answer, Assignment, Call, ExternalCatalog, Frame, PROTOCOL, Setup, Source, Start, Stored, Time,
 };
 use tokio::io::BufReader;
 use tokio::net::UnixStream;
@@ -81,7 +81,7 @@ impl Tables {
                     .filter(|_| self.parts.tier.may_delete()),
             }),
             Call::Schema { topic_id, selector } => json!(self.schema(&topic_id, &selector).await?),
-            Call::Limit { tenant } => json!(self.limit(tenant).await),
+
             Call::Load(assignment) => json!(self.load(&assignment).await?),
             Call::Report(assignment, report) => json!(self.report(&assignment, &report).await?),
         };
@@ -118,7 +118,13 @@ impl Tables {
         let tables = self.parts.metadata.tables();
         let table = topic.table.clone().unwrap_or_default();
         let progress = &table.progress;
-        let start = match (progress.store_id == topology.tier_store_id, table.exists()) {
+        let source = table.source_topic().map(|topic_id| Source {
+            topic_id: topic_id.to_owned(),
+            metadata: progress.rows.metadata.to_string(),
+            ends: progress.restored_ends.clone(),
+        });
+        let is_current = progress.store_id == topology.tier_store_id && source.is_none();
+        let start = match (is_current, table.exists()) {
             (true, true) => Start::At(progress.rows.metadata.to_string()),
             (true, false) => Start::Create,
             (false, has_existed) => Start::Search { has_existed },
@@ -136,17 +142,7 @@ impl Tables {
             rebuild_may_differ: topic.table_rebuild_risk(tables, true).is_some(),
             has_keys_at_risk: progress.rebuild_may_differ,
             lacks_schemas: topic.table_lacks_schemas(tables),
+            source,
         })
-    }
-
-    async fn limit(&self, tenant: String) -> Option<Problem> {
-        let limit = self.parts.metadata.topology().limit(&tenant, Limit::StoredBytes)?;
-        let text = format!(
-            "the tenant has reached its limit `{}` of {limit}; delete records or topics, lower \
-             their retention or table.retention.ms, or ask the operator for a higher limit",
-            Limit::StoredBytes
-        );
-        ((self.parts.stored_bytes)(tenant).await >= limit)
-            .then_some(Problem { text, is_blocked: true })
     }
 }

@@ -1,6 +1,7 @@
 //! The lines that connect an engine to the catalog. They never contain a secret: engines read the
 //! password from `STRANDLINE_PASSWORD`, and find their own credentials for the store.
 
+use serde_json::{Value, json};
 use strandline_admin_api::types::TableCatalog;
 
 /// The versions that the tests run.
@@ -77,7 +78,7 @@ impl Connection<'_> {
 
     fn spark(&self) -> Vec<String> {
         let quoted = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
-        let clouds = [("s3", "aws"), ("gs", "gcp"), ("abfss", "azure")];
+        let clouds = [("s3", "aws"), ("gs", "gcp"), ("abfss", "azure"), ("wasbs", "azure")];
         let cloud = clouds.iter().find(|(scheme, _)| *scheme == self.scheme());
         let bundle = cloud.map(|(_, cloud)| {
             format!(",org.apache.iceberg:iceberg-{cloud}-bundle:{BUNDLE_VERSION}")
@@ -128,10 +129,16 @@ impl Connection<'_> {
         let file_system = match self.scheme() {
             "s3" => "native-s3",
             "gs" => "native-gcs",
-            "abfss" => "native-azure",
+            "abfss" | "wasbs" => "native-azure",
             _ => "hadoop",
         };
         lines.push(format!("fs.{file_system}.enabled=true"));
+        if self.scheme() == "abfss" && !self.catalog.location.contains(".dfs.") {
+            lines.push(
+                "# Trino cannot read this location: set table.azure.location=wasbs on the brokers."
+                    .to_owned(),
+            );
+        }
         let of_s3 = self.catalog.properties.iter().filter(|(name, _)| name.starts_with("s3."));
         lines.extend(of_s3.map(|(name, value)| format!("{name}={value}")));
         lines
@@ -139,7 +146,7 @@ impl Connection<'_> {
 
     fn pyiceberg(&self) -> Vec<String> {
         // JSON's strings are Python's too.
-        let quoted = |text: &str| serde_json::Value::from(text).to_string();
+        let quoted = |text: &str| Value::from(text).to_string();
         let mut arguments = format!("\"strandline\", type=\"rest\", uri={}", quoted(self.url));
         arguments.extend(
             self.catalog.warehouse.iter().map(|name| format!(", warehouse={}", quoted(name))),
@@ -156,5 +163,54 @@ impl Connection<'_> {
             .into_iter()
             .chain(["from pyiceberg.catalog import load_catalog"]);
         imports.map(str::to_owned).chain([format!("catalog = load_catalog({arguments})")]).collect()
+    }
+}
+
+/// The URLs below which an engine has to read, each with its final slash.
+pub fn folders(catalog: &TableCatalog) -> Vec<String> {
+    let all = std::iter::once(&catalog.location).chain(&catalog.other_locations);
+    all.map(|url| format!("{url}/")).collect()
+}
+
+/// The IAM policy that allows to read these folders and no others; `None` for other stores than S3.
+pub fn s3_policy(catalog: &TableCatalog) -> Option<Value> {
+    let (mut bucket, mut prefixes) = (String::new(), Vec::new());
+    for folder in folders(catalog) {
+        let (name, prefix) = folder.strip_prefix("s3://")?.split_once('/')?;
+        name.clone_into(&mut bucket);
+        prefixes.push(format!("{prefix}*"));
+    }
+    let partition = match catalog.properties.get("s3.region") {
+        Some(region) if region.starts_with("cn-") => "aws-cn",
+        Some(region) if region.starts_with("us-gov-") => "aws-us-gov",
+        _ => "aws",
+    };
+    let bucket = format!("arn:{partition}:s3:::{bucket}");
+    let objects: Vec<_> = prefixes.iter().map(|prefix| format!("{bucket}/{prefix}")).collect();
+    let read = json!({"Effect": "Allow", "Action": "s3:GetObject", "Resource": objects});
+    let condition = json!({"StringLike": {"s3:prefix": prefixes}});
+    let list = json!({"Effect": "Allow", "Action": "s3:ListBucket", "Resource": bucket, "Condition": condition});
+    Some(json!({"Version": "2012-10-17", "Statement": [read, list]}))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_does_not_reach_the_next_tenant_of_a_name() {
+        let catalog = TableCatalog {
+            location: "s3://lake/c/tables/acme.1".to_owned(),
+            other_locations: vec!["s3://lake/c/tables/ID".to_owned()],
+            ..TableCatalog::default()
+        };
+        let policy = s3_policy(&catalog).expect("it is at S3");
+        let expected =
+            json!(["arn:aws:s3:::lake/c/tables/acme.1/*", "arn:aws:s3:::lake/c/tables/ID/*"]);
+        assert_eq!(policy["Statement"][0]["Resource"], expected);
+        assert_eq!(
+            s3_policy(&TableCatalog { location: "gs://lake/c".to_owned(), ..catalog }),
+            None
+        );
     }
 }

@@ -50,7 +50,13 @@ impl Tables {
     /// Returns whether the store has any table.
     async fn leftover_pass(&self) -> Result<bool> {
         let store = self.parts.tier.backup().store().clone();
-        let folders = store.list_with_delimiter(Some(&self.keys().tables())).await?.common_prefixes;
+        let mut folders =
+            store.list_with_delimiter(Some(&self.keys().tables())).await?.common_prefixes;
+        let of_tenants: Vec<_> =
+            folders.extract_if(.., |folder| folder.extension().is_some()).collect();
+        for tenant in &of_tenants {
+            folders.extend(store.list_with_delimiter(Some(tenant)).await?.common_prefixes);
+        }
         for folder in &folders {
             let Some(Ok(topic_id)) = folder.filename().map(str::parse::<Uuid>) else { continue };
             if self.is_in_use(topic_id) {
@@ -78,8 +84,14 @@ impl Tables {
                 topic.wants_table() || topic.table.as_ref().is_none_or(is_kept)
             }
             None => {
-                let deleted = metadata.tables().deleted_topics();
+                let (deleted, id) = (metadata.tables().deleted_topics(), topic_id.to_string());
+                let needs_it = |table: &Arc<TableStateRecord>| table.source_topic() == Some(&id);
                 deleted.get(&topic_id).is_some_and(|note| !self.has_expired(note.deleted_timestamp))
+                    || metadata
+                        .topology()
+                        .topics()
+                        .filter_map(|topic| topic.table.as_ref())
+                        .any(needs_it)
             }
         }
     }

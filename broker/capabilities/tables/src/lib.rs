@@ -16,7 +16,7 @@
 //! | `states` | changes the states in the metadata: names, commits, drops |
 //! | `process`, `calls` | run the writer, and answer it |
 //! | `schemas` | decides which schemas a table may read |
-//! | `catalog`, `status`, [`connect`] | what engines and people see |
+//! | `catalog`, `status`, `findings`, [`connect`] | what engines and people see |
 //! | `leftovers` | deletes the files of dropped tables and of deleted topics |
 
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
@@ -25,6 +25,7 @@ mod assignments;
 mod calls;
 mod catalog;
 pub mod connect;
+mod findings;
 mod leftovers;
 mod location;
 mod process;
@@ -34,4 +35,4 @@ mod status;
 mod tables;
 
 pub use catalog::{CatalogError, CatalogUser};
-pub use tables::{Forwarders, StoredBytes, Tables, TablesOptions};
+pub use tables::{Forwarders, Tables, TablesOptions};

@@ -138,7 +138,7 @@ fn cannot_start(error: &io::Error) -> Problem {
         "cannot start {PROGRAM}: {error}. Install it beside the program strandline; in a checkout, run \
          `cargo build -p {PROGRAM}`, with --release if the broker was built that way"
     );
-    Problem { text, is_blocked: true }
+    Problem { text, is_blocked: true, is_tenants: false }
 }
 
 /// Waits until the writer exits or has to; `None` at once without one.
@@ -158,7 +158,7 @@ async fn exited(
             limit >> 20
         ),
     };
-    Some(Problem { text, is_blocked: false })
+    Some(Problem { text, is_blocked: false, is_tenants: false })
 }
 
 /// Waits until a memory limit is almost reached, and returns it. At the limit itself, Kubernetes has

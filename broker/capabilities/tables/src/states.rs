@@ -102,6 +102,18 @@ impl Tables {
         .await
     }
 
+    /// Accepts the present differences between a table and its source.
+    ///
+    /// # Errors
+    /// If the metadata does not accept the change.
+    pub async fn acknowledge(&self, topic_id: Uuid) -> Result<()> {
+        self.change_state(topic_id, |_, _, state| {
+            state.acknowledged_commit = state.progress.differed_commit;
+            Ok(())
+        })
+        .await
+    }
+
     /// The topic of an assignment, if that is still the one for this broker's writer.
     pub(crate) fn assigned<'a>(
         &self,
@@ -167,6 +179,8 @@ impl Tables {
                     tracing::warn!(topic = %crate::tables::label("", topic), "a table is blocked: {problem}");
                 }
                 (state.problem, state.is_blocked) = (problem.into(), is_blocked);
+state.is_tenants_problem = level::allows(topology.level, level::SIXTH)
+                    && report.problem.as_ref().is_some_and(|problem| problem.is_tenants);
             }
             let refresh = REFRESH_INTERVAL_MAX.min(self.config(topic).retention_wait / 4);
             if let Some(complete_ms) = report.complete_ms
@@ -195,7 +209,16 @@ impl Tables {
             files: of.files.cast_signed(),
         };
         let catalog = self.external_catalog();
+        let (differences, differed_commit) = match level::allows(topology.level, level::SIXTH) {
+            true => (
+                commit.differences.iter().map(|text| text.as_str().into()).collect(),
+                commit.differed_commit,
+            ),
+            false => Default::default(),
+        };
         TableProgress {
+            differences,
+            differed_commit,
             commit: commit.number,
             committed_ms: self.parts.metadata.cluster_now_ms(),
             store_id: topology.tier_store_id,

@@ -1,12 +1,10 @@
 //! The state of tables for the admin API and for metrics.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 use serde_json::Value;
-use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
+
 use strandline_admin_api::types::{Table, TableColumn, TableState};
 use strandline_admin_api::{Code, Result};
 use strandline_metadata::records::TableStateRecord;
@@ -45,10 +43,7 @@ impl Tables {
             None => TableState::Following,
         };
         let mut notes: Vec<_> = progress.notes.iter().map(ToString::to_string).collect();
-        if config.delays_compaction(topic.table_has_decoded())
-            && (progress.is_upsert || config.is_upsert)
-            && matches!(state, TableState::Off | TableState::Blocked)
-        {
+        if self.delays_compaction(topic) && matches!(state, TableState::Off | TableState::Blocked) {
             notes.push(COMPACTION_WAITS.to_owned());
         }
         Some(Table {
@@ -71,8 +66,22 @@ impl Tables {
             files: progress.rows.files,
             rejected_rows: progress.rejected.rows,
             skipped_offsets: progress.skipped,
+            differences: progress
+                .differences
+                .iter()
+                .filter(|_| progress.differed_commit > table.acknowledged_commit)
+                .map(ToString::to_string)
+                .collect(),
             notes,
         })
+    }
+
+    /// Whether the topic is compacted only as far as its table has read it.
+    pub(crate) fn delays_compaction(&self, topic: &Topic) -> bool {
+        let config = self.config(topic);
+        config.delays_compaction(topic.table_has_decoded())
+            && (config.is_upsert
+                || topic.table.as_ref().is_some_and(|table| table.progress.is_upsert))
     }
 
     /// A text, and whether the problem lasts until somebody acts.
@@ -115,7 +124,7 @@ impl Tables {
 
     /// The content of a metadata file of a topic's tables.
     pub(crate) async fn read_metadata(&self, topic: &Topic, url: &str) -> Result<Bytes> {
-        let prefix = self.location()?.prefix(topic);
+        let prefix = self.location()?.prefix(&self.parts.metadata.topology(), topic);
         let key = url.rfind(&prefix).and_then(|start| Path::parse(&url[start..]).ok());
         let key =
             key.ok_or_else(|| Code::Unavailable.because(format!("{url} is not in the store")))?;
@@ -171,25 +180,5 @@ impl MetricsSource for Tables {
                 values.map(|(name, value)| Sample::labelled(name, &table.topic, value as f64)),
             );
         }
-    }
-}
-
-impl HealthSource for Tables {
-    fn cluster_findings(&self) -> Vec<HealthFinding> {
-        let topology = self.parts.metadata.topology();
-        let finding = |topic: &Arc<Topic>| {
-            let table = self.describe(&topology, "", topic)?;
-            let remedy = match table.state {
-                TableState::Blocked => "It continues when that is solved.",
-                TableState::Behind => "It tries again by itself; see: strandline table list",
-                _ => return None,
-            };
-            let problem = format!("the table of {} is {}", table.topic, table.state.word());
-            let finding =
-                HealthKind::Table.finding(problem, "Queries miss its newest records.", remedy);
-            let finding = finding.about(&table.topic).of_tenant(&topic.tenant);
-            Some(HealthFinding { topic: Some(table.topic), cause: table.problem, ..finding })
-        };
-        topology.topics().filter_map(finding).collect()
     }
 }

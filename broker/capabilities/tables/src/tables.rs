@@ -3,7 +3,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use strandline_client::Forwarder;
 use strandline_metadata::{Metadata, Topic, Topology};
 use strandline_registry::Registry;
@@ -24,9 +23,6 @@ const LEFTOVERS: JobSpec =
 /// Makes what carries Kafka requests in the broker's name, for the topics of a tenant.
 pub type Forwarders = Box<dyn Fn(&str) -> Arc<dyn Forwarder> + Send + Sync>;
 
-/// Measures what a tenant stores in the whole cluster.
-pub type StoredBytes = Box<dyn Fn(String) -> BoxFuture<'static, u64> + Send + Sync>;
-
 pub struct TablesOptions {
     pub settings: Arc<Settings>,
     pub metadata: Metadata,
@@ -35,7 +31,6 @@ pub struct TablesOptions {
     pub registry: Registry,
     pub authorizer: Arc<dyn Authorizer>,
     pub forwarders: Forwarders,
-    pub stored_bytes: StoredBytes,
 }
 
 impl fmt::Debug for TablesOptions {

@@ -66,7 +66,8 @@ impl Exact {
                 &self.algorithms,
             );
         }
-        let key = SubjectPublicKeyInfoDer::from(parse(certificate)?.public_key().raw);
+        let parsed = parse(certificate)?;
+        let key = SubjectPublicKeyInfoDer::from(parsed.public_key().raw);
         let key = webpki::RawPublicKeyEntity::try_from(&key)
             .map_err(|_| CertificateError::BadEncoding)?;
         // In TLS 1.2, one scheme can stand for several curves.
@@ -92,7 +93,8 @@ impl Exact {
                 &self.algorithms,
             );
         }
-        let key = SubjectPublicKeyInfoDer::from(parse(certificate)?.public_key().raw);
+        let parsed = parse(certificate)?;
+        let key = SubjectPublicKeyInfoDer::from(parsed.public_key().raw);
         verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
     }
 }

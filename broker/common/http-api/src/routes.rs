@@ -72,6 +72,8 @@ routes! {
             needs [Describe Topic(topic)], audit [topic], errors [NotFound, NoStore];
         DropTable: Delete "/v1/tables/{topic}" => 204 (),
             needs [Delete Topic(topic)], audit [topic], errors [NotFound, NoStore];
+        AcknowledgeTable: Post "/v1/tables/{topic}/acknowledge" => 204 (),
+            needs [Alter Topic(topic)], audit [topic], errors [NotFound, NoStore];
         GetTableCatalog: Get "/v1/table-catalog" => 200 TableCatalog,
             needs [Describe AnyTopic], audit [], errors [Conflict, NoStore];
     }

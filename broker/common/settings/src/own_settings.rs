@@ -611,8 +611,14 @@ settings! {
         "The token endpoint for table.catalog.credential. If not set: that of the catalog." {
             validator: HTTP_URL,
         };
+    TABLE_AZURE_LOCATION: String = BrokerStatic "table.azure.location",
+        "How new tables at Azure name their files: `blob` and `dfs` are `abfss://` with that endpoint, \
+         and `wasbs` is `wasbs://`. Trino needs `dfs` or `wasbs`; `dfs` fails in a flat account with soft delete." {
+            default: Fallback::Text("blob"),
+            validator: Validator::OneOf(&["blob", "dfs", "wasbs"]),
+        };
     TABLE_CATALOG_OAUTH_SCOPE: String = BrokerStatic "table.catalog.oauth.scope",
-        "The scope of those tokens." {
+        "The scope of those tokens. Polaris needs one such as `PRINCIPAL_ROLE:ALL`." {
             default: Fallback::Text("catalog"),
         };
     TABLE_CATALOG_SIGV4_REGION: Option<String> = BrokerStatic "table.catalog.sigv4.region",

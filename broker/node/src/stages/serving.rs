@@ -249,13 +249,8 @@ impl Wiring<'_> {
 
     fn tables(&self) -> Option<Tables> {
         let (process, metadata, clients) = (self.process, &self.joined.metadata, self.clients());
-        let tenancy = Arc::clone(&self.forwarding.broker.tenancy);
         let tables = Tables::new(TablesOptions {
             authorizer: Arc::clone(&self.joined.access.authorizer),
-            stored_bytes: Box::new(move |tenant| {
-                let tenancy = Arc::clone(&tenancy);
-                Box::pin(async move { tenancy.totals(&tenant).await.stored_bytes })
-            }),
             settings: Arc::clone(&process.settings),
             metadata: metadata.clone(),
             tier: self.store.and_then(|_| self.replicas.tier.clone())?,

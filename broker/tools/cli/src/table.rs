@@ -6,7 +6,8 @@ use anyhow::{Result, bail, ensure};
 use serde_json::json;
 use strandline_admin::units::{duration, size};
 use strandline_admin_api::types::{
-    DropTable, GetTable, GetTableCatalog, ICEBERG_PATH, ListTables, Table, TableDetails, TableState,
+    AcknowledgeTable, DropTable, GetTable, GetTableCatalog, ICEBERG_PATH, ListTables, Table,
+    TableDetails, TableState,
 };
 use strandline_tables::connect::{self, Connection};
 
@@ -43,6 +44,21 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
                  tenant_{tenant}"
             ),
         },
+        TableCommand::Policy => {
+            let catalog = admin.call(GetTableCatalog {}).await?;
+            match connect::s3_policy(&catalog) {
+                Some(policy) => Ok(output::json(&policy)?),
+                None if format == DataFormat::Json => {
+                    Ok(output::json(&json!(connect::folders(&catalog)))?)
+                }
+                None => Ok(connect::folders(&catalog).iter().try_for_each(line)?),
+            }
+        }
+        TableCommand::Acknowledge { topic } => {
+            admin.call(AcknowledgeTable { topic: topic.clone() }).await?;
+            let text = format!("accepted the present differences of the table of {topic}");
+            Ok(output::report(format, &json!({"topic": topic}), text)?)
+        }
         TableCommand::Drop { topic, yes } => drop(&admin, topic, yes, format).await,
     }
 }
@@ -84,6 +100,12 @@ async fn list(admin: &AdminPort, format: DataFormat) -> Result<()> {
     let columns = ["TOPIC", "TABLE", "MODE", "STATE", "LAG", "ROWS", "SIZE", "REJECTED"];
     output::table(format, &columns, &tables.iter().map(row).collect::<Vec<_>>())?;
     tables.iter().filter(|of| of.problem.is_some()).for_each(|of| note(printable(&of.to_string())));
+    for table in tables.iter().filter(|table| !table.differences.is_empty()) {
+        note(format!(
+            "the table of {0} may differ from its source; see `strandline table describe {0}`",
+            table.topic
+        ));
+    }
     Ok(())
 }
 
@@ -157,6 +179,12 @@ fn describe(details: &TableDetails, format: DataFormat) -> Result<()> {
             ),
         ));
     }
+    lines.extend(
+        table
+            .differences
+            .iter()
+            .map(|text| ("warning", format!("it may differ from its source: {text}"))),
+    );
     lines.extend(table.notes.iter().map(|text| ("note", text.clone())));
     lines.iter().try_for_each(|(label, text)| line(format!("{label:<9} {}", printable(text))))?;
     if let Some(columns) = &details.columns {
@@ -181,11 +209,14 @@ async fn connect(admin: &AdminPort, engine: Engine, format: DataFormat) -> Resul
     });
     if format == DataFormat::Json {
         return Ok(output::json(
-            &json!({"url": url, "location": catalog.location, "lines": lines}),
+            &json!({"url": url, "location": catalog.location, "other_locations": catalog.other_locations, "lines": lines}),
         )?);
     }
     lines.iter().try_for_each(line)?;
-    note(format!("The engine reads {} with its own credentials.", catalog.location));
+    note(format!(
+        "The engine reads {} with its own credentials; see `strandline table policy`.",
+        connect::folders(&catalog).join(", ")
+    ));
     if catalog.external_url.is_some() {
         note("The tables are in an external catalog: add its login, if it has one.");
     } else if user.is_some() {

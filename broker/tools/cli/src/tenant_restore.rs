@@ -21,7 +21,7 @@ pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) 
     let ended = follow(admin, started, Interrupt::Cancels).await?;
     restored(&ended, output.output)?;
     let planned = ended.tenant_restore.iter().filter(|_| dry_run).flat_map(|report| &report.topics);
-    for topic in planned.filter(|topic| topic.action != TopicAction::Keep) {
+    for topic in planned.filter(|topic| topic.action == TopicAction::Delete) {
         warn_of_lost_rows(admin, &format!("{}/{}", ended.subject, topic.name)).await;
     }
     Ok(())

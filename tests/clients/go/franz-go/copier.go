@@ -28,7 +28,7 @@ func copyAll(options records.Options) {
 
 // copyAs is one member of the group.
 func copyAs(options records.Options, id string, ended <-chan struct{}) {
-	session, err := kgo.NewGroupTransactSession(
+	session, err := kgo.NewGroupTransactSession(secured(options,
 		kgo.WithContext(protocolContext(options)),
 		kgo.SeedBrokers(options.Bootstrap...), kgo.ClientID("franz-go"), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.TransactionalID(id), kgo.TransactionTimeout(20*time.Second),
@@ -36,7 +36,7 @@ func copyAs(options records.Options, id string, ended <-chan struct{}) {
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-	)
+	)...)
 	records.Must(err)
 	defer session.Close()
 	for {

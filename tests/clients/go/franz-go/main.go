@@ -31,9 +31,14 @@ var codecs = map[string]kgo.CompressionCodec{
 // failoverTimeout is longer than partitions and groups need to get a new leader.
 const failoverTimeout = 30 * time.Second
 
-// newClient adds TLS and SASL to the options of a client.
 func newClient(options records.Options, more ...kgo.Opt) *kgo.Client {
-	more = append(more, kgo.Rack("clients"))
+	client, err := kgo.NewClient(secured(options, append(more, kgo.Rack("clients"))...)...)
+	records.Must(err)
+	return client
+}
+
+// secured adds TLS and SASL to the options of a client.
+func secured(options records.Options, more ...kgo.Opt) []kgo.Opt {
 	given := options.Security
 	if strings.HasSuffix(given["protocol"], "SSL") {
 		authorities, err := os.ReadFile(given["ca"])
@@ -60,9 +65,7 @@ func newClient(options records.Options, more ...kgo.Opt) *kgo.Client {
 		records.Must(err)
 		more = append(more, kgo.SASL(oauth.Auth{Token: strings.TrimSpace(string(token))}.AsMechanism()))
 	}
-	client, err := kgo.NewClient(more...)
-	records.Must(err)
-	return client
+	return more
 }
 
 func produce(options records.Options) {

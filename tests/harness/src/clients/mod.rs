@@ -5,6 +5,7 @@ mod history;
 mod kcat;
 mod member;
 mod record;
+mod remote;
 
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use anyhow::{Context, Result};
 pub use history::History;
 pub use member::{Acks, Copier, Delivery, Member, ShareMembers};
 pub use record::{Reading, Written, expected};
+pub use remote::Remote;
 
 use crate::command::Cmd;
 use crate::tools;

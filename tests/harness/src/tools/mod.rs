@@ -73,6 +73,22 @@ pub fn kcat() -> Result<PathBuf> {
     debian::program("kcat", "kcat")
 }
 
+/// HAProxy, and dnsmasq as its name server.
+///
+/// # Errors
+/// When they can be neither found nor installed.
+pub fn haproxy() -> Result<[PathBuf; 2]> {
+    Ok([debian::program("haproxy", "haproxy")?, debian::program("dnsmasq", "dnsmasq")?])
+}
+
+/// `openssl`.
+///
+/// # Errors
+/// When it can be neither found nor installed.
+pub fn openssl() -> Result<PathBuf> {
+    debian::program("openssl", "openssl")
+}
+
 /// `nft`, the packet filter, for cuts between brokers.
 ///
 /// # Errors

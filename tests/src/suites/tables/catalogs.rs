@@ -13,6 +13,7 @@ use strandline_harness::wait::wait_until;
 use super::Setting;
 use super::site::{Site, TIMEOUT, files, options};
 use crate::suites::admin::Api;
+use crate::suites::model::now;
 
 fn start(command: Cmd) -> Result<Process> {
     let process = Process::start("the catalog", command)?;
@@ -99,5 +100,33 @@ pub(super) fn polaris(setting: Setting<'_>) -> Result<()> {
     Api::new(&format!("127.0.0.1:{port}")).expect(200, "POST /allow", &Value::Null)?;
     site.produce("raw", "key:first")?;
     site.wait_for("raw", |table| table["rows"] == 1)?;
+    broker.stop()
+}
+
+/// Only the table has the first row, and it has a second partition spec and expired snapshots.
+pub(super) fn name_reused(setting: Setting<'_>) -> Result<()> {
+    let port = free_port()?;
+    let _catalog = start(table_program("catalog", "pyiceberg")?.arg(port.to_string()))?;
+    let options = with_catalog(setting, port).set("table.catalog.credential", "writer:secret");
+    let mut broker = options.allow_warnings().start()?;
+    let site = Site::of(&broker);
+    site.create("sales", 1, "table.mode=raw")?;
+    site.produce("sales", "key:history")?;
+    site.caught_up("sales")?;
+    site.run("topic empty sales")?;
+    site.set("sales", "table.partition.by=partition table.snapshot.retention.ms=1000")?;
+    site.produce("sales", "key:recent")?;
+    site.caught_up("sales")?;
+    site.run("tier snapshot")?;
+    let point = now();
+    site.run("topic delete sales")?;
+    site.create("sales", 1, "table.mode=raw")?;
+    site.has_values("sales", &[])?;
+    site.run("topic delete sales")?;
+    site.run(&format!("topic undelete sales --at {point}"))?;
+    site.produce("sales", "key:new")?;
+    site.has_values("sales", &["history", "recent", "new"])?;
+    site.run("table drop sales --yes")?;
+    site.has_values("sales", &["recent", "new"])?;
     broker.stop()
 }

@@ -20,8 +20,11 @@ const ROUNDS: u32 = 12;
 
 const TABLE: &str = "create table items (id int primary key, name text, price numeric(12, 2),
     wide numeric(60, 20), ratio numeric, day date, short timestamp(3), long timestamp,
-    zoned timestamptz, clock time, flag boolean, blob bytea);
-    alter table items replica identity full;";
+    zoned timestamptz, clock time, flag boolean, blob bytea);";
+
+/// Every name is stored out of line, so updates leave it out unless the database logs whole rows.
+const LARGE_VALUES: &str = "alter table items alter name set storage external;
+    alter table items set (toast_tuple_target = 128);";
 
 /// The columns after `id`, from a random number `r`.
 const VALUES: &str = "repeat(md5(r::text), 1 + (r * 200)::int), (r - 0.5) * 1e9, r::numeric * 1e39 / 7,
@@ -36,12 +39,23 @@ const ROWS: &str = "select coalesce(jsonb_agg(jsonb_strip_nulls(to_jsonb(items) 
     'zoned', (extract(epoch from zoned) * 1e6)::bigint, 'clock', to_char(clock, 'HH24:MI:SS.US'))) order by id), '[]')
     from items";
 
-pub(super) fn run(setting: Setting<'_>) -> Result<()> {
+pub(super) fn whole_rows(setting: Setting<'_>) -> Result<()> {
+    run(setting, true)
+}
+
+/// Keys stay the same and in their partitions, because the table could not follow them.
+pub(super) fn default_identity(setting: Setting<'_>) -> Result<()> {
+    run(setting, false)
+}
+
+fn run(setting: Setting<'_>, logs_rows: bool) -> Result<()> {
+    let identity =
+        if logs_rows { "alter table items replica identity full;" } else { LARGE_VALUES };
     let admin = format!("127.0.0.1:{}", free_port()?);
     let mut broker = options(setting.dir).set("admin.listener", admin).allow_warnings().start()?;
     let (site, postgres) = (Site::of(&broker), Postgres::start()?);
     let mut random = SmallRng::seed_from_u64(setting.seed);
-    postgres.sql(USER, &format!("{TABLE} {}", changes(&mut random, 0)))?;
+    postgres.sql(USER, &format!("{TABLE} {identity} {}", changes(&mut random, 0, logs_rows)))?;
     site.create(TOPIC, 2, "table.mode=schema table.envelope=debezium cleanup.policy=compact")?;
     let mut worker =
         Worker::start_with(setting.dir, "worker", &site.bootstrap, &[avro_converter()?])?;
@@ -50,11 +64,13 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
     for round in 1..=ROUNDS {
         match round % 4 {
             0 => postgres.sql(USER, &format!("alter table items add extra_{round} bigint"))?,
-            1 => site.run(&format!("topic alter {TOPIC} --partitions {}", 2 + round))?,
+            1 if logs_rows => {
+                site.run(&format!("topic alter {TOPIC} --partitions {}", 2 + round))?
+            }
             _ if round == 6 => postgres.sql(USER, "alter table items alter id type bigint")?,
             _ => String::new(),
         };
-        postgres.sql(USER, &changes(&mut random, round))?;
+        postgres.sql(USER, &changes(&mut random, round, logs_rows))?;
         // The kill is to fall anywhere between the database's commit and the table's.
         std::thread::sleep(Duration::from_millis(random.random_range(0..3_000)));
         match random.random_range(0..4) {
@@ -84,11 +100,16 @@ pub(super) fn run(setting: Setting<'_>) -> Result<()> {
             expected.len()
         );
     }
+    let table = site.table(TOPIC)?;
+    ensure!(
+        logs_rows || table["notes"].to_string().contains("leave out"),
+        "no value was left out: {table}"
+    );
     broker.stop()
 }
 
 /// Inserts, updates, deletions, and changes of keys.
-fn changes(random: &mut SmallRng, round: u32) -> String {
+fn changes(random: &mut SmallRng, round: u32, changes_keys: bool) -> String {
     let mut sql = format!("select setseed({});", random.random::<f64>());
     for _ in 0..40 {
         let (first, count) = (random.random_range(0..400), random.random_range(0..12));
@@ -96,7 +117,7 @@ fn changes(random: &mut SmallRng, round: u32) -> String {
         sql += &match random.random_range(0..6) {
             0 => format!("delete from items where {ids};"),
             1 => format!("update items set price = -price, flag = null where {ids};"),
-            2 => format!(
+            2 if changes_keys => format!(
                 "update items set id = id + 1000 where {ids} and id + 1000 not in (select id from items);"
             ),
             3 if round >= 4 => {

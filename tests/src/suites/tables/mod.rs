@@ -4,6 +4,7 @@
 mod ambiguity;
 mod bad_days;
 mod catalogs;
+mod differences;
 mod election;
 mod external;
 mod history;
@@ -55,7 +56,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 37] = [
+const CHECKS: [(&str, Check); 40] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -73,6 +74,9 @@ const CHECKS: [(&str, Check); 37] = [
     ("keys keep their nanoseconds, and the numbers of enums", ambiguity::exact_keys),
     ("keys gain a field", ambiguity::added_field),
     ("a mirror's database fails over, and changes its keys", ambiguity::failover),
+    ("a mirror keeps unchanged values, or says that it may differ", differences::unchanged),
+    ("a mirror of a topic that has lost its snapshot says so", differences::late),
+    ("a table gets its name in a catalog back", catalogs::name_reused),
     ("a mock of the catalog Glue", catalogs::glue),
     ("a mock of the catalog Polaris", catalogs::polaris),
     ("an unclean election loses markers", election::run),
@@ -95,8 +99,9 @@ const CHECKS: [(&str, Check); 37] = [
     ("the manual", manual::run),
 ];
 
-const FULL_CHECKS: [(&str, Check); 2] = [
-    ("a mirror of PostgreSQL through Debezium", mirror::run),
+const FULL_CHECKS: [(&str, Check); 3] = [
+    ("a mirror of PostgreSQL through Debezium", mirror::whole_rows),
+    ("a mirror of PostgreSQL with the default replica identity", mirror::default_identity),
     ("Apache Iceberg's REST catalog", catalogs::apache),
 ];
 

@@ -7,7 +7,8 @@ use strandline_protocol::compression::Codec;
 use super::kafka::batch;
 use super::site::{OPERATOR, Site, Store, eventually};
 use crate::suite::Run;
-use crate::suites::model::PASSWORD;
+use crate::suites::model::{PASSWORD, now};
+use crate::suites::tables::files;
 
 const OWNER: &str = "acme/admin";
 
@@ -20,7 +21,15 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     )?;
     site.create_tenant("acme", None)?;
     run.check("tables: only their topic's schemas, and those that an ACL allows", schemas(&site));
-    run.check("tables: they are metered, and stop at the limit", metered(&site));
+    run.check("tables: they are metered, and continue at the limit", metered(&site));
+    run.check(
+        "tables: a blocked one fetches nothing, and is no finding of the operator",
+        blocked(&site),
+    );
+    run.check(
+        "tables: they survive a restore and its undo, in the tenant's folder",
+        restored(&site),
+    );
     run.check("tables: the built-in plans allow them", built_in(&site));
     site.check_logs(&[])
 }
@@ -135,13 +144,100 @@ fn metered(site: &Site) -> Result<()> {
             &json!({ "limits": { "stored.bytes": text } }),
         )
     };
+    beta.expect(
+        204,
+        "PATCH /v1/topics/t/configs",
+        &json!({ "configs": { "table.mode": "none" } }),
+    )?;
+    table(|table| table["state"] == "off")?;
+    kafka.produce("t", 0, batch(Codec::None, &["second"])?)?;
+    // Retention and compaction wait for the table, so it must not wait for them.
     set_limit(&bytes.to_string())?;
-    table(|table| {
-        table["state"] == "blocked" && table["problem"].to_string().contains("stored.bytes")
+    beta.expect(204, "PATCH /v1/topics/t/configs", &json!({ "configs": { "table.mode": "raw" } }))?;
+    table(|table| table["rows"] == 2 && table["problem"].is_null())?;
+    set_limit("none").map(drop)
+}
+
+fn blocked(site: &Site) -> Result<()> {
+    const BYTES: u64 = 500_000;
+    create(site, "stuck", json!({}))?;
+    produce(site, "stuck", &vec![7; BYTES as usize])?;
+    let billed = || {
+        let usage = site.api(OWNER).column("/v1/tenants/acme/usage", "out_bytes")?;
+        anyhow::Ok(usage.iter().filter_map(Value::as_u64).sum::<u64>())
+    };
+    site.api(OWNER).expect(
+        204,
+        "PATCH /v1/topics/stuck/configs",
+        &json!({ "configs": { "table.mode": "latest" } }),
+    )?;
+    // By then the writer has tried several times.
+    wait_for(site, "stuck", |table| {
+        table["state"] == "blocked" && table["lag_seconds"].as_u64() > Some(4)
     })?;
-    set_limit("none")?;
-    eventually(|| kafka.produce("t", 0, batch(Codec::None, &["second"])?))?;
-    table(|table| table["rows"] == 2 && table["problem"].is_null()).map(drop)
+    ensure!((BYTES..2 * BYTES).contains(&billed()?), "{} bytes are billed", billed()?);
+    for (user, list) in [(OWNER, "findings"), (OPERATOR, "notices")] {
+        eventually(|| {
+            let health = site.api(user).get("/v1/health")?;
+            ensure!(health[list].to_string().contains("stuck is blocked"), "{health}");
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+fn restored(site: &Site) -> Result<()> {
+    const USER: &str = "delta/admin";
+    site.create_tenant("delta", None)?;
+    let (api, operate) = (site.api(USER), |words: &str| site.admin(OPERATOR, words)?.output());
+    let configs = json!({ "table.mode": "raw", "table.commit.interval": "1s" });
+    api.expect(
+        201,
+        "POST /v1/topics",
+        &json!({ "name": "t", "partitions": 1, "configs": configs }),
+    )?;
+    let rows = || {
+        let printed = site.admin(USER, "table describe t --wait --output json")?.output()?;
+        anyhow::Ok(serde_json::from_str::<Value>(&printed)?["table"]["rows"].take())
+    };
+    let write = |values: &[&str]| {
+        eventually(|| site.kafka(USER)?.produce("t", 0, batch(Codec::None, values)?))?;
+        rows()
+    };
+    let restore = |at: i64| {
+        ["suspend delta".to_owned(), format!("restore delta --at {at}"), "resume delta".to_owned()]
+            .iter()
+            .try_for_each(|words| operate(&format!("tenant {words}")).map(drop))?;
+        eventually(rows)
+    };
+    write(&["expired"; 90])?;
+    site.client(USER, "topic empty t")?.output()?;
+    write(&["kept"; 10])?;
+    let early = operate("tier snapshot").map(|_| now())?;
+    write(&["later"; 5])?;
+    let late = operate("tier snapshot").map(|_| now())?;
+    let counts = [restore(early)?, write(&["other"; 2])?, restore(late)?];
+    ensure!(counts == [100, 102, 105], "the table has had {counts:?} rows");
+
+    let folder = || {
+        anyhow::Ok(
+            api.get("/v1/table-catalog")?["location"].as_str().context("no location")?.to_owned(),
+        )
+    };
+    let (first, table) = (folder()?, api.get("/v1/tables/t")?["metadata_location"].to_string());
+    ensure!(
+        first.ends_with("/tables/delta.0") && table.contains(&first),
+        "{table} is not in {first}"
+    );
+    operate("tenant delete delta --yes")?;
+    eventually(|| {
+        let left = files(&site.dir.join("store"), "/delta.0/");
+        ensure!(left.is_empty(), "the erasure has left {left:?}");
+        site.create_tenant("delta", None)
+    })?;
+    api.expect(201, "POST /v1/topics", &json!({ "name": "t", "configs": configs }))?;
+    ensure!(folder()? != first, "the next tenant has the folder {first}");
+    Ok(())
 }
 
 fn built_in(site: &Site) -> Result<()> {

@@ -308,7 +308,8 @@ impl TenantRestoration<'_> {
                 }
                 self.progress(done, plan);
                 let target = Target::of_restored(point, topic, &self.topics.metadata.topology());
-                let new = self.topics.write_clone(point, &logs, topic, target, true).await?;
+                let mut new = self.topics.write_clone(point, &logs, topic, target, true).await?;
+                new.inherit_table(point, topic);
                 if let missing @ 1.. = new.missing() {
                     let reason = format!("has {missing} offsets that are not in the object store");
                     obstacles.push(obstacle(&topic.name, &reason));

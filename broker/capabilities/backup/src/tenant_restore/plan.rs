@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_admin_api::types::{RestoreTenant, TenantRestore, TopicAction, TopicRestore};
 use strandline_metadata::controller::restore_access;
-use strandline_metadata::{Command, Limit, Tables, Topic, Topology, tenant_of_key};
+use strandline_metadata::{Command, Limit, Tables, Topic, Topology, level, tenant_of_key};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
@@ -76,12 +76,18 @@ impl Plan {
         obstacles: &mut Vec<String>,
     ) {
         let mut add = |topic: &Topic, reason: &str| obstacles.push(obstacle(&topic.name, reason));
+        let lacks_level = !level::allows(present.topology.level, level::SIXTH);
         for topic in &self.restored {
             let rival = present.topology.colliding_topic(&topic.tenant, &topic.name);
             if !is_tiered(point, topic) {
                 add(topic, "was not tiered at that time, so its records cannot be restored");
             } else if let Some(rival) = rival.filter(|rival| kept.contains(rival)) {
                 add(topic, &format!("collides with the kept topic {}", rival.name));
+            } else if lacks_level && topic.table.as_ref().is_some_and(|table| table.exists()) {
+                add(
+                    topic,
+                    "has a table, whose rows can be restored only after `strandline cluster upgrade --finalize`",
+                );
             }
         }
         let incomplete = present.incomplete.iter();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// Raise it with every change of this file.
-pub const PROTOCOL: u32 = 5;
+pub const PROTOCOL: u32 = 6;
 
 /// Follows each refusal of a rebuild that may change the rows.
 pub const LOSSY_REMEDY: &str = "To accept missing, outdated or revived rows, set \
@@ -28,8 +28,6 @@ pub enum Call {
     Time,
     /// Returns a [`FoundSchema`].
     Schema { topic_id: String, selector: Selector },
-    /// Returns the [`Problem`] that keeps a tenant's tables from growing, if there is one.
-    Limit { tenant: String },
     /// Returns [`Stored`].
     Load(Box<Assignment>),
     /// Returns nothing. It fails if the assignment is outdated.
@@ -93,6 +91,9 @@ pub struct Assignment {
     pub snapshot_retention: Duration,
     /// Whether a rebuild that may change the rows of an upsert table is refused.
     pub rebuilds_exactly: bool,
+    /// Whether a mirror may keep the values that an event leaves out. Older writers would not know
+    /// that a rebuild loses them.
+    pub keeps_unchanged: bool,
     /// `None` for a table that is off. It is found again after a restore or a move, and its
     /// retention continues.
     pub definition: Option<Definition>,
@@ -169,6 +170,17 @@ pub struct Stored {
     /// Two of the causes of that.
     pub has_keys_at_risk: bool,
     pub lacks_schemas: bool,
+    pub source: Option<Source>,
+}
+
+/// The table that a topic continues after the restore of its tenant.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Source {
+    pub topic_id: String,
+    /// The URL of its metadata file at the restore point.
+    pub metadata: String,
+    /// By partition, the end of the offsets that both topics share.
+    pub ends: Vec<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -202,6 +214,9 @@ pub struct Commit {
     pub ends: Vec<i64>,
     pub skipped: i64,
     pub notes: Vec<String>,
+    /// Why the table may differ from its source, and the last commit that has added to that.
+    pub differences: Vec<String>,
+    pub differed_commit: i64,
     pub rows: Contents,
     pub rejected: Contents,
 }
@@ -220,4 +235,6 @@ pub struct Problem {
     pub text: String,
     /// Whether it lasts until somebody acts.
     pub is_blocked: bool,
+    /// Whether the owner of the topic can solve it without the operator.
+    pub is_tenants: bool,
 }

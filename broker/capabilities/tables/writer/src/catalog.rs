@@ -1,8 +1,8 @@
 //! Where the metadata of tables is created and committed.
 
 use anyhow::Result;
-use iceberg::TableRequirement;
 use iceberg::spec::{MAIN_BRANCH, Schema, TableMetadata, TableMetadataBuildResult};
+use iceberg::{TableRequirement, TableUpdate};
 use serde_json::json;
 use strandline_table_protocol::Assignment;
 
@@ -37,7 +37,12 @@ impl Catalog<'_> {
             "write.metadata.delete-after-commit.enabled": "true",
         });
         if let Some(external) = self.external {
-            let table = json!({"name": name, "location": directory.url(), "schema": schema, "properties": properties});
+            // Lakekeeper creates tables only in empty folders.
+            let location = match directory.list("").await?.is_empty() {
+                true => directory.url().to_owned(),
+                false => format!("{}/{:016x}", directory.url(), rand::random::<u64>()),
+            };
+            let table = json!({"name": name, "location": location, "schema": schema, "stage-create": false, "properties": properties});
             let (url, metadata) = external.create(&self.assignment.namespace, &table).await?;
             return Table::load(directory, name, Some(url), metadata).await;
         }
@@ -83,7 +88,16 @@ impl Catalog<'_> {
                 current_schema_id: table.metadata.current_schema_id(),
             },
         ];
-        let request = json!({"requirements": requirements, "updates": next.changes});
+        // Like Iceberg's Java client. Catalogs before 1.9 remove only one snapshot per update.
+        let single = |id| TableUpdate::RemoveSnapshots { snapshot_ids: vec![id] };
+        let updates = next.changes.into_iter().flat_map(|update| match update {
+            TableUpdate::RemoveSnapshots { snapshot_ids } => {
+                snapshot_ids.into_iter().map(single).collect()
+            }
+            other => vec![other],
+        });
+        let identifier = json!({"namespace": [self.assignment.namespace], "name": table.name});
+        let request = json!({"identifier": identifier, "requirements": requirements, "updates": updates.collect::<Vec<_>>()});
         external.commit(&self.assignment.namespace, &table.name, &request).await
     }
 }

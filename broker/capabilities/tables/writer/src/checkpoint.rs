@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::columns::Source;
 use crate::deleted_keys::DeletedKeysFile;
+use crate::differences::Differences;
 use crate::key_form::SeenKeys;
 use crate::key_history::KeyHistory;
 use crate::layout::Layout;
@@ -52,6 +53,9 @@ pub(crate) struct Checkpoint {
     pub(crate) seen_keys: SeenKeys,
     #[serde(default)]
     pub(crate) key_history: KeyHistory,
+    /// `None` if the last commit is from before level 6.
+    #[serde(default)]
+    pub(crate) differences: Option<Differences>,
     /// The history of the topic that the positions were last compared with.
     pub(crate) history: String,
     /// By partition.
@@ -71,6 +75,19 @@ pub(crate) struct Checkpoint {
 impl Checkpoint {
     pub(crate) fn ends(&self) -> Vec<i64> {
         self.positions.iter().map(|position| position.end).collect()
+    }
+
+    pub(crate) fn differences(&mut self) -> &mut Differences {
+        self.differences.get_or_insert_default()
+    }
+
+    /// Whether a table that is built from the compacted topic may have other rows.
+    pub(crate) fn has_keys_at_risk(&self) -> bool {
+        !self.key_history.risks.is_empty() || self.has_kept_values()
+    }
+
+    pub(crate) fn has_kept_values(&self) -> bool {
+        self.differences.as_ref().is_some_and(|differences| differences.has_kept_values)
     }
 
     /// Keeps the latest notes, each once.

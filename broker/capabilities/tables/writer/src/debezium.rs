@@ -8,6 +8,14 @@ use crate::version::{Kind, LogPoint};
 /// What an event has for a large value that has not changed, unless the database logs whole rows.
 const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
+/// The same as the only item of a `uuid[]`, and as an `hstore` in JSON.
+const UNAVAILABLE_UUID: &str = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
+const UNAVAILABLE_HSTORE: &str =
+    r#"{"__debezium_unavailable_value":"__debezium_unavailable_value"}"#;
+
+/// The members of an event that a table needs.
+pub(crate) const USED: [&str; 2] = ["after", "source"];
+
 /// The members of `source` that order the events of PostgreSQL, MySQL, SQL Server and Oracle, the
 /// most significant first.
 const POSITIONS: [&[&str]; 4] = [&["lsn"], &["file", "pos", "row"], &["change_lsn"], &["scn"]];
@@ -62,11 +70,6 @@ impl Events {
         let point = LogPoint { position, time_ms, kind };
         match (op, &row) {
             ("d", _) => Ok((Datum::Null, point)),
-            ("c" | "r" | "u", row) if is_unavailable(row) => {
-                Err("the event lacks a large value that \
-                has not changed; set REPLICA IDENTITY FULL on the database's table"
-                    .to_owned())
-            }
             ("c" | "r" | "u", Datum::Struct(_)) => Ok((row, point)),
             _ => Err(format!("an event with op={op:.10} and without a row cannot be applied")),
         }
@@ -91,9 +94,13 @@ fn number(datum: &Datum<'_>) -> Option<u128> {
     }
 }
 
-fn is_unavailable(datum: &Datum<'_>) -> bool {
+/// Whether a value stands for "unchanged".
+pub(crate) fn is_unavailable(datum: &Datum<'_>) -> bool {
     match datum {
-        Datum::Text(text) => text == UNAVAILABLE,
+        Datum::Text(text) => text == UNAVAILABLE || text == UNAVAILABLE_HSTORE,
+        Datum::List(items) if matches!(&items[..], [Datum::Text(only)] if only == UNAVAILABLE_UUID) => {
+            true
+        }
         Datum::Bytes(bytes) => **bytes == *UNAVAILABLE.as_bytes(),
         // An array of numbers has one for each byte of the text.
         Datum::List(items) if matches!(items.first(), Some(Datum::Int(_) | Datum::Long(_))) => {
@@ -127,7 +134,7 @@ mod tests {
             (unwrap("u", "x", "bin.000009", 1 << 40), unwrap("d", "", "bin.000010", 4));
         let ((has_row, earlier), (has_none, later)) = (update.unwrap(), deletion.unwrap());
         assert!(has_row && !has_none && earlier > 0 && earlier < later);
-        assert!(unwrap("u", UNAVAILABLE, "", 0).unwrap_err().contains("REPLICA IDENTITY"));
+
         assert!(unwrap("t", "", "", 0).is_err());
     }
 }

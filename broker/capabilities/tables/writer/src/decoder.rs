@@ -12,7 +12,7 @@ use strandline_table_protocol::{Call, Definition, FoundSchema, Mode, Selector};
 
 use crate::broker::Broker;
 use crate::columns::{Binding, Columns, Origin};
-use crate::debezium::Events;
+use crate::debezium::{Events, USED, is_unavailable};
 use crate::key_form::{KeyForm, KeyRules};
 use crate::session::Session;
 use crate::task::Blocked;
@@ -48,7 +48,8 @@ enum Form {
     /// One member, because the value is no struct.
     Single,
     Struct,
-    Event(Events),
+    /// The format skips the parts that the table does not use, but is slower.
+    Event(Events, RowFormat),
 }
 
 /// A key or a value that was read.
@@ -100,7 +101,10 @@ impl Prepared<'_> {
             Self::Rejected(reason) => return Err(reason.to_string()),
             Self::Null | Self::Evolved(_) => return Ok(None),
         };
-        let datum = plan.schema.read_row(&plan.format, payload);
+        let datum = match (plan.schema.read_row(&plan.format, payload), &plan.form) {
+            (Err(_), Form::Event(_, lenient)) => plan.schema.read_row(lenient, payload),
+            (datum, _) => datum,
+        };
         let datum = datum
             .map_err(|error| format!("the {} does not match its schema: {error}", part.name()))?;
         let (mut members, source) = match &plan.form {
@@ -109,7 +113,7 @@ impl Prepared<'_> {
             }
             Form::Key(..) | Form::Single => (Datum::Struct(vec![datum]), Default::default()),
             Form::Struct => (datum, Default::default()),
-            Form::Event(events) => events.unwrap(datum)?,
+            Form::Event(events, _) => events.unwrap(datum)?,
         };
         if let (Datum::Struct(members), true) = (&mut members, plan.has_type) {
             members.push(Datum::Text(plan.format.type_name().unwrap_or_default().into()));
@@ -119,6 +123,19 @@ impl Prepared<'_> {
 }
 
 impl Decoded<'_> {
+    /// The columns whose values a change event leaves out.
+    pub(crate) fn unchanged(&self) -> Vec<usize> {
+        let (Form::Event(..), Datum::Struct(members), Binding::Struct(bound)) =
+            (&self.plan.form, &self.members, &self.plan.binding)
+        else {
+            return Vec::new();
+        };
+        let is_left_out = |column: &usize| {
+            bound[*column].as_ref().is_some_and(|(at, _)| is_unavailable(&members[*at]))
+        };
+        (0..bound.len()).filter(is_left_out).collect()
+    }
+
     /// The form and the exact value of a key.
     pub(crate) fn as_key(&self) -> Result<(&KeyForm, Datum<'_>)> {
         let Form::Key(form, exact) = &self.plan.form else {
@@ -292,7 +309,10 @@ fn plan(
     let only = |name| vec![Member::new(name, shape.clone())];
     let (mut form, mut members) = match shape {
         _ if is_key => (Form::Single, only(KEY_COLUMN)),
-        _ if is_debezium => Events::of(shape).map(|(events, row)| (Form::Event(events), row))?,
+        _ if is_debezium => {
+            let (events, row) = Events::of(shape)?;
+            (Form::Event(events, format_with(typing)?.checking_only(&USED)), row)
+        }
         Shape::Struct(members) => (Form::Struct, members.clone()),
         _ => (Form::Single, only(VALUE_COLUMN)),
     };

@@ -18,19 +18,46 @@ pub(crate) struct Directory {
     store: Arc<dyn ObjectStore>,
     prefix: String,
     url: String,
+    /// The URL that the catalog knows, which can be a folder below `url`.
+    location: String,
 }
 
 impl Directory {
     /// `name` is the table's folder in the directory of its topic.
     pub(crate) fn new(store: Arc<dyn ObjectStore>, assignment: &Assignment, name: &str) -> Self {
         let (prefix, url) = (&assignment.prefix, &assignment.location);
-        Self { store, prefix: format!("{prefix}/{name}"), url: format!("{url}/{name}") }
+        let url = format!("{url}/{name}");
+        Self { store, prefix: format!("{prefix}/{name}"), location: url.clone(), url }
     }
 
-    /// The same folder of the topic `other`, if this is one of the topic `own`.
-    pub(crate) fn of_topic(&self, own: &str, other: &str) -> Self {
-        let (prefix, url) = (self.prefix.replace(own, other), self.url.replace(own, other));
-        Self { store: Arc::clone(&self.store), prefix, url }
+    /// The same folder of another topic, given any URL in that topic's directory.
+    pub(crate) fn of_topic(&self, topic_id: &str, url: &str) -> Option<Self> {
+        let key = url.get(url.rfind(self.tables())?..url.rfind(topic_id)? + topic_id.len())?;
+        let prefix = format!("{key}/{}", file_name_of(&self.prefix));
+        let url = format!("{}{prefix}", self.url.strip_suffix(&self.prefix)?);
+        Some(Self { store: Arc::clone(&self.store), prefix, location: url.clone(), url })
+    }
+
+    /// The key below which all tables of the cluster are, with its final slash.
+    fn tables(&self) -> &str {
+        const FOLDER: &str = "/tables/";
+        &self.prefix[..self.prefix.find(FOLDER).map_or(0, |at| at + FOLDER.len())]
+    }
+
+    /// The part of a table's URL that names its store.
+    pub(crate) fn store_of<'u>(&self, url: &'u str) -> Option<&'u str> {
+        url.rsplit_once(self.tables()).map(|(store, _)| store)
+    }
+
+    /// Makes a table's `location` the place of its new files, unless that is outside.
+    pub(crate) fn at(mut self, location: &str) -> Self {
+        let own = if location.starts_with(&self.url) { location } else { &self.url };
+        self.location = own.to_owned();
+        self
+    }
+
+    pub(crate) fn location(&self) -> &str {
+        &self.location
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -40,13 +67,16 @@ impl Directory {
     /// The URL for a new file of a commit in `folder`.
     pub(crate) fn new_file(&self, folder: &str, commit: i64, suffix: &str) -> String {
         let name = file_name(commit, &format!("{:016x}{suffix}", rand::random::<u64>()));
-        format!("{}/{folder}/{name}", self.url)
+        // Engines may get credentials for only the location.
+        let parent = if matches!(folder, "data" | "metadata") { &self.location } else { &self.url };
+        format!("{parent}/{folder}/{name}")
     }
 
-    /// The key of a file. Its URL may be from before the store was moved.
+    /// The key of a file. Its URL may be from before the store was moved or the tenant restored.
     pub(crate) fn key(&self, url: &str) -> Result<Path> {
-        let key =
-            url.rfind(&format!("/{}/", self.prefix)).and_then(|at| Path::parse(&url[at..]).ok());
+        let folder = format!("/{}/", file_name_of(&self.prefix));
+        let inside = url.rsplit_once(self.tables()).and_then(|(_, rest)| rest.split_once(&folder));
+        let key = inside.and_then(|(_, rest)| Path::parse(format!("{}/{rest}", self.prefix)).ok());
         key.ok_or_else(|| {
             Blocked::until_dropped(format_args!("the table has the foreign file {url}"))
         })

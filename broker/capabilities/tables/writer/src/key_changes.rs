@@ -15,6 +15,7 @@ use crate::row_key::RowKey;
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
+use crate::unchanged::Fill;
 use crate::upsert::Place;
 use crate::version::Version;
 
@@ -25,12 +26,19 @@ pub(crate) struct KeyChanges<'a> {
     latest: HashMap<RowKey, (Version, Option<Place>)>,
     /// The committed rows that these replace.
     replaced: DeadRows,
+    /// For the rows that lack values.
+    fills: HashMap<RowKey, Fill<'a>>,
 }
 
 impl<'a> KeyChanges<'a> {
     pub(crate) fn new(index: Option<&'a KeyIndex>) -> Result<Self> {
         let index = index.map(|index| index.lookup().map(|lookup| (index, lookup))).transpose()?;
-        Ok(Self { index, latest: HashMap::new(), replaced: DeadRows::default() })
+        Ok(Self {
+            index,
+            latest: HashMap::new(),
+            replaced: DeadRows::default(),
+            fills: HashMap::new(),
+        })
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -52,18 +60,32 @@ impl<'a> KeyChanges<'a> {
     }
 
     /// Gives a key the state that `decide` returns for its current one, with the row at `place`.
+    /// Its `unchanged` columns keep their values.
     pub(crate) fn update(
         &mut self,
         (key, place): (RowKey, Option<Place>),
+        unchanged: &[usize],
         decide: impl FnOnce(Option<KeyState>) -> Result<Option<KeyState>>,
     ) -> Result<Option<KeyState>> {
         let (current, found) = self.find(key)?;
         let Some(next) = decide(current)? else { return Ok(None) };
-        if let Some((file, row)) = found.and_then(|found| found.row) {
+        let committed = found.and_then(|found| found.row);
+        if let Some((file, row)) = committed {
             self.replaced.add(file, row);
         }
-        self.latest.insert(key, (next.version, place.filter(|_| next.has_row)));
+        let former = self.latest.insert(key, (next.version, place.filter(|_| next.has_row)));
+        let fill = if self.fills.is_empty() { None } else { self.fills.remove(&key) };
+        if next.has_row && !unchanged.is_empty() {
+            let (event, row) = (next.version.place(), former.and_then(|(_, row)| row));
+            self.fills.insert(key, fill.unwrap_or_default().next(unchanged, event, row, committed));
+        }
         Ok(Some(next))
+    }
+
+    /// Takes out the rows that lack values.
+    pub(crate) fn take_incomplete(&mut self) -> Vec<(Place, Fill<'a>)> {
+        let with_place = |(key, fill)| Some((self.latest.remove(&key)?.1?, fill));
+        self.fills.drain().filter_map(with_place).collect()
     }
 
     /// Writes the new rows to `sink`, and removes those that they replace.

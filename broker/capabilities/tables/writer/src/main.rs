@@ -11,13 +11,15 @@
 //!
 //! | modules | job |
 //! |---|---|
-//! | `task`, `session`, `opening`, `round` | the life of a table |
+//! | `task`, `session`, `opening`, `adoption`, `round` | the life of a table |
 //! | `checkpoint`, `position`, `marks`, `divergence` | which records a table has, also after a restore |
 //! | `layout`, `columns`, `partitioning` | the schema, its evolution, and the partition spec |
 //! | `upsert`, `buckets` | one row per key, by rewriting buckets of keys |
 //! | `row_key`, `key_index`, `key_changes`, `dead_rows`, `deleted_keys`, `key_merging` | the same with an index of the keys |
+//! | `debezium`, `unchanged`, `differences` | change events, the values that they leave out, and what was lost |
 //! | `maintenance`, `rewrite`, `sweep`, `foreign_files`, `probe` | merging, retention, unused files, and damage |
 
+mod adoption;
 mod arrays;
 mod broker;
 mod buckets;
@@ -28,6 +30,7 @@ mod dead_rows;
 mod debezium;
 mod decoder;
 mod deleted_keys;
+mod differences;
 mod directory;
 mod divergence;
 mod foreign_files;
@@ -61,6 +64,7 @@ mod sweep;
 mod table;
 mod task;
 mod trash;
+mod unchanged;
 mod upsert;
 mod version;
 

@@ -8,12 +8,13 @@ use strandline_table_protocol::{
 
 use crate::catalog::{CLUSTER, Catalog, TOPIC};
 use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
+use crate::differences::{Cause, Differences};
 use crate::directory::{Directory, METADATA_SUFFIX};
 use crate::layout::Layout;
 use crate::position::Position;
 use crate::rest_catalog::RestCatalog;
 use crate::table::{Seal, Table};
-use crate::task::{Blocked, Shared};
+use crate::task::{Blocked, DROP_REMEDY, Shared};
 use crate::trash;
 
 /// The property with which an operator hands a table in an external catalog to a cluster whose store
@@ -29,13 +30,13 @@ pub(crate) struct Opened {
     pub(crate) last_commit: i64,
 }
 
-struct Opening<'a> {
-    catalog: Catalog<'a>,
-    assignment: &'a Assignment,
-    stored: &'a Stored,
-    now_ms: i64,
-    rows: Directory,
-    rejected: Directory,
+pub(crate) struct Opening<'a> {
+    pub(crate) catalog: Catalog<'a>,
+    pub(crate) assignment: &'a Assignment,
+    pub(crate) stored: &'a Stored,
+    pub(crate) now_ms: i64,
+    pub(crate) rows: Directory,
+    pub(crate) rejected: Directory,
 }
 
 pub(crate) async fn open(
@@ -75,12 +76,7 @@ pub(crate) async fn open(
     } else {
         opening.metadata_files().await?
     };
-    let found = match (catalog.external, &stored.start) {
-        (Some(external), _) => opening.find_external(external).await?,
-        (None, Start::At(url)) => Some(opening.read(url).await?),
-        (None, Start::Search { .. }) => opening.newest_complete(&files).await?,
-        (None, Start::Create) => None,
-    };
+    let found = opening.find(&files, has_existed).await?;
     let commits = found.iter().flat_map(|found| [found.rows.commit, found.rejected.commit]);
     let last_commit =
         commits.chain(files.last().map(|(commit, _)| *commit)).fold(stored.commit, i64::max);
@@ -115,10 +111,27 @@ impl Opened {
 }
 
 impl Opening<'_> {
+    async fn find(&self, files: &[(i64, String)], has_existed: bool) -> Result<Option<Opened>> {
+        if let Some(external) = self.catalog.external {
+            return match self.find_external(external).await? {
+                None if has_existed => Box::pin(self.adopt()).await,
+                found => Ok(found),
+            };
+        }
+        match &self.stored.start {
+            Start::At(url) => self.read(url).await.map(Some),
+            Start::Search { .. } => match Box::pin(self.adopt()).await? {
+                None => self.newest_complete(files).await,
+                adopted => Ok(adopted),
+            },
+            Start::Create => Ok(None),
+        }
+    }
+
     /// Whether the last known commit was made by another life of the cluster, in another store.
     fn may_be_copy(&self) -> bool {
         matches!(self.stored.start, Start::Search { .. })
-            && self.stored.location != self.assignment.location
+            && !self.share_store(&self.stored.location, &self.assignment.location)
     }
 
     /// Whether the external catalog is the table's own under another URL: it has the last commit.
@@ -136,15 +149,18 @@ impl Opening<'_> {
 
     /// Whether a table in the external catalog is this cluster's. A copy of the cluster has the same
     /// ids, so only the store tells them apart. The table is elsewhere after `tier move`.
-    fn is_in_own_store(&self, metadata: &TableMetadata) -> bool {
-        let is_below = |location: &str, topic_location: &str| {
-            let tables = topic_location.strip_suffix(&self.assignment.topic_id);
-            tables.is_some_and(|tables| location.starts_with(tables))
-        };
+    pub(crate) fn is_in_own_store(&self, metadata: &TableMetadata) -> bool {
         let own = &self.assignment.location;
-        is_below(metadata.location(), own)
-            || metadata.properties().get(NEXT_LOCATION).is_some_and(|next| is_below(next, own))
-            || (!self.may_be_copy() && is_below(metadata.location(), &self.stored.location))
+        self.share_store(metadata.location(), own)
+            || metadata
+                .properties()
+                .get(NEXT_LOCATION)
+                .is_some_and(|next| self.share_store(next, own))
+            || (!self.may_be_copy() && self.share_store(metadata.location(), &self.stored.location))
+    }
+
+    fn share_store(&self, one: &str, other: &str) -> bool {
+        self.rows.store_of(one).is_some_and(|store| self.rows.store_of(other) == Some(store))
     }
 
     /// Creates tables in place of those that have left `files`, if any.
@@ -160,10 +176,8 @@ impl Opening<'_> {
         let is_unchecked = former.as_ref().is_some_and(|of| {
             of.history != self.assignment.history && !of.key_history.risks.can_rewind(&[])
         });
-        if (self.stored.rebuild_may_differ || is_unchecked)
-            && self.assignment.rebuilds_exactly
-            && definition.is_upsert
-        {
+        let may_differ = (self.stored.rebuild_may_differ || is_unchecked) && definition.is_upsert;
+        if may_differ && self.assignment.rebuilds_exactly {
             bail!(Blocked(format!(
                 "the topic was cloned or restored without its table, and may lack records or \
                  schemas that the rows of that table depend on. {LOSSY_REMEDY}"
@@ -175,6 +189,7 @@ impl Opening<'_> {
         let mut opened = self.create(definition, has_existed).await?;
         opened.checkpoint.key_history =
             former.map(|of| of.key_history.for_rebuild()).unwrap_or_default();
+        opened.checkpoint.differences().add(Cause::Rebuilt, may_differ.into());
         Ok(opened)
     }
 
@@ -213,8 +228,9 @@ impl Opening<'_> {
     }
 
     /// The commit numbers and URLs of the files in the folder `metadata`, oldest first.
-    async fn metadata_files(&self) -> Result<Vec<(i64, String)>> {
-        let keys = self.rows.list("metadata").await?;
+    pub(crate) async fn metadata_files(&self) -> Result<Vec<(i64, String)>> {
+        let mut keys = self.rows.list("").await?;
+        keys.retain(|key| key.as_ref().rsplit('/').nth(1) == Some("metadata"));
         let numbered = keys
             .iter()
             .filter_map(|key| Some((commit_of_file(key.filename()?)?, self.rows.url_of(key))));
@@ -224,7 +240,7 @@ impl Opening<'_> {
     }
 
     /// A store that was copied while the table was written may lack files of its latest commits.
-    async fn newest_complete(&self, files: &[(i64, String)]) -> Result<Option<Opened>> {
+    pub(crate) async fn newest_complete(&self, files: &[(i64, String)]) -> Result<Option<Opened>> {
         let mut first_error = None;
         for (_, url) in files.iter().rev().filter(|(_, url)| url.ends_with(METADATA_SUFFIX)) {
             match self.read(url).await {
@@ -285,6 +301,12 @@ impl Opening<'_> {
                 .await?
                 .is_some_and(|(_, metadata)| is_own(&metadata))
         {
+            if external.is_glue() {
+                bail!(Blocked(format!(
+                    "Glue cannot rename a table; set table.name={} again",
+                    self.stored.catalog_name
+                )));
+            }
             self.free_name(external, directory, name).await?;
             external.rename(namespace, &former, name).await?;
         }
@@ -301,7 +323,7 @@ impl Opening<'_> {
     }
 
     /// Removes what a deleted topic or a dropped table of this cluster has left under a name.
-    async fn free_name(
+    pub(crate) async fn free_name(
         &self,
         external: &RestCatalog,
         directory: &Directory,
@@ -320,14 +342,10 @@ impl Opening<'_> {
                 }
                 let owner = metadata.properties().get(TOPIC).unwrap_or(topic_id);
                 let commit = Seal::of(&metadata).ok().flatten().map_or(0, |seal| seal.number);
-                if metadata.current_snapshot().is_some() {
-                    trash::keep(
-                        &directory.of_topic(topic_id, owner),
-                        &metadata,
-                        commit,
-                        self.now_ms,
-                    )
-                    .await?;
+                if metadata.current_snapshot().is_some()
+                    && let Some(own) = directory.of_topic(owner, metadata.location())
+                {
+                    trash::keep(&own, &metadata, commit, self.now_ms).await?;
                 }
                 external.drop_table(namespace, name).await
             }
@@ -367,6 +385,7 @@ impl Opening<'_> {
                 key_schema: None,
                 seen_keys: Default::default(),
                 key_history: Default::default(),
+                differences: Some(Differences::new(definition.is_debezium || was_lost)),
                 kept_positions: Vec::new(),
                 history: self.assignment.history.clone(),
                 positions: vec![Position::default(); self.assignment.partitions],
@@ -381,7 +400,7 @@ impl Opening<'_> {
     }
 }
 
-fn checkpoint(rows: &Table) -> Result<Checkpoint> {
+pub(crate) fn checkpoint(rows: &Table) -> Result<Checkpoint> {
     let missing = || {
         Blocked::until_dropped(format_args!(
             "somebody has removed the table's property {CHECKPOINT}"
@@ -431,5 +450,5 @@ fn check_definition(checkpoint: &Checkpoint, definition: &Definition) -> Result<
         Layout::Decoded => "table.mode=schema or latest".to_owned(),
         Layout::Raw | Layout::Rejected => "table.mode=raw".to_owned(),
     };
-    Err(Blocked::until_dropped(format_args!("the table was created with {former}; set that again")))
+    bail!(Blocked(format!("the table was created with {former}; set that again. {DROP_REMEDY}")))
 }

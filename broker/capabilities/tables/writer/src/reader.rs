@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::marks::Mark;
-use crate::task::Shared;
+use crate::task::{Blocked, Shared};
 
 pub(crate) const FETCH_BYTES: i32 = 2 << 20;
 const CONCURRENT_FETCHES: usize = 4;
@@ -29,7 +29,7 @@ pub(crate) enum Event {
     End,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Chunk {
     pub(crate) partition: i32,
     /// The offset that was fetched. It is higher than the wanted one if records were deleted.
@@ -52,19 +52,28 @@ struct Cursor {
     offset: i64,
     /// The last stable offset at the first fetch.
     goal: Option<i64>,
+    /// No batch from here on is read.
+    limit: i64,
 }
 
 impl Reader {
-    /// Reads each partition from its offset in `starts` to the end that it has now.
+    /// Reads each partition from its offset in `starts` to the end that it has now, or to that in
+    /// `limits`.
     pub(crate) fn start(
         shared: Arc<Shared>,
         client: Arc<Client>,
         topic: String,
         starts: Vec<i64>,
+        limits: &[i64],
     ) -> Self {
         let (sender, events) = mpsc::channel(1);
-        let cursors =
-            (0..).zip(starts).map(|(partition, offset)| Cursor { partition, offset, goal: None });
+        let limits = limits.iter().copied().chain(std::iter::repeat(i64::MAX));
+        let cursors = (0..).zip(starts).zip(limits).map(|((partition, offset), limit)| Cursor {
+            partition,
+            offset,
+            goal: None,
+            limit,
+        });
         let mut open: Vec<_> = cursors.collect();
         // A round that ends early must not always favour the same partitions.
         let first = rand::random_range(0..open.len().max(1));
@@ -98,18 +107,19 @@ async fn step(
     topic: &str,
     cursor: Cursor,
 ) -> Result<(Event, Option<Cursor>)> {
-    let Cursor { partition, offset, goal } = cursor;
+    let Cursor { partition, offset, goal, limit } = cursor;
     let Some((start, fetched)) = fetch(client, topic, partition, offset).await? else {
         return Ok((Event::Diverged, None));
     };
-    let (batches, goal) = (fetched.batches()?, goal.unwrap_or(fetched.end));
+    let (mut batches, goal) = (fetched.batches()?, goal.unwrap_or(fetched.end).min(limit));
     shared.limits.pay(batches.iter().map(|(batch, _)| batch.bytes().len()).sum()).await;
     let end = batches.last().map_or(start, |(batch, _)| batch.header().end_offset());
     if end <= start && start < goal {
         return Ok((Event::Stalled, None));
     }
+    batches.retain(|(batch, _)| batch.header().base_offset < limit);
     let mark = Mark { stable: fetched.end, end: fetched.high_watermark };
-    let next = (end < goal).then_some(Cursor { partition, offset: end, goal: Some(goal) });
+    let next = (end < goal).then_some(Cursor { partition, offset: end, goal: Some(goal), limit });
     Ok((Event::Records(Chunk { partition, start, batches, mark }), next))
 }
 
@@ -129,10 +139,9 @@ async fn fetch(
                 }
             }
             Err(error @ ClientError::Damaged { .. }) => {
-                return Err(crate::task::Blocked(format!(
+                return Err(Blocked::for_operator(format!(
                     "{error}; see `strandline topic repair`"
-                ))
-                .into());
+                )));
             }
             fetched => {
                 return Ok(Some((

@@ -151,6 +151,10 @@ impl RestCatalog {
             .context("table.catalog.url has no path")?
             .pop_if_empty()
             .extend(path);
+        if method == Method::DELETE {
+            // Lakekeeper would delete the files, and the trash with them.
+            url.set_query(Some("purgeRequested=false"));
+        }
         self.send(method, url, body, Some(expected)).await
     }
 
@@ -202,7 +206,7 @@ impl RestCatalog {
         if let Some(location) = body.and_then(|table| table["location"].as_str())
             && matches!(status, StatusCode::FORBIDDEN | StatusCode::BAD_REQUEST)
         {
-            bail!(Blocked(format!(
+            bail!(Blocked::for_operator(format!(
                 "{said}; check the rights in the catalog, and that it allows a table in {location} \
                  (in Polaris: allowedLocations, and polaris.config.allow.unstructured.table.location)"
             )));
@@ -211,7 +215,7 @@ impl RestCatalog {
             status,
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::BAD_REQUEST
         ) {
-            bail!(Blocked(format!(
+            bail!(Blocked::for_operator(format!(
                 "{said}; check the settings table.catalog.* and the rights in the catalog"
             )));
         }
@@ -237,7 +241,8 @@ impl RestCatalog {
             AwsAuthorizer::new(&credential, service, region).try_authorize(&mut request, None)?;
             token = None;
         } else if let Some(credentials) = &self.credentials {
-            token = Some(credentials.token().await?.reveal().to_owned());
+            let hint = "cannot log in at the catalog; Polaris needs table.catalog.oauth.scope=PRINCIPAL_ROLE:ALL";
+            token = Some(credentials.token().await.context(hint)?.reveal().to_owned());
         }
         let request =
             self.http.request(method, url).headers(request.into_parts().0.headers).body(body);

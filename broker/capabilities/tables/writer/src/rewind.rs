@@ -7,13 +7,14 @@ use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use strandline_table_protocol::{LOSSY_REMEDY, Start, Stored};
 
 use crate::deleted_keys::DeletedKeysFile;
+use crate::differences::{Cause, Differences};
 use crate::divergence::common_end;
 use crate::position::Position;
 use crate::rewrite::without_offsets;
 use crate::risks::is_below;
 use crate::session::{Session, urls};
 use crate::table::Change;
-use crate::task::Blocked;
+use crate::task::{Blocked, Lasting};
 
 const CONCURRENT_COMPARISONS: usize = 8;
 
@@ -38,9 +39,10 @@ impl Session<'_> {
             }
         }
         // Within one life no branch is abandoned, even if an undelete has lost count of the commits.
-        let is_restored = !life(&self.checkpoint.history).eq(life(&self.assignment.history));
+        let is_restored = stored.source.is_some()
+            || !life(&self.checkpoint.history).eq(life(&self.assignment.history));
         let known = if is_restored { self.base } else { self.rows.commit };
-        let (lost, logs) = self.rewind_positions(known).await?;
+        let (lost, logs) = self.rewind_positions(known, stored).await?;
         let (shared, commit, mut rows) = (self.shared, self.next_commit, Change::default());
         let _turn = shared.limits.turn().await;
         let former = stored.ends.iter().zip(&logs).map(|(end, log)| log.end.min(*end));
@@ -66,7 +68,9 @@ impl Session<'_> {
                 (true, false) if was_safe => Coverage::AllKeys,
                 // The table does not know the risks of the restore point.
                 (true, true) if is_behind || risks.is_empty() => Coverage::Unknown,
-                _ if !risks.can_rewind(&ends) => Coverage::Unknown,
+                _ if !risks.can_rewind(&ends) || self.checkpoint.has_kept_values() => {
+                    Coverage::Unknown
+                }
                 _ => Coverage::ChangedKeys,
             };
             rows = self.rewind_keys(coverage).boxed().await?;
@@ -87,7 +91,22 @@ impl Session<'_> {
     }
 
     /// Returns the number of lost offsets, and the offsets that each partition has.
-    async fn rewind_positions(&mut self, known: i64) -> Result<(i64, Vec<Range<i64>>)> {
+    async fn rewind_positions(
+        &mut self,
+        known: i64,
+        stored: &Stored,
+    ) -> Result<(i64, Vec<Range<i64>>)> {
+        let mut lost = 0;
+        // Beyond these ends, both topics can have other records under the same leader epochs.
+        for (position, end) in self
+            .checkpoint
+            .positions
+            .iter_mut()
+            .zip(stored.source.iter().flat_map(|source| &source.ends))
+        {
+            lost += (position.end - end).max(0);
+            position.rewind(*end);
+        }
         let (source, topic) = ((&*self.client, &self.shared.limits), &*self.assignment.topic);
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
@@ -96,7 +115,6 @@ impl Session<'_> {
             .collect();
         let common: Vec<_> =
             futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;
-        let mut lost = 0;
         for (at, position) in self.checkpoint.positions.iter_mut().enumerate() {
             let before = position.end;
             position.rewind(common.get(at).map_or(0, |(end, _)| *end));
@@ -113,19 +131,22 @@ impl Session<'_> {
                 "{CAUSE}, and may lack the records or schemas that give the former rows of the keys \
                  that had changed since"
             );
-            let refusal = format!("{doubt}. {LOSSY_REMEDY}");
-            ensure!(!self.assignment.rebuilds_exactly, Blocked(refusal));
+            let refusal = anyhow::Error::new(Blocked(format!("{doubt}. {LOSSY_REMEDY}")));
+            ensure!(!self.assignment.rebuilds_exactly, refusal.context(Lasting));
             checkpoint.note(doubt);
+            checkpoint.differences().add(Cause::Rebuilt, 1);
         }
         checkpoint.note(format!("{CAUSE}, so the table was built again"));
         let positions = checkpoint.positions.iter_mut().map(std::mem::take::<Position>).collect();
         let deleted_keys = std::mem::take(&mut checkpoint.deleted_keys);
         checkpoint.key_history.rewind(&ends);
+        checkpoint.differences().rewind(&ends);
         if coverage == Coverage::AllKeys
             || (coverage == Coverage::ChangedKeys && checkpoint.key_history.risks.is_empty())
         {
             // The topic gives every row, so one commit can replace them all.
             checkpoint.seen_keys = Default::default();
+            checkpoint.differences = Some(Differences::new(checkpoint.is_debezium));
             checkpoint.key_history = std::mem::take(&mut checkpoint.key_history).for_rebuild();
             self.is_stale = true;
             return Ok(Change { removed: urls(&self.rows), ..Change::default() });

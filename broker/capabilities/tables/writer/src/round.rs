@@ -16,13 +16,14 @@ use tokio::time::Instant;
 use crate::arrays::{self, Envelope, Rows};
 use crate::columns::Columns;
 use crate::decoder::{Decoded, Decoder, Prepared};
+use crate::differences::{Cause, Differences};
 use crate::key_index::KeyIndex;
 use crate::position::Position;
 use crate::reader::{Chunk, Event, Reader};
 use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
-use crate::task::{Blocked, problem};
+use crate::task::{Blocked, Memory, problem};
 use crate::upsert::{Outcome, Upserts};
 use crate::version::Version;
 
@@ -37,6 +38,9 @@ const TABLE_PARTITIONS_MAX: usize = 50_000;
 
 /// The records of a batch after decompression, in bytes.
 const BATCH_BYTES_MAX: usize = 256 << 20;
+
+const LACKS_VALUE: &str = "the event leaves out a large value that has not changed, and the table may not have \
+    it; set REPLICA IDENTITY FULL on the database's table";
 
 /// Why a round ends before the end of the topic.
 enum Stop {
@@ -53,6 +57,9 @@ struct Round<'a, 'b> {
     commit: i64,
     positions: Vec<Position>,
     skipped: i64,
+    differences: Differences,
+    /// Whether compaction may have removed a record between a row and the next event of its key.
+    can_miss_events: bool,
     rows: Rows,
     sink: Sink,
     upserts: Option<Upserts<'b>>,
@@ -62,6 +69,8 @@ struct Round<'a, 'b> {
     /// Whether a partition could not be read to its end.
     is_incomplete: bool,
     failure: Option<anyhow::Error>,
+    /// Those that the round has stopped in.
+    last_records: Option<Chunk>,
 }
 
 impl<'a> Session<'a> {
@@ -69,7 +78,7 @@ impl<'a> Session<'a> {
     pub(crate) async fn round(
         &mut self,
         definition: &'a Definition,
-        index: &mut Option<KeyIndex>,
+        Memory { index, failed }: &mut Memory,
     ) -> Result<bool> {
         self.check_partitions()?;
         let shared = self.shared;
@@ -83,10 +92,18 @@ impl<'a> Session<'a> {
         };
         let began_ms = self.time().await?.now_ms;
         let mut round = Round::new(self, definition, index)?;
-        let (shared, topic) = (Arc::clone(shared), self.assignment.topic.clone());
-        let reader = Reader::start(shared, Arc::clone(&self.client), topic, self.checkpoint.ends());
-        let stop = round.read(reader).boxed().await?;
+        let stop = self.read(&mut round, failed).boxed().await?;
         round.hand_on(true).await?;
+        if let Some(upserts) = &mut round.upserts
+            && let lacking @ [_, ..] = &upserts.complete(self, &mut round.sink).boxed().await?[..]
+        {
+            self.repetition.lacking.extend(lacking);
+            self.repetition.ends = round.positions.iter().map(|position| position.end).collect();
+            *failed = None;
+            return Ok(true);
+        }
+        (self.repetition, self.checkpoint.differences) =
+            (Default::default(), Some(round.differences));
         let mut rows = Change::default();
         if let Some(upserts) = round.upserts {
             rows = upserts.apply(self, &mut round.sink).boxed().await?;
@@ -114,6 +131,31 @@ impl<'a> Session<'a> {
             let report = Report { commit: None, complete_ms, problem: self.problem.clone() };
             self.shared.report(self.assignment, report).await?;
         }
+        *failed = round.last_records.filter(|_| matches!(stop, Some(Stop::Failed(_))));
+        self.resume(definition, stop).await
+    }
+
+    /// Until they are committed, `failed` has the first records that were read.
+    async fn read(
+        &self,
+        round: &mut Round<'a, '_>,
+        failed: &mut Option<Chunk>,
+    ) -> Result<Option<Stop>> {
+        let ends = self.checkpoint.ends();
+        let follows = |chunk: &Chunk| chunk.start <= ends[chunk.partition.unsigned_abs() as usize];
+        *failed = failed.take().filter(|chunk| follows(chunk) && !self.is_stale);
+        if let Some(chunk) = failed {
+            round.last_records = Some(chunk.clone());
+            return Ok(round.chunk(chunk).await?.break_value().or(Some(Stop::Full)));
+        }
+        let (shared, client, limits) =
+            (Arc::clone(self.shared), Arc::clone(&self.client), &self.repetition.ends);
+        let reader = Reader::start(shared, client, self.assignment.topic.clone(), ends, limits);
+        Ok(round.read(reader, failed).await?.or_else(|| (!limits.is_empty()).then_some(Stop::Full)))
+    }
+
+    /// Removes what has stopped a round. Returns whether there is more to read at once.
+    async fn resume(&mut self, definition: &Definition, stop: Option<Stop>) -> Result<bool> {
         match stop {
             None => return Ok(false),
             Some(Stop::Full) => {}
@@ -160,6 +202,10 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
             commit: session.next_commit,
             positions: session.checkpoint.positions.clone(),
             skipped: 0,
+            differences: session.checkpoint.differences.clone().unwrap_or_default(),
+            can_miss_events: definition.is_debezium
+                && !session.assignment.rebuilds_exactly
+                && session.checkpoint.kept_positions.is_empty(),
             rows: Rows::new(session.rows.metadata.current_schema())?,
             sink: Sink::new(&session.rows, session.next_commit)?,
             upserts: definition
@@ -171,16 +217,25 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
             has_rejected: false,
             is_incomplete: false,
             failure: None,
+            last_records: None,
         })
     }
 
     /// `None` if all partitions were read as far as they can be.
-    async fn read(&mut self, mut reader: Reader) -> Result<Option<Stop>> {
+    async fn read(
+        &mut self,
+        mut reader: Reader,
+        first: &mut Option<Chunk>,
+    ) -> Result<Option<Stop>> {
         let deadline = Instant::now() + DURATION_MAX;
         loop {
             match reader.next().await? {
                 Event::Records(chunk) => {
+                    if first.is_none() && !chunk.batches.is_empty() {
+                        *first = Some(chunk.clone());
+                    }
                     if let ControlFlow::Break(stop) = self.chunk(&chunk).await? {
+                        self.last_records = Some(chunk);
                         return Ok(Some(stop));
                     }
                     if !chunk.batches.is_empty() && Instant::now() > deadline {
@@ -197,13 +252,24 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
 
     async fn chunk(&mut self, chunk: &Chunk) -> Result<ControlFlow<Stop>> {
         let (partition, at) = (chunk.partition, chunk.partition.unsigned_abs() as usize);
-        self.skipped += self.positions[at].skip_to(chunk.start);
+        if !self.positions[at].is_started && self.differences.needs_all {
+            self.differences.add(Cause::BeganLate, chunk.start.unsigned_abs());
+        }
+        if let skipped @ 1.. = self.positions[at].skip_to(chunk.start) {
+            self.skipped += skipped;
+            self.differences.add(Cause::Skipped, skipped.unsigned_abs());
+            self.differences.miss((partition, chunk.start));
+        }
         for (batch, is_aborted) in &chunk.batches {
             let header = batch.header();
             if header.end_offset() <= self.positions[at].end {
                 continue;
             }
             let position = &mut self.positions[at];
+            let offsets = header.end_offset() - header.base_offset.min(position.end);
+            if self.can_miss_events && i64::from(header.records_count) < offsets {
+                self.differences.miss((partition, header.end_offset()));
+            }
             position.enter(self.commit, header.partition_leader_epoch);
             if header.attributes.is_transactional() {
                 position.marks.begin(position.end);
@@ -245,26 +311,30 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
                 };
             }
         }
-        let (offset, timestamp_ms, headers) =
-            (record.offset, record.timestamp, arrays::headers(record.headers()));
-        let envelope =
-            Envelope { partition, offset, timestamp_ms, key: record.key, headers, row_state: None };
-        match self.decode(record, (&key, &value)) {
-            Ok(parts) => {
-                if let Err(error) = self.append(record, envelope, parts) {
-                    return Ok(Some(Stop::Failed(error)));
+        let rejection = match self.decode(record, (&key, &value)) {
+            Ok(parts) => match self.append(partition, record, parts) {
+                Ok(lacking) => {
+                    lacking.map(|version| (Cause::LacksValue, LACKS_VALUE.to_owned(), version))
                 }
-            }
-            Err(reason) => {
-                if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
-                    let version = Version { partition, offset, ..Version::default() };
-                    upserts
-                        .reject((bytes, key.read(Part::Key).ok().flatten().as_ref()), version)?;
+                Err(error) => return Ok(Some(Stop::Failed(error))),
+            },
+            Err(reason) => Some((
+                Cause::Rejected,
+                reason,
+                Version { partition, offset: record.offset, ..Version::default() },
+            )),
+        };
+        if let Some((cause, reason, version)) = rejection {
+            match self.upserts.as_mut().zip(record.key) {
+                Some((upserts, bytes)) => {
+                    let key = key.read(Part::Key).ok().flatten();
+                    upserts.reject((bytes, key.as_ref()), version, cause, &mut self.differences)?;
                 }
-                self.reject(&envelope, record.value, reason);
+                None => self.count_rejected(version.place()),
             }
+            self.reject(&envelope(partition, record), record.value, reason);
         }
-        self.positions[partition.unsigned_abs() as usize].end = offset + 1;
+        self.positions[partition.unsigned_abs() as usize].end = record.offset + 1;
         if self.rows.is_full() || self.rejected_rows.is_full() {
             Box::pin(self.hand_on(false)).await?;
         }
@@ -294,15 +364,16 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
         }
     }
 
+    /// Returns the version of an event that has to be rejected, because it lacks a value.
     fn append(
         &mut self,
+        partition: i32,
         record: &RecordView<'_>,
-        envelope: Envelope<'_>,
         [key, value]: [Option<Decoded<'_>>; 2],
-    ) -> Result<()> {
-        let mut state = None;
+    ) -> Result<Option<Version>> {
+        let (envelope, mut state) = (envelope(partition, record), None);
         if let Some((upserts, bytes)) = self.upserts.as_mut().zip(record.key) {
-            let Envelope { partition, offset, timestamp_ms, .. } = envelope;
+            let Envelope { offset, timestamp_ms, .. } = envelope;
             let source = value.as_ref().map(|value| value.source).unwrap_or_default();
             let is_deletion = record.value.is_none()
                 || (self.definition.is_debezium
@@ -315,10 +386,18 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
                 timestamp_ms,
                 has_inherited: false,
             };
-            let row = self.rows.len();
-            match upserts.set((bytes, key.as_ref()), version, (!is_deletion).then_some(row))? {
+            let row = (!is_deletion).then_some(self.rows.len());
+            let unchanged = value.as_ref().map(Decoded::unchanged).unwrap_or_default();
+            match upserts.set(
+                (bytes, key.as_ref()),
+                version,
+                row,
+                &unchanged,
+                &mut self.differences,
+            )? {
                 Outcome::Row(own) => state = own,
-                Outcome::NoRow => return Ok(()),
+                Outcome::NoRow => return Ok(None),
+                Outcome::LacksValue => return Ok(Some(version)),
             }
         }
         let envelope = Envelope { row_state: state.as_ref().map(|state| &state[..]), ..envelope };
@@ -329,7 +408,15 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
                 [&value, &key].map(|of| of.as_ref().map(|of| (&of.plan.binding, &of.members)));
             self.rows.append_decoded(&envelope, parts);
         }
-        Ok(())
+        Ok(None)
+    }
+
+    /// For a record that names no row.
+    fn count_rejected(&mut self, place: (i32, i64)) {
+        self.differences.add(Cause::Rejected, 1);
+        if self.definition.is_debezium {
+            self.differences.miss(place);
+        }
     }
 
     fn reject(&mut self, envelope: &Envelope<'_>, value: Option<&[u8]>, reason: String) {
@@ -351,6 +438,7 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
         };
         let reason = format!("the value is a whole batch that cannot be read: {reason}");
         self.reject(&envelope, Some(batch.bytes()), reason);
+        self.count_rejected((partition, offset));
     }
 
     /// Passes the collected rows on: all, or those that fill a batch.
@@ -370,4 +458,10 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
         }
         Ok(())
     }
+}
+
+fn envelope<'r>(partition: i32, record: &RecordView<'r>) -> Envelope<'r> {
+    let (offset, timestamp_ms, headers) =
+        (record.offset, record.timestamp, arrays::headers(record.headers()));
+    Envelope { partition, offset, timestamp_ms, key: record.key, headers, row_state: None }
 }

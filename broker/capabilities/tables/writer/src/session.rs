@@ -16,6 +16,7 @@ use crate::catalog::Catalog;
 use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
 use crate::columns::Columns;
 use crate::dead_rows::DeadRows;
+use crate::differences::Differences;
 use crate::opening::{Opened, open};
 use crate::partitioning::wanted_spec;
 use crate::position::Position;
@@ -25,6 +26,9 @@ use crate::table::{Change, CommitOptions, Table};
 use crate::task::Shared;
 use crate::trash;
 use crate::upsert::duplicates_note;
+
+const KEPT_VALUES: &str = "keys at risk: rows have large values that their latest events leave out, so a \
+    rebuild after compaction loses them. REPLICA IDENTITY FULL avoids that, and makes commits faster";
 
 #[derive(Debug)]
 pub(crate) struct Session<'a> {
@@ -48,6 +52,16 @@ pub(crate) struct Session<'a> {
     /// Whether the next commit replaces all files. Until then, readers see the former rows instead
     /// of none.
     pub(crate) is_stale: bool,
+    /// What the last round has found out too late, so that the next one repeats it.
+    pub(crate) repetition: Repetition,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Repetition {
+    /// The events that have to be rejected, by partition and offset.
+    pub(crate) lacking: HashSet<(i32, i64)>,
+    /// By partition, where the round has ended.
+    pub(crate) ends: Vec<i64>,
 }
 
 impl<'a> Session<'a> {
@@ -56,6 +70,12 @@ impl<'a> Session<'a> {
         let stored: Stored = shared.broker.call(Call::Load(Box::new(assignment.clone()))).await?;
         let Opened { rows, rejected, mut checkpoint, last_commit } =
             open(shared, assignment, &stored).boxed().await?;
+        if checkpoint.differences.is_none() {
+            let rejected = if checkpoint.is_upsert { rejected.contents().rows } else { 0 };
+            let skipped = if checkpoint.is_upsert { checkpoint.skipped.unsigned_abs() } else { 0 };
+            checkpoint.differences =
+                Some(Differences::of_untracked(rejected, skipped, &checkpoint.ends()));
+        }
         let has_grown = checkpoint.positions.len() < assignment.partitions;
         if has_grown && checkpoint.is_upsert && !checkpoint.has_topic_keys {
             checkpoint.note(duplicates_note("partitions were added, which moves keys"));
@@ -77,13 +97,14 @@ impl<'a> Session<'a> {
             swept: None,
             probed: Instant::now(),
             is_stale: false,
+            repetition: Repetition::default(),
         };
         let is_renamed = !stored.catalog_name.is_empty() && stored.catalog_name != assignment.name;
         let is_known = matches!(stored.start, Start::At(_))
             && session.rows.commit == base
             && shared.catalog.as_ref().is_none_or(|of| of.options.url == stored.catalog)
             && !has_grown
-            && (stored.has_keys_at_risk || session.checkpoint.key_history.risks.is_empty())
+            && (stored.has_keys_at_risk || !session.checkpoint.has_keys_at_risk())
             && !session.rows.has_moved();
         // In an external catalog, the rejected records of a round are committed before its rows.
         let (ends, rejected_ends) = (
@@ -181,7 +202,6 @@ impl<'a> Session<'a> {
             rows.added.extend(dead.write(&self.rows, self.next_commit).boxed().await?);
             rows.removed.extend(files.iter().map(|file| file.url.clone()));
         }
-        let definition = self.assignment.definition.as_ref();
         let options = CommitOptions {
             catalog: Catalog {
                 external: self.shared.catalog.as_ref(),
@@ -200,10 +220,39 @@ impl<'a> Session<'a> {
             self.rejected.commit(rejected.unwrap_or_default(), ends, options).boxed().await?;
             self.checkpoint.rejected = self.rejected.url.clone().unwrap_or_default();
         }
+        let differed_commit = self.checkpoint.differences().seal(self.next_commit);
         self.rows.commit(rows, serde_json::to_string(&self.checkpoint)?, options).boxed().await?;
+        let (name, rejected) = (&self.assignment.rejected_name, self.rejected.contents());
+        let commit = Commit {
+            base: self.base,
+            number: self.next_commit,
+            is_upsert: self.checkpoint.is_upsert,
+            // Any key can be at risk while a rewind is due.
+            has_keys_at_risk: self.checkpoint.has_keys_at_risk()
+                || self.checkpoint.history != self.assignment.history,
+            ends,
+            skipped: self.checkpoint.skipped,
+            notes: self.notes()?,
+            differences: self.checkpoint.differences().describe(name, rejected.rows),
+            differed_commit,
+            rows: self.rows.contents(),
+            rejected,
+        };
+        let report = Report { commit: Some(commit), complete_ms, problem: self.problem.clone() };
+        self.shared.report(self.assignment, report).await?;
+        (self.base, self.next_commit) = (self.next_commit, self.next_commit + 1);
+        Ok(())
+    }
+
+    fn notes(&self) -> Result<Vec<String>> {
         let mut notes = self.checkpoint.notes.clone();
         notes.extend(self.checkpoint.key_history.risks.note());
-        if let Some(definition) = definition.filter(|_| self.rows.files().next().is_some()) {
+        if self.checkpoint.has_kept_values() {
+            notes.push(KEPT_VALUES.to_owned());
+        }
+        if let Some(definition) = &self.assignment.definition
+            && self.rows.files().next().is_some()
+        {
             notes.extend(
                 wanted_spec(
                     &self.rows.metadata,
@@ -213,23 +262,7 @@ impl<'a> Session<'a> {
                 .1,
             );
         }
-        let commit = Commit {
-            base: self.base,
-            number: self.next_commit,
-            is_upsert: self.checkpoint.is_upsert,
-            // Any key can be at risk while a rewind is due.
-            has_keys_at_risk: !self.checkpoint.key_history.risks.is_empty()
-                || self.checkpoint.history != self.assignment.history,
-            ends,
-            skipped: self.checkpoint.skipped,
-            notes,
-            rows: self.rows.contents(),
-            rejected: self.rejected.contents(),
-        };
-        let report = Report { commit: Some(commit), complete_ms, problem: self.problem.clone() };
-        self.shared.report(self.assignment, report).await?;
-        (self.base, self.next_commit) = (self.next_commit, self.next_commit + 1);
-        Ok(())
+        Ok(notes)
     }
 }
 

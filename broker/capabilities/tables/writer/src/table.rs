@@ -21,7 +21,7 @@ use crate::manifests::{Listed, LiveFile, Target, parse_entries, parse_list};
 use crate::task::Blocked;
 
 /// The property with a [`Seal`].
-const SEAL: &str = "strandline.commit";
+pub(crate) const SEAL: &str = "strandline.commit";
 
 const SNAPSHOTS_MAX: usize = 500;
 
@@ -116,7 +116,7 @@ impl Table {
         }
         let (seal, name) = (Seal::of(&metadata)?, name.to_owned());
         let table = Self {
-            directory,
+            directory: directory.at(metadata.location()),
             name,
             metadata,
             url,
@@ -180,9 +180,12 @@ impl Table {
         }
     }
 
-    /// Whether its metadata has the URLs of a former place of the store.
+    /// Whether its metadata has the URLs of a former place of the store, or of another topic.
     pub(crate) fn has_moved(&self) -> bool {
-        self.metadata.location() != self.directory.url()
+        let list = self.metadata.current_snapshot().map(|snapshot| snapshot.manifest_list());
+        list.into_iter()
+            .chain([self.metadata.location()])
+            .any(|url| !url.starts_with(self.directory.url()))
     }
 
     /// The snapshots that were replaced longer ago than `retention`, or that are too many, and
@@ -292,7 +295,7 @@ impl Table {
             builder = builder.add_default_partition_spec(spec)?;
         }
         let built = builder
-            .set_location(self.directory.url().to_owned())
+            .set_location(self.directory.location().to_owned())
             .set_branch_snapshot(snapshot.build(), MAIN_BRANCH)?
             .remove_snapshots(&expired)
             .set_properties(HashMap::from([

@@ -19,12 +19,14 @@ use tokio::time::Instant;
 use crate::broker::Broker;
 use crate::key_index::KeyIndex;
 use crate::limits::Limits;
+use crate::reader::Chunk;
 use crate::rest_catalog::RestCatalog;
 use crate::session::Session;
 
 /// The pause after a failure doubles up to the longer one.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(15);
+const LASTING_PAUSE: Duration = Duration::from_secs(3_600);
 
 /// The time between two rounds of maintenance for a table that is off.
 const OFF_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -33,15 +35,32 @@ const OFF_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// A failover or a restart fails a few attempts, which is not worth showing.
 const FAILURES_SHOWN: u32 = 4;
 
+pub(crate) const DROP_REMEDY: &str =
+    "`strandline table drop` builds a new table from the records that the topic has";
+
 /// An error that lasts until somebody acts. It names the remedy.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Blocked(pub(crate) String);
 
+/// Marks a [`Blocked`] that the owner of the topic cannot solve.
+#[derive(Debug, thiserror::Error)]
+#[error("it needs the operator")]
+struct ForOperator;
+
+/// Marks a [`Blocked`] that takes fetches to find, and that hardly ends without a new assignment.
+#[derive(Debug, thiserror::Error)]
+#[error("it lasts")]
+pub(crate) struct Lasting;
+
 impl Blocked {
+    pub(crate) fn for_operator(text: String) -> anyhow::Error {
+        anyhow::Error::new(Self(text)).context(ForOperator)
+    }
+
     /// For a table that cannot be continued.
     pub(crate) fn until_dropped(reason: impl std::fmt::Display) -> anyhow::Error {
-        Self(format!("{reason}. `strandline table drop` builds a new table from the records that the topic has")).into()
+        Self::for_operator(format!("{reason}. {DROP_REMEDY}"))
     }
 }
 
@@ -97,12 +116,20 @@ pub(crate) async fn run_all(broker: Broker, setup: Setup) -> Result<()> {
     }
 }
 
+/// What outlives a session.
+#[derive(Default)]
+pub(crate) struct Memory {
+    /// It takes a read of the whole table.
+    pub(crate) index: Option<KeyIndex>,
+    /// Records that a round has failed with. They are tried alone, so that retries fetch nothing.
+    pub(crate) failed: Option<Chunk>,
+}
+
 async fn run(shared: Arc<Shared>, assignment: Assignment) {
-    // The index outlives a session, because it takes a read of the whole table.
-    let (mut failures, mut index) = (0, None);
+    let (mut failures, mut memory) = (0, Memory::default());
     loop {
         let attempt =
-            AssertUnwindSafe(follow(&shared, &assignment, &mut index, &mut failures).boxed());
+            AssertUnwindSafe(follow(&shared, &assignment, &mut memory, &mut failures).boxed());
         let ended = attempt.catch_unwind().await;
         let Err(error) =
             ended.unwrap_or_else(|_| Err(anyhow!("the writer has panicked; see the broker's log")))
@@ -110,21 +137,27 @@ async fn run(shared: Arc<Shared>, assignment: Assignment) {
             return;
         };
         failures += 1;
-        let problem = problem(&error);
+        let (problem, mut pause) =
+            (problem(&error), PAUSE_MAX.min(PAUSE_MIN * (1 << failures.min(8)) / 2));
         if problem.is_blocked || failures >= FAILURES_SHOWN {
-            // The next failure reports it again.
-            let _ = shared
+            // If this fails, the next failure reports it again.
+            let reported = shared
                 .report(&assignment, Report { problem: Some(problem), ..Report::default() })
                 .await;
+            if reported.is_ok() && error.is::<Lasting>() {
+                pause = LASTING_PAUSE;
+            }
         }
-        tokio::time::sleep(PAUSE_MAX.min(PAUSE_MIN * (1 << failures.min(8)) / 2)).await;
+        tokio::time::sleep(pause).await;
     }
 }
 
 pub(crate) fn problem(error: &anyhow::Error) -> Problem {
     match error.downcast_ref::<Blocked>() {
-        Some(Blocked(text)) => Problem { text: text.clone(), is_blocked: true },
-        None => Problem { text: format!("{error:#}"), is_blocked: false },
+        Some(Blocked(text)) => {
+            Problem { text: text.clone(), is_blocked: true, is_tenants: !error.is::<ForOperator>() }
+        }
+        None => Problem { text: format!("{error:#}"), is_blocked: false, is_tenants: false },
     }
 }
 
@@ -132,17 +165,17 @@ pub(crate) fn problem(error: &anyhow::Error) -> Problem {
 async fn follow(
     shared: &Arc<Shared>,
     assignment: &Assignment,
-    index: &mut Option<KeyIndex>,
+    memory: &mut Memory,
     failures: &mut u32,
 ) -> Result<()> {
     let mut session = Session::open(shared, assignment).boxed().await?;
     let Some(definition) = &assignment.definition else {
         if session.is_stale {
-            session.maintain(index).boxed().await?;
+            session.maintain(&mut memory.index).boxed().await?;
         }
         let Some(retention) = assignment.retention else { return Ok(()) };
         loop {
-            session.maintain(index).boxed().await?;
+            session.maintain(&mut memory.index).boxed().await?;
             *failures = 0;
             tokio::time::sleep((retention / 4).clamp(OFF_INTERVAL_MIN, OFF_INTERVAL_MAX)).await;
         }
@@ -150,18 +183,9 @@ async fn follow(
     loop {
         let began = Instant::now();
         session.probe(definition).boxed().await?;
-        let limit = Call::Limit { tenant: assignment.tenant.clone() };
-        // Maintenance continues at the limit, because it may be what frees the space.
-        let has_more = match shared.broker.call(limit).await? {
-            None => session.round(definition, index).boxed().await?,
-            problem => {
-                session.problem.clone_from(&problem);
-                shared.report(assignment, Report { problem, ..Report::default() }).await?;
-                false
-            }
-        };
+        let has_more = session.round(definition, memory).boxed().await?;
         if !(has_more && session.is_stale) {
-            session.maintain(index).boxed().await?;
+            session.maintain(&mut memory.index).boxed().await?;
         }
         *failures = 0;
         if !has_more {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::Result;
 use iceberg::spec::TableMetadata;
 use object_store::path::Path;
+use strandline_table_protocol::commit_of_file;
 
 use crate::directory::{Directory, METADATA_SUFFIX};
 
@@ -26,13 +27,24 @@ pub(crate) async fn keep(
     Ok(url)
 }
 
+/// The state that was stored last.
+pub(crate) async fn newest(directory: &Directory) -> Result<Option<TableMetadata>> {
+    let keys = directory.list(FOLDER).await?;
+    let order = |key: &&Path| (key.filename().and_then(commit_of_file), stored_ms(key));
+    let Some(key) = keys.iter().max_by_key(order) else { return Ok(None) };
+    Ok(serde_json::from_slice(&directory.get(&directory.url_of(key)).await?).ok())
+}
+
 /// Whether `key` is a state that was stored less than `retention` ago.
 pub(crate) fn is_kept(key: &Path, now_ms: i64, retention: Duration) -> bool {
+    stored_ms(key)
+        .is_some_and(|ms| u128::try_from(now_ms - ms).unwrap_or(0) <= retention.as_millis())
+}
+
+fn stored_ms(key: &Path) -> Option<i64> {
     let mut parts = key.as_ref().rsplit('/');
-    let name = parts.next().filter(|_| parts.next() == Some(FOLDER));
-    let time = name.and_then(|name| name.strip_suffix(METADATA_SUFFIX)?.rsplit('-').next());
-    let stored_ms = time.and_then(|time| time.parse::<i64>().ok());
-    stored_ms.is_some_and(|ms| u128::try_from(now_ms - ms).unwrap_or(0) <= retention.as_millis())
+    let name = parts.next().filter(|_| parts.next() == Some(FOLDER))?;
+    name.strip_suffix(METADATA_SUFFIX)?.rsplit('-').next()?.parse().ok()
 }
 
 #[cfg(test)]

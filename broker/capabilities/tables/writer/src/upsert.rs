@@ -1,6 +1,6 @@
 //! The changes of one round to a table with one row per key.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use anyhow::{Result, ensure};
 use arrow_array::RecordBatch;
@@ -8,6 +8,7 @@ use strandline_table_protocol::Definition;
 
 use crate::buckets::BucketChanges;
 use crate::decoder::Decoded;
+use crate::differences::{Cause, Differences};
 use crate::key_changes::KeyChanges;
 use crate::key_form::SeenKeys;
 use crate::key_history::{KeyHistory, KeyState};
@@ -17,6 +18,7 @@ use crate::session::Session;
 use crate::sink::Sink;
 use crate::table::Change;
 use crate::task::Blocked;
+use crate::unchanged;
 use crate::version::Version;
 
 /// The memory of the changes at which a round ends, and an estimate of that of each key.
@@ -41,6 +43,9 @@ pub(crate) struct Upserts<'a> {
     /// For noticing that the values of keys do not.
     seen_keys: SeenKeys,
     history: KeyHistory,
+    keeps_unchanged: bool,
+    /// The events that an earlier attempt has found no former values for.
+    lacking: HashSet<(i32, i64)>,
 }
 
 enum Method<'a> {
@@ -54,6 +59,8 @@ pub(crate) enum Outcome {
     Row(Option<[u8; STATE_BYTES]>),
     /// It deletes a row, or its key has a later record.
     NoRow,
+    /// It leaves out values that the table does not have, and has changed nothing.
+    LacksValue,
 }
 
 /// The note for a table whose keys count within their partitions.
@@ -81,6 +88,8 @@ impl<'a> Upserts<'a> {
             doubt: None,
             seen_keys: checkpoint.seen_keys.clone(),
             history: checkpoint.key_history.clone(),
+            keeps_unchanged: session.assignment.keeps_unchanged,
+            lacking: session.repetition.lacking.clone(),
         })
     }
 
@@ -91,6 +100,8 @@ impl<'a> Upserts<'a> {
         (bytes, decoded): (&[u8], Option<&Decoded<'_>>),
         version: Version,
         row: Option<usize>,
+        unchanged: &[usize],
+        differences: &mut Differences,
     ) -> Result<Outcome> {
         let (place, partition) = (row.map(|row| (self.batches.len(), row)), version.partition);
         let has_topic_keys = self.definition.has_topic_keys;
@@ -99,6 +110,9 @@ impl<'a> Upserts<'a> {
         }
         let key = decoded.filter(|_| has_topic_keys).map(|key| self.identify(key)).transpose()?;
         let key = key.unwrap_or_else(|| self.key_of_bytes(partition, bytes));
+        if !unchanged.is_empty() && !self.can_complete(key, version, differences)? {
+            return Ok(Outcome::LacksValue);
+        }
         let (record, order) =
             (KeyState { version, has_row: row.is_some() }, self.definition.orders_by_time);
         if let Method::Buckets(changes) = &mut self.method
@@ -118,15 +132,54 @@ impl<'a> Upserts<'a> {
             }
             Method::Index(changes) => {
                 let known = changes.len();
-                let next = changes.update((key, place), decide)?;
+                let next = changes.update((key, place), unchanged, decide)?;
                 self.bytes += (changes.len() - known) * KEY_BYTES;
                 next
             }
         };
+        if next.is_some_and(|next| next.version.place() == version.place()) {
+            differences.cure(key);
+            differences.has_kept_values |= !unchanged.is_empty();
+        }
         Ok(match next.filter(|next| next.has_row) {
             Some(next) => Outcome::Row(has_topic_keys.then(|| key.state(next.version))),
             None => Outcome::NoRow,
         })
+    }
+
+    /// Whether the key's row has the values that an event leaves out, or the event changes nothing.
+    fn can_complete(&self, key: RowKey, event: Version, differences: &Differences) -> Result<bool> {
+        let current = self.state(key)?;
+        // Across partitions, the events before this one may not have been read yet.
+        let is_fit = |KeyState { version, has_row }| {
+            has_row
+                && version.partition == event.partition
+                && differences.is_current(key, version.place())
+        };
+        Ok(!self.is_news(key, event, current)
+            || (self.keeps_unchanged
+                && current.is_some_and(is_fit)
+                && !self.lacking.contains(&event.place())))
+    }
+
+    /// Known only with an index.
+    fn state(&self, key: RowKey) -> Result<Option<KeyState>> {
+        match &self.method {
+            Method::Index(changes) => Ok(changes.find(key)?.0),
+            Method::Buckets(_) => Ok(None),
+        }
+    }
+
+    /// Whether a record is later than the `current` state of its key.
+    fn is_news(&self, key: RowKey, record: Version, current: Option<KeyState>) -> bool {
+        let by_time = self.definition.orders_by_time.unwrap_or(true);
+        !self.history.risks.is_decided(key, record)
+            && current.is_none_or(|KeyState { version, .. }| {
+                match version.partition == record.partition {
+                    true => version.offset < record.offset,
+                    false => !record.is_event || record.after(version, by_time).is_some(),
+                }
+            })
     }
 
     /// Notes a record that changes no row, although compaction lets it replace earlier ones.
@@ -134,11 +187,21 @@ impl<'a> Upserts<'a> {
         &mut self,
         (bytes, decoded): (&[u8], Option<&Decoded<'_>>),
         version: Version,
+        cause: Cause,
+        differences: &mut Differences,
     ) -> Result<()> {
         let key = match decoded.filter(|_| self.definition.has_topic_keys) {
             Some(key) => key.as_key().map(|(form, key)| form.row_key(&key))?,
             None => self.key_of_bytes(version.partition, bytes),
         };
+        let current = self.state(key)?;
+        if decoded.is_none() && self.definition.has_topic_keys && self.definition.decodes_keys {
+            differences.add(cause, 1);
+            differences.miss(version.place());
+        } else if self.is_news(key, version, current) {
+            let row = current.filter(|state| state.has_row).map(|state| state.version.place());
+            differences.reject(key, row, cause, version.place());
+        }
         let risks = &mut self.history.risks;
         match &mut self.method {
             Method::Buckets(changes) => {
@@ -147,8 +210,8 @@ impl<'a> Upserts<'a> {
                     risks.reject(key, version);
                 }
             }
-            Method::Index(changes) => {
-                if let (Some(KeyState { version: current, has_row }), _) = changes.find(key)?
+            Method::Index(_) => {
+                if let Some(KeyState { version: current, has_row }) = current
                     && (has_row || self.definition.has_topic_keys)
                     && current.partition == version.partition
                     && current.offset < version.offset
@@ -202,6 +265,19 @@ impl<'a> Upserts<'a> {
 
     pub(crate) fn is_full(&self) -> bool {
         self.bytes >= CHANGES_BYTES_MAX
+    }
+
+    /// Writes the rows that lack values; see [`unchanged::write`].
+    pub(crate) async fn complete(
+        &mut self,
+        session: &Session<'_>,
+        sink: &mut Sink,
+    ) -> Result<Vec<(i32, i64)>> {
+        let Method::Index(changes) = &mut self.method else { return Ok(Vec::new()) };
+        match changes.take_incomplete() {
+            rows if rows.is_empty() => Ok(Vec::new()),
+            rows => unchanged::write(rows, &self.batches, session, sink).await,
+        }
     }
 
     /// Writes the new rows to `sink`. Returns the rest of the change, and updates the checkpoint.

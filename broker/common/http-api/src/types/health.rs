@@ -43,8 +43,10 @@ choices! {
         Bucket = "bucket",
         /// A link cannot copy.
         Link = "link",
-        /// An Iceberg table is blocked or behind.
+        /// An Iceberg table is blocked or behind, or is off and holds back compaction.
         Table = "table",
+        /// An Iceberg table may differ from its source.
+        TableDiffers = "table_differs",
         /// An erasure is blocked or overdue.
         Erasure = "erasure",
         /// A tenant is close to a limit, or is refused writes or connections by one.
@@ -102,6 +104,8 @@ objects! {
         severity: Severity,
         /// Whether it only announces a problem.
         is_notice: bool = default,
+        /// Whether its tenant can resolve it alone. The operator then gets it as a notice.
+        is_up_to_tenant: bool = default,
         /// Tells it from others of its kind, such as the name of a job or link.
         subject: String,
         /// When it began or was first noticed, in milliseconds since 1970.

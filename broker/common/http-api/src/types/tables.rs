@@ -45,6 +45,12 @@ objects! {
         topic: String,
     }
 
+    /// Accepts that a table differs from its source, which ends the finding until it differs more.
+    struct AcknowledgeTable {
+        /// The topic. The operator names that of a tenant as `TENANT/NAME`.
+        topic: String,
+    }
+
     /// Returns what an engine needs to find the tables.
     struct GetTableCatalog {}
 
@@ -80,6 +86,8 @@ objects! {
         rejected_rows: i64,
         /// The offsets that were deleted from the topic before the table had read them.
         skipped_offsets: i64,
+        /// Why it may differ from its source, each with a count and a remedy, unless acknowledged.
+        differences: Vec<String> = default,
         /// The latest events that a reader should know of, such as a column that had to be split.
         notes: Vec<String>,
     }
@@ -122,8 +130,11 @@ objects! {
         external_url: Option<String>,
         /// `table.catalog.warehouse`.
         warehouse: Option<String>,
-        /// The URL of the directory with all tables. Engines need the right to read it.
+        /// The URL of the directory with the tables of the user's tenant, or with all for the
+        /// operator. Engines need the right to read it.
         location: String,
+        /// The same for each table of the tenant that is elsewhere, because it is older than level 6.
+        other_locations: Vec<String> = default,
         /// The properties with which Iceberg's libraries reach it, such as `s3.endpoint`. They never
         /// include credentials.
         properties: BTreeMap<String, String>,

@@ -80,6 +80,7 @@ handlers! {
     ListTables => tables::list,
     GetTable => tables::get,
     DropTable => tables::drop,
+    AcknowledgeTable => tables::acknowledge,
     GetTableCatalog => tables::catalog,
     GetIdentity => access::identity,
     ListUsers => access::users,

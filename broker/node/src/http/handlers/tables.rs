@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strandline_admin::ends::{Asked, lookup};
 use strandline_admin_api::types::{
-    DropTable, GetTable, GetTableCatalog, ListTables, Table, TableCatalog, TableDetails,
-    TablePartition, TableState,
+    AcknowledgeTable, DropTable, GetTable, GetTableCatalog, ListTables, Table, TableCatalog,
+    TableDetails, TablePartition, TableState,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 use strandline_metadata::Topic;
@@ -75,13 +75,18 @@ pub(super) async fn drop(cx: &Session, request: DropTable) -> Result<()> {
     cx.tables()?.drop_table(topic.id).await
 }
 
+pub(super) async fn acknowledge(cx: &Session, request: AcknowledgeTable) -> Result<()> {
+    let (topic, _) = find(cx, &request.topic).await?;
+    cx.tables()?.acknowledge(topic.id).await
+}
+
 pub(super) async fn catalog(cx: &Session, _: GetTableCatalog) -> Result<TableCatalog> {
     let (tables, own) = (cx.tables()?, cx.visitor.tenant());
     // The name of the bucket is none of the business of a tenant that does not use it.
     if !own.is_none() && visible(cx, tables)?.is_empty() {
         return Err(Code::Conflict.because("no topic has a table yet; set table.mode on one"));
     }
-    tables.catalog_info()
+    tables.catalog_info(own.name())
 }
 
 /// The tables that need the operator, for the status page.

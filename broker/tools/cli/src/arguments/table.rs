@@ -34,6 +34,13 @@ pub(crate) enum TableCommand {
         #[arg(long = "for", value_name = "ENGINE", ignore_case = true)]
         engine: Engine,
     },
+    /// Print what an engine must be allowed to read: an IAM policy for S3, or else the folders
+    Policy,
+    /// Accept that a table differs from its source, which ends the finding
+    Acknowledge {
+        /// The topic
+        topic: String,
+    },
     /// Drop a topic's table. Unless table.mode is none, it is built again from the topic
     Drop {
         /// The topic

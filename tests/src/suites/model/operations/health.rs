@@ -135,6 +135,10 @@ fn expect_healthy(world: &mut World) -> Result<()> {
                     world.cluster.admin(remedy)?.output()?;
                 }
             }
+            for table in all.iter().filter(|it| it["kind"] == "table_differs") {
+                let topic = table["topic"].as_str().unwrap_or_default();
+                world.cluster.admin(&format!("table acknowledge {topic}"))?.output()?;
+            }
             for table in all.iter().filter(|it| it["kind"] == "table") {
                 let text = |field: &str| table[field].as_str().unwrap_or_default();
                 super::table::follow_remedy(world, text("topic"), text("cause"))?;

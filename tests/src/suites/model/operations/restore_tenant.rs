@@ -1,12 +1,14 @@
 //! `tenant restore` to an acknowledged point. Nothing outside the tenant may change.
 
 use anyhow::Result;
+use rand::Rng as _;
 use rand::rngs::SmallRng;
 
 use super::clone::is_too_old;
 use super::produce::write_some;
+use super::table::{has_table, is_upsert, row_ids};
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Reference, TENANT, is_tenants};
+use crate::suites::model::reference::{Mismatch, Reference, TENANT, is_tenants};
 use crate::suites::model::world::{TENANT_ADMIN, World, past_now, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -21,10 +23,17 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if !world.has_tenant() {
         return Ok(Done::NotApplicable);
     }
-    if candidates(world).is_empty() {
-        world.snapshot()?;
-    }
-    let Some((at, former)) = pick(random, candidates(world)) else {
+    let mut topics = world.reference().topics.iter();
+    let table =
+        topics.find(|(name, topic)| is_tenants(name) && has_table(topic) && !is_upsert(topic));
+    // Only a table has the rows of expired records, so they are compared with a new point.
+    let table = table.map(|(name, _)| name.clone()).filter(|_| random.random_bool(0.5));
+    let rows = table.as_ref().map(|name| persist(|| row_ids(world, name))).transpose()?;
+    let since =
+        if candidates(world).is_empty() || table.is_some() { world.snapshot()? } else { 0 };
+    let points =
+        candidates(world).into_iter().filter(|(time, _)| table.is_none() || *time >= since);
+    let Some((at, former)) = pick(random, points) else {
         return Ok(Done::NotApplicable);
     };
     let own = world.reference().topics.keys().filter(|name| is_tenants(name));
@@ -52,6 +61,16 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let ended = world.snapshot()?;
     world.timeline.forget(began..ended);
     world.compare()?;
+    if let Some((name, before)) = table.zip(rows) {
+        let after = persist(|| row_ids(world, &name))?;
+        if let Some(lost) = before.difference(&after).next() {
+            return Err(Mismatch::wrong(
+                "the restore of a tenant has lost a row",
+                format!("{name}: {lost}"),
+            )
+            .into());
+        }
+    }
     Ok(if is_restored { Done::Yes } else { Done::NotApplicable })
 }
 

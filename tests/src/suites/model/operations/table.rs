@@ -45,12 +45,7 @@ fn has_topic_keys(topic: &Topic) -> bool {
 }
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    // The plans of tenants forbid tables.
-    let topics = world
-        .reference()
-        .topics
-        .iter()
-        .filter(|(name, topic)| !name.contains('/') && !has_table(topic));
+    let topics = world.reference().topics.iter().filter(|(_, topic)| !has_table(topic));
     let topics: Vec<_> = topics.map(|(name, topic)| (name.clone(), topic.is_linked)).collect();
     for (name, is_linked) in &topics {
         let mut table = vec![
@@ -112,7 +107,7 @@ pub(super) fn committed(world: &World, name: &str, topic: &Topic) -> Result<Vec<
 
 /// The name of a topic's table, if that claims to have all records.
 fn caught_up(world: &World, name: &str) -> Result<String> {
-    let details = world.operator()?.get(&format!("/v1/tables/{name}"))?;
+    let details = world.operator()?.get(&format!("/v1/tables/{}", name.replace('/', "%2F")))?;
     let has_all = |of: &Value| of["topic_end"].as_i64().is_some_and(|end| of["table_end"] == end);
     let partitions = details["partitions"].as_array().context("no partitions")?;
     follow_remedy(world, name, details["table"]["problem"].as_str().unwrap_or_default())?;
@@ -120,7 +115,8 @@ fn caught_up(world: &World, name: &str) -> Result<String> {
         partitions.iter().all(has_all) && details["table"]["state"] == "following",
         "{details}"
     );
-    Ok(format!("topics.{}", details["table"]["name"].as_str().context("no name")?))
+    let part = |field: &str| details["table"][field].as_str().context("no name");
+    Ok(format!("{}.{}", part("namespace")?, part("name")?))
 }
 
 /// Solves the problems that a restore or a clone causes by design.
