@@ -546,7 +546,9 @@ async fn the_cluster_and_its_directory_are_described() {
         assert_eq!(node.ask(2, &request).await.error_code, code);
     }
     for version in versions::<DescribeLogDirsRequest>() {
-        let answer = node.ask(version, &DescribeLogDirsRequest { topics: None }).await;
+        let answer = node
+            .ask(version, &DescribeLogDirsRequest { topics: None, include_tiered: false })
+            .await;
         assert_eq!((answer.error_code, answer.results.len()), (0, 1));
         let dir = &answer.results[0];
         let names: Vec<_> =
@@ -557,7 +559,8 @@ async fn the_cluster_and_its_directory_are_described() {
     }
     use describe_log_dirs_request::DescribableLogDirTopic;
     let some = |topic: &str| DescribableLogDirTopic { topic: topic.into(), partitions: vec![1, 7] };
-    let request = DescribeLogDirsRequest { topics: Some(vec![some("b"), some("no")]) };
+    let request =
+        DescribeLogDirsRequest { topics: Some(vec![some("b"), some("no")]), include_tiered: false };
     let answer = node.ask(5, &request).await;
     assert_eq!(answer.results[0].topics.len(), 1);
     assert_eq!(answer.results[0].topics[0].partitions[0].partition_index, 1);

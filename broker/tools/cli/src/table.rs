@@ -37,7 +37,7 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
             describe(&details, format)?;
             waited
         }
-        TableCommand::Connect { engine } => match &arguments.target.config.tenant {
+        TableCommand::Connect { engine } => match &arguments.target.bootstrap.config.tenant {
             None => connect(&admin, engine, format).await,
             Some(tenant) => bail!(
                 "an engine cannot log in with --tenant; connect without it, and use the namespace \

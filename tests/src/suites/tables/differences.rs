@@ -59,7 +59,10 @@ fn is_reported(site: &Site, cause: Option<&str>) -> Result<()> {
         let mut findings = health["findings"].as_array().into_iter().flatten();
         let found =
             findings.find(|it| it["kind"] == "table_differs").map(|it| it["cause"].to_string());
-        Ok(cause.map_or(found.is_none(), |cause| found.is_some_and(|found| found.contains(cause))))
+        Ok(match cause {
+            None => found.is_none(),
+            Some(cause) => found.is_some_and(|found| found.contains(cause)),
+        })
     })
 }
 

@@ -136,11 +136,14 @@ impl<'a> Session<'a> {
     }
 
     /// Until they are committed, `failed` has the first records that were read.
-    async fn read(
+    async fn read<'b>(
         &self,
-        round: &mut Round<'a, '_>,
+        round: &mut Round<'a, 'b>,
         failed: &mut Option<Chunk>,
-    ) -> Result<Option<Stop>> {
+    ) -> Result<Option<Stop>>
+    where
+        'a: 'b,
+    {
         let ends = self.checkpoint.ends();
         let follows = |chunk: &Chunk| chunk.start <= ends[chunk.partition.unsigned_abs() as usize];
         *failed = failed.take().filter(|chunk| follows(chunk) && !self.is_stale);
