@@ -17,6 +17,19 @@ pub(crate) fn commands() -> Result<Vec<String>> {
     Ok(complaints)
 }
 
+/// mdBook builds only the pages that the table of contents lists.
+pub(crate) fn contents() -> Result<Vec<String>> {
+    let contents = std::fs::read_to_string(workspace::root().join("docs/SUMMARY.md"))?;
+    let files = workspace::tracked_files()?;
+    let pages =
+        files.iter().filter_map(|path| path.to_str()?.strip_prefix("docs/")?.strip_suffix(".md"));
+    let is_missing = |page: &&str| {
+        !["SUMMARY", "adr/0000-template"].contains(page)
+            && !contents.contains(&format!("({page}.md)"))
+    };
+    Ok(pages.filter(is_missing).map(|page| format!("add {page}.md to docs/SUMMARY.md")).collect())
+}
+
 /// Lines within fenced blocks, without prompts and comments.
 pub(crate) fn fenced_lines(markdown: &str) -> Vec<String> {
     let mut lines = Vec::new();

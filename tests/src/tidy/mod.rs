@@ -41,4 +41,5 @@ pub(crate) const RULES: &[Rule] = &[
     Rule { name: "links", check: links::check },
     Rule { name: "wording", check: wording::check },
     Rule { name: "README commands", check: documents::commands },
+    Rule { name: "table of contents", check: documents::contents },
 ];

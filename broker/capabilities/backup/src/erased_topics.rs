@@ -118,3 +118,49 @@ impl<'a> TopicSearch<'a> {
 pub(crate) fn erased_in(topology: &Topology) -> HashSet<Uuid> {
     topology.erasures().flat_map(|erasure| &erasure.topic_ids).copied().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use strandline_metadata::records::{DeleteTopic, Erase};
+    use strandline_metadata_fixture::Cluster;
+
+    use super::*;
+
+    const ERASURE: Uuid = Uuid([9; 16]);
+
+    /// A state of the metadata that later changes leave alone.
+    fn state(cluster: &Cluster) -> (Arc<Topology>, Tables) {
+        (cluster.metadata.topology(), cluster.metadata.tables().clone())
+    }
+
+    async fn erase(cluster: &Cluster, name: &str) -> Arc<Erasure> {
+        let request = Erase { id: ERASURE, topic: Some(name.into()), ..Default::default() };
+        cluster.metadata.propose(request).await.unwrap();
+        Arc::clone(cluster.metadata.topology().erasure(&ERASURE).unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_name_counts_in_abandoned_lives_but_not_after_the_erasure() {
+        let (abandoned, running) = (Cluster::with_brokers(1).await, Cluster::with_brokers(1).await);
+        let forgotten = abandoned.create_topic("orders", 1, 1).await;
+        abandoned.create_topic("other", 1, 1).await;
+        let deleted = running.create_topic("orders", 1, 1).await;
+        running
+            .metadata
+            .propose(DeleteTopic { topic_id: deleted, ..Default::default() })
+            .await
+            .unwrap();
+        let live = running.create_topic("orders", 1, 1).await;
+        let erasure = erase(&running, "orders").await;
+        let successor = running.create_topic("orders", 1, 1).await;
+
+        let ((topology, tables), point) = (state(&running), state(&abandoned));
+        let mut search = TopicSearch::new(&erasure, &topology, &tables);
+        search.add(&point.0, &point.1, Source::Point, false);
+        assert_eq!(search.finish(), [deleted, live].into());
+        search.add(&point.0, &point.1, Source::Point, true);
+        search.add(&topology, &tables, Source::Point, true);
+        assert_eq!(search.finish(), [forgotten, deleted, live].into());
+        assert!(search.is_in_use(&successor));
+    }
+}

@@ -40,3 +40,6 @@ pub use records::{Decoder, InvalidRecords};
 pub use rest::{Access, Caller};
 pub use service::{Answer, Registry};
 pub use sources::{Sources, Wanted};
+
+#[cfg(test)]
+mod rest_test;

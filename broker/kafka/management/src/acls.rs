@@ -1,6 +1,7 @@
 //! Lists, creates and deletes ACLs.
 
 use anyhow::{Context as _, Result};
+use strandline_admin_api::types::AclOperation;
 use strandline_client::Client;
 use strandline_metadata::{PatternType, WILDCARD};
 use strandline_protocol::codec::StrBytes;
@@ -33,24 +34,6 @@ pub const DENY: i8 = 2;
 pub const ALLOW: i8 = 3;
 pub const LITERAL: i8 = PatternType::Literal as i8;
 pub const PREFIXED: i8 = PatternType::Prefixed as i8;
-
-/// Kafka's numbers of operations, and their names in commands.
-pub const OPERATIONS: [(i8, &str); 14] = [
-    (2, "all"),
-    (3, "read"),
-    (4, "write"),
-    (5, "create"),
-    (6, "delete"),
-    (7, "alter"),
-    (8, "describe"),
-    (9, "cluster-action"),
-    (10, "describe-configs"),
-    (11, "alter-configs"),
-    (12, "idempotent-write"),
-    (13, "create-tokens"),
-    (14, "describe-tokens"),
-    (15, "two-phase-commit"),
-];
 
 /// The resource that an ACL applies to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,13 +93,13 @@ impl Rule {
     pub fn texts(&self) -> [String; 6] {
         let permission = if self.permission == DENY { "deny" } else { "allow" };
         let user = self.principal.strip_prefix("User:").unwrap_or(&self.principal);
-        let operation = OPERATIONS.iter().find(|(code, _)| *code == self.operation);
+        let operation = AclOperation::from_code(self.operation);
         let kind = usize::try_from(self.resource.kind).ok().and_then(|at| RESOURCE_TYPES.get(at));
         let star = if self.resource.pattern == PREFIXED { WILDCARD } else { "" };
         [
             permission.to_owned(),
             user.to_owned(),
-            operation.map_or_else(|| self.operation.to_string(), |(_, name)| (*name).to_owned()),
+            operation.map_or_else(|| self.operation.to_string(), |known| known.word().to_owned()),
             kind.copied().unwrap_or_default().to_owned(),
             format!("{}{star}", self.resource.name),
             self.host.clone(),

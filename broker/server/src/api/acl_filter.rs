@@ -1,5 +1,6 @@
 //! Filters that select the ACLs of a request, using Kafka's numeric codes.
 
+use strandline_admin_api::types::AclOperation;
 use strandline_metadata::records::AclRecord;
 use strandline_metadata::{AclRule, Acls, PatternType, ResourcePattern, WILDCARD};
 use strandline_protocol::ErrorCode;
@@ -106,24 +107,6 @@ impl AclFilter {
 /// Names of Kafka's numbers, for the audit log.
 const RESOURCE_TYPES: [&str; 8] =
     ["", "", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User"];
-const OPERATIONS: [&str; 16] = [
-    "",
-    "",
-    "All",
-    "Read",
-    "Write",
-    "Create",
-    "Delete",
-    "Alter",
-    "Describe",
-    "ClusterAction",
-    "DescribeConfigs",
-    "AlterConfigs",
-    "IdempotentWrite",
-    "CreateTokens",
-    "DescribeTokens",
-    "TwoPhaseCommit",
-];
 
 /// A rule for the audit log, such as `allow User:alice to Read Topic logs-* from *`.
 pub(super) fn detail(acl: &AclRecord) -> String {
@@ -134,7 +117,9 @@ pub(super) fn detail(acl: &AclRecord) -> String {
         "{} {} to {} {} {}{} from {}",
         if acl.permission == PERMISSION_MAX { "allow" } else { "deny" },
         acl.principal,
-        name(&OPERATIONS, acl.operation),
+        AclOperation::from_code(acl.operation)
+            .map(|known| format!("{known:?}"))
+            .unwrap_or_default(),
         name(&RESOURCE_TYPES, acl.resource_type),
         acl.resource_name,
         if acl.pattern_type == PATTERN_TYPE_MAX { "*" } else { "" },

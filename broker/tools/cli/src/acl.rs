@@ -6,9 +6,10 @@ use strandline_admin::acls::{
     self, ALLOW, CLUSTER, DENY, GROUP, Resource, Rule, SUBJECT, TOPIC, TRANSACTIONAL_ID, delete,
     is_host, principal,
 };
+use strandline_admin_api::types::AclOperation;
 use strandline_client::Client;
 
-use super::arguments::{Acl, AclCommand, AclOperation, AclResources, AclRule, DataFormat};
+use super::arguments::{Acl, AclCommand, AclResources, AclRule, DataFormat};
 use super::output::{changed, table};
 
 const COLUMNS: [&str; 6] = ["PERMISSION", "USER", "OPERATION", "RESOURCE", "NAME", "HOST"];
@@ -26,7 +27,8 @@ pub(super) async fn run(arguments: Acl) -> Result<()> {
         AclCommand::Delete { user, operations, resources, host, permission, dry_run } => {
             let mut rules = find(&client, user.as_deref(), &resources).await?;
             let is_selected = |rule: &Rule| {
-                (operations.is_empty() || operations.iter().any(|of| *of as i8 == rule.operation))
+                (operations.is_empty()
+                    || operations.iter().any(|operation| operation.code() == rule.operation))
                     && host.as_ref().is_none_or(|host| *host == rule.host)
                     && permission.is_none_or(|permission| permission as i8 == rule.permission)
             };
@@ -88,7 +90,7 @@ fn rules(permission: i8, arguments: &AclRule) -> Result<Vec<Rule>> {
                 rules.push(Rule {
                     permission,
                     principal: principal(&arguments.user),
-                    operation: *operation as i8,
+                    operation: operation.code(),
                     resource: resource.clone(),
                     host: arguments.host.clone(),
                 });
@@ -165,10 +167,12 @@ mod tests {
     }
 
     #[test]
-    fn operations_have_the_names_that_the_console_shows() {
-        for (code, name) in acls::OPERATIONS {
-            let parsed = <AclOperation as clap::ValueEnum>::from_str(name, false);
-            assert_eq!(parsed.map(|operation| operation as i8), Ok(code));
+    fn operations_have_the_numbers_that_the_authorizer_checks() {
+        for checked in strandline_security::Operation::ALL {
+            assert_eq!(
+                format!("{:?}", AclOperation::from_code(checked.code())),
+                format!("Some({checked:?})")
+            );
         }
     }
 

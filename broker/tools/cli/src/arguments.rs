@@ -1,6 +1,7 @@
 //! The command line. The doc comments are the `--help` texts.
 
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -57,9 +58,14 @@ pub(super) use self::tier::{Approval, Bucket, Tier, TierCommand, TierRecover, Ti
 pub(super) use self::usage::{TenantUsage, UsageFormat, UsageRows};
 use super::timestamp::timestamp;
 
+/// Releases can share a version, but each has a level of its own.
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    format!("{} (metadata level {})", env!("CARGO_PKG_VERSION"), strandline_metadata::level::MAX)
+});
+
 /// An event-streaming broker that speaks the Kafka protocol.
 #[derive(Debug, Parser)]
-#[command(name = "strandline", version, about, propagate_version = true)]
+#[command(name = "strandline", version = VERSION.as_str(), about, propagate_version = true)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(super) command: Command,

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
+use strandline_protocol::Uuid;
 use strandline_protocol::clock::SystemClock;
 use strandline_replica::tier::directory_id;
 use strandline_tiering::{
@@ -22,6 +23,23 @@ pub struct OwnObjects {
     prefix: Path,
 }
 
+/// The store at `url`, with the ids of its cluster and of the directory that writes there.
+async fn owner(url: &str) -> Result<Option<(Arc<dyn ObjectStore>, Uuid, Uuid)>> {
+    let location: StoreLocation = url.parse()?;
+    if matches!(&location, StoreLocation::Directory(dir) if !dir.exists()) {
+        return Ok(None);
+    }
+    let store =
+        open_store(&location, &StoreOptions::default(), Arc::new(SystemClock::default())).await?;
+    match writer_of(store.as_ref()).await {
+        Ok((cluster_id, writer)) => Ok(Some((store, cluster_id, writer))),
+        Err(error) => match error.store_class() {
+            Some(StoreFaultClass::NotFound | StoreFaultClass::BucketMissing) => Ok(None),
+            _ => anyhow::bail!("{url}: {}", error.explain()),
+        },
+    }
+}
+
 impl OwnObjects {
     /// The objects that the brokers with these data directories have written to `url`; `None` if no
     /// cluster uses it.
@@ -29,21 +47,7 @@ impl OwnObjects {
     /// # Errors
     /// If the store fails, or belongs to another cluster.
     pub async fn find(url: &str, directories: &[PathBuf]) -> Result<Option<Self>> {
-        let location: StoreLocation = url.parse()?;
-        if matches!(&location, StoreLocation::Directory(dir) if !dir.exists()) {
-            return Ok(None);
-        }
-        let clock = Arc::new(SystemClock::default());
-        let store = open_store(&location, &StoreOptions::default(), clock).await?;
-        let (cluster_id, writer) = match writer_of(store.as_ref()).await {
-            Ok(owner) => owner,
-            Err(error) => match error.store_class() {
-                Some(StoreFaultClass::NotFound | StoreFaultClass::BucketMissing) => {
-                    return Ok(None);
-                }
-                _ => anyhow::bail!("{url}: {}", error.explain()),
-            },
-        };
+        let Some((store, cluster_id, writer)) = owner(url).await? else { return Ok(None) };
         ensure!(
             directories.iter().any(|dir| dir.exists() && directory_id(dir) == writer),
             "{url} has objects that `strandline dev` has not created for this data directory; \
@@ -55,15 +59,7 @@ impl OwnObjects {
     /// Whether the location is known to belong to a cluster. A store that fails counts as free,
     /// because brokers start without it.
     pub async fn is_taken(url: &str) -> bool {
-        let Ok(location) = url.parse() else { return false };
-        if matches!(&location, StoreLocation::Directory(dir) if !dir.exists()) {
-            return false;
-        }
-        let clock = Arc::new(SystemClock::default());
-        match open_store(&location, &StoreOptions::default(), clock).await {
-            Ok(store) => writer_of(store.as_ref()).await.is_ok(),
-            Err(_) => false,
-        }
+        matches!(owner(url).await, Ok(Some(_)))
     }
 
     /// The owner object goes last, so that an interrupted deletion can be repeated.

@@ -2,8 +2,9 @@
 
 use maud::{Markup, html};
 use strandline_admin::acls::{
-    self, ALLOW, CLUSTER, DENY, OPERATIONS, RESOURCE_TYPES, Rule, SUBJECT, TOPIC, TRANSACTIONAL_ID,
+    self, ALLOW, CLUSTER, DENY, RESOURCE_TYPES, Rule, SUBJECT, TOPIC, TRANSACTIONAL_ID,
 };
+use strandline_admin_api::types::AclOperation;
 use strandline_security::ANY_HOST;
 use strandline_security::{Operation, Resource};
 
@@ -89,11 +90,11 @@ fn entered(cx: &Context<'_>) -> Rule {
         .chain([SUBJECT])
         .find(|kind| RESOURCE_TYPES[usize::from(kind.unsigned_abs())] == cx.text("type"));
     let kind = kind.unwrap_or(TOPIC);
-    let operation = OPERATIONS.into_iter().find(|(_, text)| *text == cx.text("operation"));
+    let operation = AclOperation::from_word(cx.text("operation")).unwrap_or(AclOperation::Read);
     Rule {
         permission: if cx.text("permission") == "deny" { DENY } else { ALLOW },
         principal: acls::principal(cx.text_or("user", "USER")),
-        operation: operation.map_or(Operation::Read as i8, |(code, _)| code),
+        operation: operation.code(),
         resource: acls::Resource::named(
             kind,
             if kind == CLUSTER { Resource::CLUSTER.name } else { cx.text_or("name", "NAME") },
@@ -109,7 +110,8 @@ fn creation(cx: &Context<'_>, rule: &Rule) -> Option<Command> {
 pub(super) fn new(cx: &Context<'_>) -> Result<Page> {
     let same = |text: &'static str| (text, text);
     // `all` comes last, so that it is never granted by default.
-    let operations = OPERATIONS[1..].iter().chain(&OPERATIONS[..1]).map(|(_, text)| same(text));
+    let (all, others) = AclOperation::VALUES.split_at(1);
+    let operations = others.iter().chain(all).map(|operation| same(operation.word()));
     let fields = html! {
         (select(cx, "permission", "Permission", ["allow", "deny"].map(same)))
         (input(cx, "user", "User", "* means all users."))

@@ -215,3 +215,16 @@ objects! {
         value: f64,
     }
 }
+
+impl AclOperation {
+    /// Kafka's number. The operations are declared in its order, from 2 on.
+    #[must_use]
+    pub const fn code(self) -> i8 {
+        self as i8 + 2
+    }
+
+    #[must_use]
+    pub fn from_code(code: i8) -> Option<Self> {
+        Self::VALUES.iter().copied().find(|operation| operation.code() == code)
+    }
+}

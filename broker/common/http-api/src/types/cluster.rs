@@ -148,6 +148,8 @@ objects! {
         partitions: usize,
         /// Its share of the groups.
         groups_percent: usize,
+        /// The highest metadata level of its release.
+        supported_level: Option<i32> = default,
     }
 
     /// Something that is wrong in the cluster.

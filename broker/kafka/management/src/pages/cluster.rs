@@ -27,6 +27,7 @@ impl ClusterStatus {
             behind: broker.behind,
             partitions: broker.partitions,
             groups: broker.groups_percent,
+            supported_level: broker.supported_level,
             slot: broker.slot.clone(),
             rack: broker.rack.clone(),
         });
@@ -98,6 +99,8 @@ struct BrokerStatus {
     partitions: usize,
     /// Its share of the groups, in percent.
     groups: usize,
+    /// That of its release.
+    supported_level: Option<i32>,
     slot: Option<String>,
     rack: Option<String>,
 }
@@ -121,10 +124,17 @@ impl fmt::Display for ClusterStatus {
             let BrokerStatus { id, state, metadata, partitions, groups, .. } = broker;
             let address = broker.address.as_deref().unwrap_or("-");
             let behind = broker.behind.map_or_else(|| "-".to_owned(), |behind| behind.to_string());
+            let is_mixed =
+                self.brokers.iter().any(|other| other.supported_level != broker.supported_level);
+            let release = broker
+                .supported_level
+                .filter(|_| is_mixed)
+                .map(|level| format!("  (release of level {level})"))
+                .unwrap_or_default();
             let slot = broker.slot.as_ref().map(|slot| format!("  {slot}")).unwrap_or_default();
             writeln!(
                 f,
-                "{id:>6}  {address:<width$} {state:<8} {metadata:<9} {behind:>7}  {partitions:>10}  {groups:>5}%{slot}"
+                "{id:>6}  {address:<width$} {state:<8} {metadata:<9} {behind:>7}  {partitions:>10}  {groups:>5}%{slot}{release}"
             )?;
         }
         if let Some(health) = &self.health {

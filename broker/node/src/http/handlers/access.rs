@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_admin::acls::{self, ALLOW, DENY, LITERAL, OPERATIONS, PREFIXED, RESOURCE_TYPES};
+use strandline_admin::acls::{self, ALLOW, DENY, LITERAL, PREFIXED, RESOURCE_TYPES};
 use strandline_admin::{quotas, users};
 use strandline_admin_api::types::{
     Acl, AclEffect, AclOperation, AclResourceType, AlterQuota, CheckPassword, CheckQuota,
@@ -143,12 +143,12 @@ fn rule(acl: Acl) -> Result<acls::Rule> {
         return Err(Code::Invalid.because(text));
     }
     // Kafka's number for an unknown value is 0, which the broker refuses.
-    let operation = OPERATIONS.iter().find(|(_, word)| *word == acl.operation.word());
+
     let kind = (0..).zip(RESOURCE_TYPES).find(|(_, word)| *word == acl.resource_type.word());
     Ok(acls::Rule {
         permission: if acl.effect == AclEffect::Allow { ALLOW } else { DENY },
         principal: acls::principal(&acl.user),
-        operation: operation.map_or(0, |(code, _)| *code),
+        operation: acl.operation.code(),
         resource: acls::Resource {
             kind: kind.map_or(0, |(code, _)| code),
             pattern: if acl.is_prefix { PREFIXED } else { LITERAL },

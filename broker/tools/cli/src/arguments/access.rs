@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand, ValueEnum};
+use strandline_admin_api::types::AclOperation;
 
 use super::{Bootstrap, Output};
 
@@ -80,6 +82,7 @@ pub(crate) enum AclCommand {
         /// Only ACLs for this user
         user: Option<String>,
         /// Only ACLs for these operations
+        #[arg(value_parser = operation())]
         operations: Vec<AclOperation>,
         #[command(flatten)]
         resources: AclResources,
@@ -102,6 +105,7 @@ pub(crate) struct AclRule {
     /// User name; '*' means all users
     pub(crate) user: String,
     /// Operations to allow or deny
+    #[arg(value_parser = operation())]
     pub(crate) operations: Vec<AclOperation>,
     /// The operations that a producer needs: write, describe and create on topics, write and
     /// describe on transactional ids
@@ -146,25 +150,10 @@ pub(crate) enum AclPermission {
     Allow = 3,
 }
 
-/// ACL operations, with Kafka's codes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-#[repr(i8)]
-pub(crate) enum AclOperation {
-    /// All operations
-    All = 2,
-    Read = 3,
-    Write = 4,
-    Create = 5,
-    Delete = 6,
-    Alter = 7,
-    Describe = 8,
-    ClusterAction = 9,
-    DescribeConfigs = 10,
-    AlterConfigs = 11,
-    IdempotentWrite = 12,
-    CreateTokens = 13,
-    DescribeTokens = 14,
-    TwoPhaseCommit = 15,
+fn operation() -> impl TypedValueParser<Value = AclOperation> {
+    let words = AclOperation::VALUES.iter().map(|operation| operation.word());
+    PossibleValuesParser::new(words)
+        .try_map(|word| AclOperation::from_word(&word).ok_or("unknown operation"))
 }
 
 #[derive(Debug, Args)]

@@ -1,0 +1,107 @@
+//! The decisions of the REST API, on a metadata group in this process.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use strandline_admin_api::Method::{self, Delete, Get, Post, Put};
+use strandline_admin_api::RegistryRequest;
+use strandline_metadata_fixture::Cluster;
+use strandline_protocol::clock::SystemClock;
+use strandline_security::Tenant;
+
+use crate::{Caller, Code, Registry, Result};
+
+struct User {
+    registry: Registry,
+    caller: Caller,
+}
+
+async fn start() -> (Cluster, User) {
+    let cluster = Cluster::with_brokers(1).await;
+    let registry = Registry::new(cluster.metadata.clone(), Arc::new(SystemClock::default()), false);
+    (cluster, User { registry, caller: Caller::broker(Tenant::new("")) })
+}
+
+/// A record whose fields have no defaults.
+fn record(fields: &[&str]) -> Value {
+    let fields: Vec<_> = fields.iter().map(|name| json!({"name": name, "type": "int"})).collect();
+    json!({"schema": json!({"type": "record", "name": "R", "fields": fields}).to_string()})
+}
+
+impl User {
+    fn with(&self, caller: Caller) -> Self {
+        Self { registry: self.registry.clone(), caller }
+    }
+
+    async fn send(&self, method: Method, target: &str, body: Value) -> Result<Value> {
+        let request =
+            RegistryRequest { method, target: target.to_owned(), body: body.to_string().into() };
+        self.registry.handle(self.caller.clone(), request).await.result
+    }
+
+    async fn get(&self, target: &str) -> Option<Value> {
+        self.send(Get, target, Value::Null).await.ok()
+    }
+
+    async fn register(&self, subject: &str, fields: &[&str]) -> Option<i64> {
+        self.send(Post, &format!("/subjects/{subject}/versions"), record(fields)).await.ok()?["id"]
+            .as_i64()
+    }
+}
+
+#[tokio::test]
+async fn equal_schemas_share_an_id_and_add_no_version() {
+    let (_cluster, user) = start().await;
+    let ids = [
+        user.register("a", &["x"]).await,
+        user.register("a", &["x"]).await,
+        user.register("b", &["x"]).await,
+    ];
+    assert_eq!(ids, [Some(1); 3]);
+    assert_eq!(user.get("/subjects/a/versions").await, Some(json!([1])));
+}
+
+#[tokio::test]
+async fn the_level_of_a_subject_decides_about_a_new_version() {
+    let (_cluster, user) = start().await;
+    for subject in ["strict", "free"] {
+        user.register(subject, &["x"]).await.unwrap();
+    }
+    user.send(Put, "/config/free", json!({"compatibility": "NONE"})).await.unwrap();
+    assert_eq!(
+        [user.register("strict", &["x", "y"]).await, user.register("free", &["x", "y"]).await],
+        [None, Some(2)]
+    );
+}
+
+#[tokio::test]
+async fn records_stay_readable_until_a_subject_is_deleted_twice_and_ids_are_not_reused() {
+    let (_cluster, user) = start().await;
+    user.register("a", &["x"]).await.unwrap();
+    assert!(user.send(Delete, "/subjects/a?permanent=true", Value::Null).await.is_err());
+    user.send(Delete, "/subjects/a", Value::Null).await.unwrap();
+    assert_eq!(user.get("/subjects").await, Some(json!([])));
+    assert!(user.get("/schemas/ids/1").await.is_some());
+    user.send(Delete, "/subjects/a?permanent=true", Value::Null).await.unwrap();
+    assert_eq!(user.get("/schemas/ids/1").await, None);
+    assert_eq!(user.register("a", &["y"]).await, Some(2));
+}
+
+#[tokio::test]
+async fn users_see_only_their_tenant_and_the_subjects_that_they_may_describe() {
+    let (_cluster, operator) = start().await;
+    operator.register("open", &["x"]).await.unwrap();
+    operator.register("secret", &["salary"]).await.unwrap();
+    let limited = operator.with(Caller::new(Tenant::new(""), |_, subject| subject.name == "open"));
+    assert_eq!(limited.get("/subjects").await, Some(json!(["open"])));
+    assert_eq!(limited.get("/schemas/ids/2").await, None);
+    let tenant = operator.with(Caller::broker(Tenant::new("acme")));
+    assert_eq!(tenant.get("/schemas/ids/1").await, None);
+    assert!(
+        tenant
+            .send(Get, "/tenants/other/subjects", Value::Null)
+            .await
+            .unwrap_err()
+            .is(Code::Forbidden)
+    );
+}
