@@ -110,6 +110,16 @@ pub(crate) async fn forward(
     };
     match asking.await {
         Ok(Some(response)) => Ok(response),
+        // The browser forgets the session that cannot be ended now.
+        Err(_) if incoming.is_post && incoming.path == "/console/logout" => {
+            let text = format!(
+                "This browser is logged out, but broker {home} has the session and did not respond. A new password ends it for certain."
+            );
+            Ok(incoming.set_cookie(
+                &incoming.console.sessions.new_browser(),
+                layout::failure(&Error::unavailable(text)),
+            ))
+        }
         Err(error) if incoming.is_post => Ok(layout::failure(&Error::unavailable(format!(
             "Broker {home} has this session, and did not respond ({error}). Check whether the change was made."
         )))),

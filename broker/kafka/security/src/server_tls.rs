@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwap;
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier as _;
 use rustls::{CertificateError, ServerConfig, SupportedProtocolVersion};
@@ -67,10 +67,18 @@ struct Options {
 /// Times of the last changes of the files.
 type Changed = [Option<SystemTime>; 4];
 
+/// The pinned certificates and the revocation lists.
+#[derive(Debug, Clone, Default)]
+struct Lists {
+    pinned: Vec<CertificateDer<'static>>,
+    revoked: Vec<CertificateRevocationListDer<'static>>,
+}
+
 #[derive(Debug, Clone)]
 struct Loaded {
     config: Arc<ServerConfig>,
     verifier: Option<Arc<ClientVerifier>>,
+    lists: Lists,
     /// When clients accept the certificate; `None` if that cannot be read.
     validity: Option<Validity>,
     changed: Changed,
@@ -102,7 +110,7 @@ impl ServerTls {
         let options = Options::read(settings, with_sasl).map_err(failed)?;
         let mapping = PrincipalMapping::parse(&settings.get(&SSL_PRINCIPAL_MAPPING_RULES))
             .map_err(|reason| failed(format!("{}: {reason}", SSL_PRINCIPAL_MAPPING_RULES.name)))?;
-        let loaded = options.load().map_err(failed)?;
+        let loaded = options.load(None).map_err(failed)?;
         let tls = Self {
             options,
             mapping,
@@ -171,9 +179,11 @@ impl ServerTls {
             return Arc::clone(&loaded.config);
         }
         let listener = &self.options.listener;
-        let fresh = self.options.load().and_then(|fresh| match fresh.objection(self.now()) {
-            Some(reason) if loaded.objection(self.now()).is_none() => Err(reason),
-            _ => Ok(fresh),
+        let fresh = self.options.load(Some(&loaded.lists)).and_then(|fresh| {
+            match fresh.objection(self.now()) {
+                Some(reason) if loaded.objection(self.now()).is_none() => Err(reason),
+                _ => Ok(fresh),
+            }
         });
         match fresh {
             Ok(fresh) => {
@@ -332,21 +342,34 @@ impl Options {
         [self.key_store.modified(), trusted, pinned, revoked]
     }
 
-    fn verifier(&self) -> Result<ClientVerifier, String> {
-        let failed = |name: &'static str| move |error: PemError| format!("{name}: {error}");
+    /// A file that is damaged keeps its `former` content, so that the other can still revoke.
+    fn lists(&self, former: Option<&Lists>) -> Result<Lists, String> {
+        let keep = |name: &str, error: PemError| {
+            let former = former.ok_or_else(|| format!("{name}: {error}"))?;
+            tracing::warn!(listener = %self.listener, "kept the previous content of {name}: {error}");
+            Ok::<_, String>(former.clone())
+        };
+        let pinned = self.pinned.as_ref().map_or(Ok(Vec::new()), pinned_certificates);
+        let revoked = self.revocations.as_deref().map_or(Ok(Vec::new()), revocation_lists);
+        Ok(Lists {
+            pinned: pinned
+                .or_else(|error| keep(SSL_PINNED_CERTIFICATES.name, error).map(|it| it.pinned))?,
+            revoked: revoked
+                .or_else(|error| keep(SSL_CRL_LOCATION.name, error).map(|it| it.revoked))?,
+        })
+    }
+
+    fn verifier(&self, lists: &Lists) -> Result<ClientVerifier, String> {
         let trusted = self.trust_store.as_ref().map(TrustStore::read).transpose();
-        let pinned = self.pinned.as_ref().map(pinned_certificates).transpose();
-        let lists = self.revocations.as_deref().map(revocation_lists).transpose();
-        let verifier = ClientVerifier::new(
-            trusted.map_err(failed(SSL_TRUSTSTORE_LOCATION.name))?,
-            &pinned.map_err(failed(SSL_PINNED_CERTIFICATES.name))?.unwrap_or_default(),
-            lists.map_err(failed(SSL_CRL_LOCATION.name))?.unwrap_or_default(),
-            self.client_auth == ClientAuth::Required,
-        );
+        let trusted =
+            trusted.map_err(|error| format!("{}: {error}", SSL_TRUSTSTORE_LOCATION.name))?;
+        let is_required = self.client_auth == ClientAuth::Required;
+        let verifier =
+            ClientVerifier::new(trusted, &lists.pinned, lists.revoked.clone(), is_required);
         verifier.map_err(|reason| format!("{}: {reason}", SSL_CRL_LOCATION.name))
     }
 
-    fn load(&self) -> Result<Loaded, String> {
+    fn load(&self, former: Option<&Lists>) -> Result<Loaded, String> {
         // Before the files, so that a change in between is seen.
         let changed = self.changed();
         let failed = |error: rustls::Error| error.to_string();
@@ -358,7 +381,8 @@ impl Options {
             .with_protocol_versions(&self.versions)
             .map_err(failed)?;
         let is_asked = self.client_auth != ClientAuth::None;
-        let verifier = is_asked.then(|| self.verifier()).transpose()?.map(Arc::new);
+        let lists = self.lists(former)?;
+        let verifier = is_asked.then(|| self.verifier(&lists)).transpose()?.map(Arc::new);
         let builder = match &verifier {
             None => builder.with_no_client_auth(),
             Some(verifier) => builder.with_client_cert_verifier(Arc::clone(verifier) as _),
@@ -369,7 +393,7 @@ impl Options {
             config.send_tls13_tickets = 0;
             config.session_storage = Arc::new(NoServerSessionStorage {});
         }
-        Ok(Loaded { config: Arc::new(config), verifier, validity, changed, refused: None })
+        Ok(Loaded { config: Arc::new(config), verifier, lists, validity, changed, refused: None })
     }
 }
 

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use strandline_client::Client;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::configs::topic_value;
 use super::output::note;
+
+const AHEAD_MAX: &str = "message.timestamp.after.max.ms";
 
 /// Counts the records whose timestamps are older than a topic's `retention.ms`.
 #[derive(Debug, Clone, Copy, Default)]
@@ -16,6 +18,8 @@ pub(super) struct Expiry {
     retention: Option<Duration>,
     cutoff_ms: i64,
     pub(super) expired: u64,
+    /// `message.timestamp.after.max.ms`, if it applies.
+    ahead_max_ms: Option<i64>,
 }
 
 impl Expiry {
@@ -26,12 +30,22 @@ impl Expiry {
         }
         let value =
             async |name| topic_value(client, topic, name).await.map(Option::unwrap_or_default);
-        let expires = value("cleanup.policy").await?.contains("delete")
-            && value("message.timestamp.type").await? != "LogAppendTime";
+        let keeps_times = value("message.timestamp.type").await? != "LogAppendTime";
+        let expires = keeps_times && value("cleanup.policy").await?.contains("delete");
+        let ahead_max_ms = value(AHEAD_MAX).await?.parse().ok().filter(|_| keeps_times);
         let ms = value("retention.ms").await?.parse::<u64>().ok().filter(|_| expires);
         let cutoff_ms =
             SystemClock::default().unix_millis().saturating_sub_unsigned(ms.unwrap_or(0));
-        Ok(Self { retention: ms.map(Duration::from_millis), cutoff_ms, expired: 0 })
+        Ok(Self { retention: ms.map(Duration::from_millis), cutoff_ms, expired: 0, ahead_max_ms })
+    }
+
+    /// The broker would refuse the record's whole batch, and accept the later ones of other partitions.
+    pub(super) fn check_ahead(&self, ahead_ms: i64) -> Result<()> {
+        ensure!(
+            self.ahead_max_ms.is_none_or(|max| ahead_ms <= max),
+            "the timestamp is further in the future than the topic's {AHEAD_MAX} allows"
+        );
+        Ok(())
     }
 
     /// Counts a record. Without a timestamp, it ages from its arrival.

@@ -52,7 +52,8 @@ async fn produce(arguments: &Produce) -> Result<ExitCode> {
     let expiry = Expiry::of(&client, topic, has_timestamps).await?;
     let (rounds, mut received) = mpsc::channel(1);
     let batcher = Batcher::new(arguments, (partitions.len(), limit), encoders, expiry, rounds)?;
-    let (mut sender, mut stop) = (Sender::new(&client, arguments, expiry), Stop::listen(false)?);
+    let (mut sender, mut stop) =
+        (Sender::new(&client, arguments, expiry), Stop::listen(false)?.with_hangup()?);
     // It is not joined after a failure, because it may wait for a person to type.
     let reader = std::thread::spawn(move || reading.run(batcher));
     let ended =
@@ -99,8 +100,8 @@ fn report(arguments: &Produce, sender: Sender<'_>, ended: Result<ExitCode>) -> R
     if tally.unanswered > 0 {
         written += &format!(", and {} more may have been", tally.unanswered);
     }
-    if ended.is_ok() {
-        note(&written);
+    if let Ok(code) = &ended {
+        note(format!("{}{written}", if *code == ExitCode::SUCCESS { "" } else { "interrupted: " }));
     }
     tally.expiry.warn(topic, &arguments.bootstrap.suggested());
     if tally.left_out > 0 {

@@ -95,6 +95,9 @@ const TIER: &str = "
     topic alter orders --config table.mode=raw
     table describe orders --wait
     table list
+    table policy
+    table acknowledge orders
+
     table connect --for trino
     topic alter orders --config table.mode=none
     table drop orders --yes

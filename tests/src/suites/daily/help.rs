@@ -84,7 +84,7 @@ pub(super) fn bootstrap(dir: &Path) -> Result<()> {
     // The profile's admin port is wrong, and its address too.
     let shell = Shell::new(dir, "127.0.0.1:1", "127.0.0.1:1")?;
     for words in
-        ["status", "cluster status", "schema list", "link list", "export", "operation list"]
+        ["status", "cluster status", "schema list", "link status", "export", "operation list"]
     {
         shell.run(&format!("{words} -b {}", broker.bootstrap()))?;
     }

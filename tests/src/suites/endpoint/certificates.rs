@@ -92,13 +92,14 @@ pub(super) fn run(dir: &Path) -> Result<()> {
         })?;
         anyhow::Ok(process)
     };
-    let (mut good, closed) = (open("good")?, [open("leaked")?, open("pinned")?]);
+    let (mut good, mut leaked, mut pinned) = (open("good")?, open("leaked")?, open("pinned")?);
+    // That must not hold up the revocation.
+    std::fs::write(dir.join("pins"), "damaged")?;
     openssl(dir, "ca -config authority -revoke leaked.pem")?.output()?;
     openssl(dir, "ca -config authority -gencrl -out revoked")?.output()?;
+    leaked.wait_end(TIMEOUT)?;
     pin(dir, &["plain"])?;
-    for mut process in closed {
-        process.wait_end(TIMEOUT)?;
-    }
+    pinned.wait_end(TIMEOUT)?;
     ensure!(!good.has_ended()?, "a valid certificate has lost its connection");
     accepts(&["leaked", "pinned"], false)?;
     accepts(&["good", "plain"], true)?;

@@ -199,8 +199,11 @@ impl Service {
             Broker::command_line()?.args(words.split(' ')).args(["-b", &self.bootstrap()]);
         let needs_admin =
             ["cluster", "status", "tenant"].iter().any(|first| words.starts_with(first));
-        let command =
-            if needs_admin { command.args(["--admin", &self.console()]) } else { command };
+        let command = if needs_admin {
+            command.args(["--admin", &format!("console.{DOMAIN}:{}", self.port)])
+        } else {
+            command
+        };
         self.remote.wrap(command.arg("--command-config").arg(properties)).output()
     }
 

@@ -42,7 +42,8 @@ pub(super) const GROUP_RESET: &str = "Examples:
 
 pub(super) const REPLAY: &str = "Examples:
   strandline replay orders --from 7days --out last-week.jsonl
-  strandline replay orders --from 1h --into history";
+    strandline topic create copy --partitions 3
+  strandline replay orders --from 1h --into copy";
 
 pub(super) const SCHEMA: &str = r#"Examples:
   echo '{"type": "record", "name": "C", "fields": [{"name": "age", "type": "int"}]}' > c.avsc

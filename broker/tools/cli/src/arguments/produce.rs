@@ -23,7 +23,7 @@ pub(crate) struct Produce {
     /// What a record is in the input
     #[arg(long, value_enum, default_value_t = Input::Text, conflicts_with = "key_separator")]
     pub(crate) input: Input,
-    /// Partition to write to [default: by key, otherwise round robin]
+    /// Partition to write to [default: by key, otherwise the next one every 64 KiB]
     #[arg(long, short)]
     pub(crate) partition: Option<i32>,
     /// The key of every record

@@ -106,6 +106,10 @@ impl Batcher {
             return Ok(());
         }
         let line = record.line;
+        if let Some(timestamp) = record.timestamp {
+            let ahead_ms = timestamp.saturating_sub(self.clock.unix_millis());
+            self.round.expiry.check_ahead(ahead_ms).with_context(|| format!("line {line}"))?;
+        }
         record.key = self.key.clone().map(Bytes::Owned).or(record.key);
         record.value.take_if(|value| self.tombstones && value.is_empty());
         self.encoders

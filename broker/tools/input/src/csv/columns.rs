@@ -20,6 +20,8 @@ pub enum CellType {
 pub(super) struct Columns {
     pub(super) line: u64,
     pub(super) columns: Vec<(String, CellType)>,
+    /// Those after this number have no names, and count only in rows that use them.
+    pub(super) width: usize,
     /// Spreadsheets use semicolons where the comma is the decimal mark.
     has_decimal_commas: bool,
 }
@@ -28,7 +30,7 @@ impl Columns {
     /// A column takes the name and type of the schema's field, whatever the letter case.
     pub(super) fn new(header: &Row, schema: &[(String, CellType)], delimiter: u8) -> Result<Self> {
         let (mut columns, mut names) = (Vec::new(), HashSet::new());
-        for (cell, number) in header.cells[..header.width()].iter().zip(1..) {
+        for (cell, number) in header.cells.iter().zip(1..) {
             let name = match cell.trim() {
                 "" => format!("column_{number}"),
                 name => name.to_owned(),
@@ -42,11 +44,17 @@ impl Columns {
             );
             columns.push(field);
         }
-        Ok(Self { line: header.line, columns, has_decimal_commas: delimiter == b';' })
+        Ok(Self {
+            line: header.line,
+            columns,
+            width: header.width(),
+            has_decimal_commas: delimiter == b';',
+        })
     }
 
     pub(super) fn names(&self) -> String {
-        let names: Vec<_> = self.columns.iter().map(|(name, _)| format!("{name:?}")).collect();
+        let names: Vec<_> =
+            self.columns[..self.width].iter().map(|(name, _)| format!("{name:?}")).collect();
         names.join(", ")
     }
 
@@ -61,8 +69,14 @@ impl Columns {
             self.line,
             self.columns.len()
         );
+        ensure!(
+            !row.has_stray_quote,
+            "line {}: text follows a closing quote; quote the whole cell, and double the quotes in it",
+            row.line
+        );
         let mut json = b"{".to_vec();
-        for (at, (name, kind)) in self.columns.iter().enumerate() {
+        for (at, (name, kind)) in self.columns.iter().take(self.width.max(row.width())).enumerate()
+        {
             let cell = row.cells.get(at).map_or("", String::as_str);
             json.extend((at > 0).then_some(b','));
             serde_json::to_writer(&mut json, name)?;

@@ -89,9 +89,7 @@ impl Table<'_> {
             let columns = Columns::new(&row, &self.options.schema, self.layout.delimiter)?;
             return self.begin(columns, sink);
         };
-        if row.cells.len() < columns.columns.len()
-            && !std::mem::replace(&mut self.has_short_row, true)
-        {
+        if row.cells.len() < columns.width && !std::mem::replace(&mut self.has_short_row, true) {
             sink.warn(format!(
                 "line {} has fewer cells than the header; the others are empty",
                 row.line
@@ -108,6 +106,12 @@ impl Table<'_> {
                 columns.line,
                 columns.names()
             ));
+        }
+        let is_number = |(name, _): &(String, _)| {
+            name.starts_with(|c: char| c.is_ascii_digit()) && name.parse::<f64>().is_ok()
+        };
+        if self.options.header_line.is_none() && columns.columns.iter().any(is_number) {
+            sink.warn(format!("line {} is taken as the header, although it has numbers: {}; if it is a row, put a header above it", columns.line, columns.names()));
         }
         for name in [&mut self.fields.key, &mut self.fields.timestamp].into_iter().flatten() {
             let found = named(&columns.columns, name).with_context(|| {

@@ -7,6 +7,8 @@ pub(super) struct Row {
     /// Where it begins.
     pub(super) line: u64,
     pub(super) cells: Vec<String>,
+    /// Whether text follows the closing quote of a cell, whose quotes the reader has then dropped.
+    pub(super) has_stray_quote: bool,
 }
 
 impl Row {
@@ -22,13 +24,15 @@ pub(super) struct Rows {
     open: Option<Row>,
     open_bytes: usize,
     cell: Vec<u8>,
+    /// The first and the last byte of the cell as it is written.
+    ends: Option<(u8, u8)>,
 }
 
 impl Rows {
     pub(super) fn new(delimiter: u8) -> Self {
         let reader =
             ReaderBuilder::new().delimiter(delimiter).terminator(Terminator::Any(b'\n')).build();
-        Self { reader: Box::new(reader), open: None, open_bytes: 0, cell: Vec::new() }
+        Self { reader: Box::new(reader), open: None, open_bytes: 0, cell: Vec::new(), ends: None }
     }
 
     /// The line in which the unfinished row begins, and its size so far.
@@ -41,15 +45,24 @@ impl Rows {
         if line.is_empty() && self.open.is_none() {
             return None;
         }
-        let row = self.open.get_or_insert_with(|| Row { line: number, cells: Vec::new() });
+        let row = self.open.get_or_insert_with(|| Row { line: number, ..Row::default() });
         self.open_bytes += line.len() + 1;
         let mut output = [0; 256];
         for mut input in [line.as_bytes(), b"\n"] {
             while !input.is_empty() {
                 let (result, read, written) = self.reader.read_field(input, &mut output);
                 self.cell.extend_from_slice(&output[..written]);
+                let own =
+                    &input[..read - usize::from(matches!(result, ReadFieldResult::Field { .. }))];
+                if let Some((first, last)) = own.first().zip(own.last()) {
+                    self.ends = Some((self.ends.map_or(*first, |(first, _)| first), *last));
+                }
                 input = &input[read..];
                 if let ReadFieldResult::Field { record_end } = result {
+                    row.has_stray_quote |= self
+                        .ends
+                        .take()
+                        .is_some_and(|(first, last)| first == b'"' && !matches!(last, b'"' | b' '));
                     row.cells.push(String::from_utf8_lossy(&self.cell).into_owned());
                     self.cell.clear();
                     if record_end {
