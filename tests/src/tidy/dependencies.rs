@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::path::Path;
 
 use anyhow::Result;
-use strandline_harness::workspace;
 
 use super::metadata;
 
@@ -84,7 +83,9 @@ pub(crate) fn direction() -> Result<Vec<String>> {
     let (mut complaints, metadata) = (Vec::new(), metadata::read()?);
     let places: HashMap<&str, _> = metadata
         .members()
-        .map(|package| (package.name.as_str(), place_of(&package.manifest_path)))
+        .map(|package| {
+            (package.name.as_str(), place_of(&metadata.workspace_root, &package.manifest_path))
+        })
         .collect();
     for package in metadata.members() {
         let Some((layer, folder)) = places[package.name.as_str()] else {
@@ -107,8 +108,8 @@ pub(crate) fn direction() -> Result<Vec<String>> {
 }
 
 /// The layer and the folder of a package.
-fn place_of(manifest: &Path) -> Option<(usize, &'static str)> {
-    let inside = manifest.strip_prefix(workspace::root()).ok()?;
+fn place_of(root: &Path, manifest: &Path) -> Option<(usize, &'static str)> {
+    let inside = manifest.strip_prefix(root).ok()?;
     LAYERS.iter().enumerate().find_map(|(layer, folders)| {
         folders.iter().find(|folder| inside.starts_with(folder)).map(|folder| (layer, *folder))
     })

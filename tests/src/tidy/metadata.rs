@@ -14,6 +14,7 @@ const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 #[derive(Debug, Deserialize)]
 pub(crate) struct Metadata {
     packages: Vec<Package>,
+    pub(crate) workspace_root: PathBuf,
     workspace_members: BTreeSet<String>,
     workspace_default_members: BTreeSet<String>,
     /// Name and version of what is compiled. `cargo metadata` also lists optional packages that no

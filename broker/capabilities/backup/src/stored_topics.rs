@@ -229,7 +229,14 @@ pub(crate) struct WrittenTopic {
 impl WrittenTopic {
     /// Lets it continue the table that `former` has in `point`.
     pub(crate) fn inherit_table(&mut self, point: &Point, former: &Topic) {
-        let ends = self.logs.iter().map(|log| log.offsets.end).collect();
+        // The markers that the restore has added may contradict those that the table has read.
+        let shared = |(partition, log): (i32, &RestoredLog)| {
+            let known = point.ends.get(&TopicPartition { topic_id: former.id, partition });
+            known
+                .map_or_else(|| former.table_end(partition), |known| known.end_offset)
+                .min(log.offsets.end)
+        };
+        let ends = (0..).zip(&self.logs).map(shared).collect();
         self.table = former.table_for_successor(point.metadata.tables(), ends);
     }
 

@@ -118,7 +118,14 @@ impl Tables {
         let tables = self.parts.metadata.tables();
         let table = topic.table.clone().unwrap_or_default();
         let progress = &table.progress;
+        let deleted = tables.deleted_topics();
+        let last_name = |topic_id: &str| {
+            let former = deleted.get(&topic_id.parse().ok()?)?.former.as_ref()?;
+            Some(former.table.as_ref()?.progress.catalog_name.to_string())
+                .filter(|name| !name.is_empty())
+        };
         let source = table.source_topic().map(|topic_id| Source {
+            name: last_name(topic_id).unwrap_or_else(|| assignment.name.clone()),
             topic_id: topic_id.to_owned(),
             metadata: progress.rows.metadata.to_string(),
             ends: progress.restored_ends.clone(),

@@ -1,11 +1,14 @@
 //! The tables of a tenant: what they may read, and what they count towards.
 
+use std::sync::Arc;
+
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use strandline_client::{Offsets, TransactionalProducer};
 use strandline_protocol::compression::Codec;
 
 use super::kafka::batch;
-use super::site::{OPERATOR, Site, Store, eventually};
+use super::site::{OPERATOR, Site, Store, TIMEOUT, eventually};
 use crate::suite::Run;
 use crate::suites::model::{PASSWORD, now};
 use crate::suites::tables::files;
@@ -218,6 +221,20 @@ fn restored(site: &Site) -> Result<()> {
     let late = operate("tier snapshot").map(|_| now())?;
     let counts = [restore(early)?, write(&["other"; 2])?, restore(late)?];
     ensure!(counts == [100, 102, 105], "the table has had {counts:?} rows");
+    // The restore aborts a transaction that the table has seen committed, and undoes a drop.
+    let kafka = site.kafka(USER)?;
+    let mut producer = kafka.block_on(TransactionalProducer::start(
+        Arc::clone(kafka.client()),
+        "open",
+        TIMEOUT,
+    ))?;
+    kafka.block_on(producer.send("t", 0, strandline_harness::batch::batch(2, 20, 1).into()))?;
+    let last = operate("tier snapshot").map(|_| now())?;
+    kafka.block_on(producer.commit("", &Offsets::new(), ""))?;
+    let committed = rows()?;
+    site.admin(USER, "table drop t --yes")?.output()?;
+    let counts = [committed, rows()?, restore(last)?];
+    ensure!(counts == [107, 17, 105], "around a drop, the table has had {counts:?} rows");
 
     let folder = || {
         anyhow::Ok(

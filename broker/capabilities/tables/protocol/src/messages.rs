@@ -177,6 +177,8 @@ pub struct Stored {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Source {
     pub topic_id: String,
+    /// Its last name in an external catalog.
+    pub name: String,
     /// The URL of its metadata file at the restore point.
     pub metadata: String,
     /// By partition, the end of the offsets that both topics share.

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use anyhow::{Context as _, Result, ensure};
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use iceberg::spec::{MAIN_BRANCH, PartitionSpecRef, Snapshot, TableMetadata};
-use strandline_table_protocol::Assignment;
+use strandline_table_protocol::{Assignment, commit_of_file};
 
 use crate::catalog::TOPIC;
 use crate::checkpoint::CHECKPOINT;
@@ -64,16 +64,46 @@ impl Opening<'_> {
                 exact => return exact,
             }
         }
-        match (self.catalog.external, source) {
-            (Some(external), _) => former.left_by(external, topic_id).await,
-            (None, Some(_)) => former.newest_complete(&former.metadata_files().await?).await,
-            (None, None) => Ok(None),
+        let newest = match (self.catalog.external, source) {
+            (Some(external), _) => former.left_by(external, topic_id).await?,
+            (None, Some(_)) => former.newest_complete(&former.metadata_files().await?).await?,
+            (None, None) => None,
+        };
+        match newest {
+            Some(newest) if source.is_some() => former.before_removals(newest).await.map(Some),
+            newest => Ok(newest),
         }
+    }
+
+    /// A drop or retention may have removed rows since the restore point. The trash has them then.
+    async fn before_removals(&self, newest: Opened) -> Result<Opened> {
+        for key in trash::states(&self.rows).await? {
+            let is_later = key.filename().and_then(commit_of_file) >= Some(self.stored.commit);
+            if is_later
+                && let Some(state) = trash::read(&self.rows, &key).await?
+                && self.is_recent(&state)?
+            {
+                return match Table::load(self.rows.clone(), &newest.rows.name, None, state).await {
+                    Err(error) if error.is::<Blocked>() => Ok(newest),
+                    rows => rows.and_then(|rows| {
+                        Ok(Opened { checkpoint: checkpoint(&rows)?, rows, ..newest })
+                    }),
+                };
+            }
+        }
+        Ok(newest)
+    }
+
+    /// Whether a state has the last commit that the broker knows.
+    fn is_recent(&self, state: &TableMetadata) -> Result<bool> {
+        Ok(Seal::of(state)?.is_some_and(|seal| seal.number >= self.stored.commit))
     }
 
     /// The tables of a topic in the catalog, or in the trash if another topic has taken their names.
     async fn left_by(&self, external: &RestCatalog, topic_id: &String) -> Result<Option<Opened>> {
         let Assignment { namespace, name, rejected_name, .. } = self.assignment;
+        let last = self.stored.source.as_ref().map_or(name, |source| &source.name);
+        let last_rejected = format!("{last}{}", &rejected_name[name.len()..]);
         let find =
             async |directory: &Directory, name: &str| match external.load(namespace, name).await? {
                 Some((_, entry))
@@ -83,15 +113,18 @@ impl Opening<'_> {
                 {
                     Ok(Some(entry))
                 }
-                _ => trash::newest(directory).await,
+                _ => match trash::states(directory).await?.last() {
+                    Some(key) => trash::read(directory, key).await,
+                    None => Ok(None),
+                },
             };
         let (Some(rows), Some(rejected)) =
-            (find(&self.rows, name).await?, find(&self.rejected, rejected_name).await?)
+            (find(&self.rows, last).await?, find(&self.rejected, &last_rejected).await?)
         else {
             return Ok(None);
         };
         // The trash also has the states from before rows were removed.
-        if Seal::of(&rows)?.is_none_or(|seal| seal.number < self.stored.commit) {
+        if !self.is_recent(&rows)? {
             return Ok(None);
         }
         let rows = Table::load(self.rows.clone(), name, None, rows).await?;

@@ -131,7 +131,9 @@ impl Session<'_> {
                 "{CAUSE}, and may lack the records or schemas that give the former rows of the keys \
                  that had changed since"
             );
-            let refusal = anyhow::Error::new(Blocked(format!("{doubt}. {LOSSY_REMEDY}")));
+            let refusal = anyhow::Error::new(Blocked(format!(
+                "{doubt}. After a restore, you can undo it or choose another time. {LOSSY_REMEDY}"
+            )));
             ensure!(!self.assignment.rebuilds_exactly, refusal.context(Lasting));
             checkpoint.note(doubt);
             checkpoint.differences().add(Cause::Rebuilt, 1);

@@ -27,11 +27,15 @@ pub(crate) async fn keep(
     Ok(url)
 }
 
-/// The state that was stored last.
-pub(crate) async fn newest(directory: &Directory) -> Result<Option<TableMetadata>> {
-    let keys = directory.list(FOLDER).await?;
-    let order = |key: &&Path| (key.filename().and_then(commit_of_file), stored_ms(key));
-    let Some(key) = keys.iter().max_by_key(order) else { return Ok(None) };
+/// The keys of the states, oldest first.
+pub(crate) async fn states(directory: &Directory) -> Result<Vec<Path>> {
+    let mut keys = directory.list(FOLDER).await?;
+    keys.sort_by_key(|key| (key.filename().and_then(commit_of_file), stored_ms(key)));
+    Ok(keys)
+}
+
+/// `None` if it is damaged.
+pub(crate) async fn read(directory: &Directory, key: &Path) -> Result<Option<TableMetadata>> {
     Ok(serde_json::from_slice(&directory.get(&directory.url_of(key)).await?).ok())
 }
 
