@@ -257,6 +257,7 @@ mod tests {
         let own: Vec<_> = own.iter().map(|s| s.name).collect();
         let expected = [
             "link.name",
+            "deletion.protection",
             "tier.local.copy",
             "tier.seal.max.age",
             "schema.validation",

@@ -177,7 +177,7 @@ fn unknown_tagged_fields_of_every_flexible_message_are_skipped() {
             let mut extended = Writer::new();
             extended.raw(body);
             extended.unsigned_varint(2);
-            for tag in [10_000, 10_001] {
+            for tag in [20_000, 20_001] {
                 let junk = source.bytes();
                 extended.unsigned_varint(tag);
                 extended.unsigned_varint(u32::try_from(junk.len()).expect("short"));
