@@ -9,13 +9,15 @@ use super::metadata;
 
 /// Folders from the bottom to the top. A package uses those in its own folder and in lower layers.
 const LAYERS: &[&[&str]] = &[
-    &["broker/common", "tests/seeds"],
+    &["tests/seeds"],
+    &["broker/common"],
     &["transport", "broker/log"],
     &["tiering", "metadata"],
     &["broker/kafka"],
     &["broker/capabilities"],
     &["broker/server"],
     &["broker/node"],
+    &["tests/harness"],
     &["broker/tools"],
     &["tests"],
     &["bench"],
