@@ -547,3 +547,14 @@ fn root_cause(error: &dyn std::error::Error) -> String {
     }
     text
 }
+
+/// Reads a second time before reporting corruption, because the bytes may have been damaged in transit.
+pub(crate) async fn reread_if_corrupt<T, F>(read: impl Fn() -> F) -> Result<T, TierError>
+where
+    F: Future<Output = Result<T, TierError>>,
+{
+    match read().await {
+        Err(TierError::Corrupt { .. }) => read().await,
+        other => other,
+    }
+}

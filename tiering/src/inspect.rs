@@ -11,8 +11,7 @@ use crate::error::TierError;
 use crate::format::{
     self, ManifestPage, OwnerRecord, PageRef, SegmentEntry, SegmentFooter, TrashList,
 };
-use crate::object::Blocks;
-use crate::object::{Footer, TAIL_BYTES};
+use crate::object::{Blocks, Footer, TAIL_BYTES};
 use crate::store::classify::classify;
 use crate::store::get_exact;
 

@@ -16,8 +16,7 @@ use crate::error::{ErrorKind, StoreFaultClass, TierError};
 use crate::format::SegmentEntry;
 use crate::object::Keys;
 use crate::scrub_schedule::{Due, ScrubSchedule};
-use crate::store::CurrentBucket;
-use crate::store::StoreJob;
+use crate::store::{CurrentBucket, StoreJob};
 use crate::tier::Tier;
 
 const JOB: JobSpec = JobSpec::new("scrub", "Damage to objects in the store is not noticed.");

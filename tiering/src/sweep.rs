@@ -19,8 +19,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Buf;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use object_store::path::Path;
 use parking_lot::Mutex;
 use strandline_protocol::codec::Records;
@@ -28,8 +27,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::SegmentFooter;
-use crate::inspect::read_batches;
-use crate::inspect::read_footer;
+use crate::inspect::{read_batches, read_footer};
 use crate::manifest::Manifest;
 use crate::manifest::writer::ManifestWriter;
 use crate::object::{ParsedKey, is_same_life};

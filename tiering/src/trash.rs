@@ -14,7 +14,7 @@ use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
 use tokio::sync::mpsc;
 
-use crate::error::{StoreFaultClass, TierError};
+use crate::error::{StoreFaultClass, TierError, reread_if_corrupt};
 use crate::format::{self, SegmentEntry, TrashItem, TrashList};
 use crate::inventory::{ObjectUse, ReferencedObject};
 use crate::manifest::Manifest;
@@ -87,12 +87,7 @@ impl Trash {
         let read = || async {
             format::decode_trash(key, &get_all(self.store.as_ref(), key, LIST_BYTES_MAX).await?)
         };
-        match read().await {
-            // The bytes may have been damaged in transit, so read once more before reporting
-            // corruption.
-            Err(TierError::Corrupt { .. }) => read().await,
-            other => other,
-        }
+        reread_if_corrupt(read).await
     }
 
     async fn add_objects(

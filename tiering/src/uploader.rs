@@ -25,8 +25,9 @@ use crate::format::SegmentEntry;
 use crate::ids::Ids;
 use crate::manifest::Manifest;
 use crate::manifest::writer::ManifestWriter;
-use crate::object::{Encoding, Merged};
-use crate::object::{Keys, ObjectIdentity, RequestLimits, put_object, verify_object};
+use crate::object::{
+    Encoding, Keys, Merged, ObjectIdentity, RequestLimits, put_object, verify_object,
+};
 use crate::options::TierOptions;
 use crate::read::ManifestReader;
 use crate::segment_source::SegmentSource;

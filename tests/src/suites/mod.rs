@@ -10,6 +10,7 @@ mod cargo_test;
 mod chaos;
 mod clients;
 mod cluster;
+mod common;
 mod compaction;
 mod connect;
 mod console;

@@ -32,6 +32,7 @@ use self::stored_topics::StoredTopics;
 use super::eos::{Contents, by_partition, compare, ends, wait_for_copy};
 use super::witnesses::pause;
 use crate::suite::{Class, Need, Run, Suite, When};
+use crate::suites::common::with_arguments as strandline;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "restore",
@@ -77,14 +78,6 @@ fn run(run: &mut Run) -> Result<()> {
     let again = restore_again_and_again(run);
     run.check("everything that was stored is there, one restore after the other", again);
     Ok(())
-}
-
-/// The program, with access to MinIO.
-fn strandline(arguments: &[&str]) -> Result<Cmd> {
-    let command = Broker::command_line()?.args(arguments);
-    Ok(Minio::credentials()
-        .into_iter()
-        .fold(command, |command, (name, value)| command.env(name, value)))
 }
 
 /// `cluster restore` into `data`.

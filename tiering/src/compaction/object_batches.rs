@@ -7,8 +7,7 @@ use object_store::ObjectStore;
 use strandline_protocol::record_batch::RecordBatch;
 
 use crate::error::TierError;
-use crate::object::ObjectHandle;
-use crate::object::parse_batch;
+use crate::object::{ObjectHandle, parse_batch};
 use crate::options::CHUNK_BYTES;
 
 /// Chunks that are read with one GET.

@@ -26,8 +26,7 @@ use crate::manifest_log::{
 };
 use crate::object::Keys;
 use crate::options::TierOptions;
-use crate::read::load_footer;
-use crate::read::{ManifestReader, load_page};
+use crate::read::{ManifestReader, load_footer, load_page};
 use crate::store::classify::classify;
 use crate::store::get_all;
 use crate::store::owner::Ownership;

@@ -15,8 +15,7 @@ use crate::error::{ErrorKind, StoreFaultClass, TierError};
 use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
 use crate::object::Keys;
-use crate::store::CurrentBucket;
-use crate::store::StoreJob;
+use crate::store::{CurrentBucket, StoreJob};
 use crate::tier::Tier;
 use crate::upload_plan::TierMode;
 

@@ -5,14 +5,14 @@ use object_store::path::Path;
 use strandline_protocol::record_batch::{BatchHeader, ControlRecord, RecordBatch};
 use strandline_protocol::{TopicPartition, Uuid};
 
-use super::Footer;
 use super::batch::parse_batch;
 use super::blocks::{BlockCompressor, Blocks};
-use super::footer;
+use super::{Footer, footer};
 use crate::checksum::{BlockChecksums, Crc32c, crc32c};
 use crate::error::TierError;
-use crate::format::MergedPart;
-use crate::format::{AbortedTransaction, FooterEpoch, IndexEntry, SegmentEntry, SegmentFooter};
+use crate::format::{
+    AbortedTransaction, FooterEpoch, IndexEntry, MergedPart, SegmentEntry, SegmentFooter,
+};
 use crate::options::BLOCK_BYTES;
 use crate::segment_source::{EpochStart, ProducersAtEnd};
 

@@ -10,7 +10,7 @@ use object_store::path::Path;
 use super::Footer;
 use crate::cache::Chunk;
 use crate::checksum::crc32c;
-use crate::error::TierError;
+use crate::error::{TierError, reread_if_corrupt};
 use crate::format::SegmentEntry;
 use crate::options::CHUNK_BYTES;
 use crate::segment_source::ProducersAtEnd;
@@ -35,11 +35,7 @@ impl ObjectHandle {
         store: &dyn ObjectStore,
         chunks: &Range<u32>,
     ) -> Result<Vec<Chunk>, TierError> {
-        match self.read_once(store, chunks.clone()).await {
-            // The bytes may have been damaged in transit.
-            Err(TierError::Corrupt { .. }) => self.read_once(store, chunks.clone()).await,
-            read => read,
-        }
+        reread_if_corrupt(|| self.read_once(store, chunks.clone())).await
     }
 
     /// The bytes of the object that hold these chunks.

@@ -6,9 +6,10 @@ use object_store::path::Path;
 use super::blocks::{Blocks, words};
 use crate::checksum::{Crc32c, combine};
 use crate::error::TierError;
-use crate::format::MergedPart;
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
-use crate::format::{self, AbortedTransaction, FOOTER_BYTES_MAX, SegmentEntry, SegmentFooter};
+use crate::format::{
+    self, AbortedTransaction, FOOTER_BYTES_MAX, MergedPart, SegmentEntry, SegmentFooter,
+};
 use crate::options::CHUNK_BYTES;
 use crate::segment_source::EpochStart;
 

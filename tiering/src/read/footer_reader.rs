@@ -10,14 +10,12 @@ use strandline_protocol::{TopicPartition, Uuid};
 
 use super::bounded_cache::BoundedCache;
 use super::chunk_reader::ChunkReader;
-use super::single_flight::Flight;
-use super::single_flight::SingleFlight;
+use super::single_flight::{Flight, SingleFlight};
 use crate::budget::Reservation;
 use crate::cache::ChunkKey;
-use crate::error::TierError;
+use crate::error::{TierError, reread_if_corrupt};
 use crate::format::SegmentEntry;
-use crate::object::ObjectHandle;
-use crate::object::{Footer, Keys};
+use crate::object::{Footer, Keys, ObjectHandle};
 use crate::options::CHUNK_BYTES;
 use crate::store::get_exact;
 
@@ -94,13 +92,8 @@ impl FooterReader {
                     Some(memory) => memory,
                     None => chunks.reserve_demand(opening_bytes(&entry)).await,
                 };
-                let handle = match load(store.as_ref(), &chunks, &key, &entry).await {
-                    // The bytes may have been damaged in transit.
-                    Err(TierError::Corrupt { .. }) => {
-                        load(store.as_ref(), &chunks, &key, &entry).await?
-                    }
-                    other => other?,
-                };
+                let handle =
+                    reread_if_corrupt(|| load(store.as_ref(), &chunks, &key, &entry)).await?;
                 handles.lock().insert(entry.object_id, Arc::clone(&handle), handle.footer.weight());
                 Ok(handle)
             }

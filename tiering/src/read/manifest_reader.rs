@@ -11,7 +11,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use super::bounded_cache::BoundedCache;
 use super::single_flight::SingleFlight;
 use crate::damaged::DamagedObjects;
-use crate::error::TierError;
+use crate::error::{TierError, reread_if_corrupt};
 use crate::format::{PageRef, SegmentEntry};
 use crate::manifest::{Manifest, Page};
 use crate::manifest_log::ManifestLog;
@@ -83,14 +83,8 @@ impl ManifestReader {
             let (store, pages, reference) =
                 (Arc::clone(&self.store), Arc::clone(&self.pages), reference.clone());
             async move {
-                let page = match load_page(store.as_ref(), tp, &reference, &key).await {
-                    // The bytes may have been damaged in transit, so read once more before
-                    // reporting corruption.
-                    Err(TierError::Corrupt { .. }) => {
-                        load_page(store.as_ref(), tp, &reference, &key).await?
-                    }
-                    other => other?,
-                };
+                let page =
+                    reread_if_corrupt(|| load_page(store.as_ref(), tp, &reference, &key)).await?;
                 let page = Arc::new(page);
                 pages.lock().insert(reference.page_id, Arc::clone(&page), page.weight());
                 Ok(page)

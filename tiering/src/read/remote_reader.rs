@@ -23,8 +23,7 @@ use crate::error::{StoreFaultClass, TierError};
 use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
 use crate::manifest_log::ManifestLog;
-use crate::object::Keys;
-use crate::object::ObjectHandle;
+use crate::object::{Keys, ObjectHandle};
 use crate::options::{CHUNK_BYTES, TierOptions};
 
 /// One read asks for at most this many bytes, whatever the client wants.

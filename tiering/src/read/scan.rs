@@ -6,8 +6,7 @@ use strandline_protocol::record_batch::BatchHeader;
 
 use crate::cache::Chunk;
 use crate::error::TierError;
-use crate::object::ObjectHandle;
-use crate::object::{BATCH_HEADER_BYTES, parse_batch};
+use crate::object::{BATCH_HEADER_BYTES, ObjectHandle, parse_batch};
 use crate::options::CHUNK_BYTES;
 
 /// Consecutive chunks of one object, beginning with chunk `first`.

@@ -11,8 +11,7 @@ use super::chunk_reader::Nearby;
 use super::remote_reader::{RemoteReader, chunk_of};
 use super::scan::Window;
 use crate::error::TierError;
-use crate::object::BATCH_HEADER_BYTES;
-use crate::object::ObjectHandle;
+use crate::object::{BATCH_HEADER_BYTES, ObjectHandle};
 
 impl RemoteReader {
     /// See [`crate::Tier::batch_for_timestamp`].

@@ -8,8 +8,7 @@ use object_store::path::Path;
 use strandline_bucket::{BucketError, Version, Versions};
 use tokio::sync::Mutex;
 
-use super::{Locator, StoreLocation, open_versions};
-use super::{StoreOptions, open_s3_bucket};
+use super::{Locator, StoreLocation, StoreOptions, open_s3_bucket, open_versions};
 use crate::error::TierError;
 
 /// Number of keys whose versions are removed concurrently.

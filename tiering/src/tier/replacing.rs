@@ -10,8 +10,7 @@ use strandline_protocol::TopicPartition;
 use tokio::sync::watch;
 
 use super::Tier;
-use crate::compaction::Swapper;
-use crate::compaction::{CompactionHost, Pass, TierCompactionOptions, Unreadable};
+use crate::compaction::{CompactionHost, Pass, Swapper, TierCompactionOptions, Unreadable};
 use crate::error::TierError;
 use crate::format::SegmentEntry;
 use crate::merge::{MergeOutcome, rewrite};

@@ -10,7 +10,7 @@ use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
 
 use super::{Tier, count};
-use crate::error::{ErrorKind, StoreFaultClass, TierError};
+use crate::error::{ErrorKind, StoreFaultClass, TierError, reread_if_corrupt};
 use crate::format::{PageRef, SegmentEntry};
 use crate::object::{Keys, verify_stored};
 use crate::read::load_page;
@@ -140,10 +140,7 @@ impl Tier {
     pub async fn verify(&self, tp: TopicPartition, entry: &SegmentEntry) -> Result<(), TierError> {
         let key = Keys::new(self.options.cluster_id).object(tp, entry);
         let store = self.trash.store.as_ref();
-        let verified = match verify_stored(store, &key, entry).await {
-            // The bytes may have been damaged in transit, so read once more before reporting
-            // corruption.
-            Err(TierError::Corrupt { .. }) => verify_stored(store, &key, entry).await,
+        let verified = match reread_if_corrupt(|| verify_stored(store, &key, entry)).await {
             // The footer of a truncated object is a range that the store refuses.
             Err(error) if error.store_class().is_some_and(is_refused_range) => {
                 self.reader.manifests().check_length(tp, entry).await.and(Err(error))

@@ -18,10 +18,9 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_supervisor::{JobSpec, Supervisor};
-use strandline_tiering::StoreJob;
 use strandline_tiering::store::{CurrentBucket, HOUSEKEEPING_REQUESTS};
 use strandline_tiering::{
-    BackupKind, BackupObject, Catalog, Erasures, Garbage, TailRange, TierError,
+    BackupKind, BackupObject, Catalog, Erasures, Garbage, StoreJob, TailRange, TierError,
 };
 
 use crate::error::{RestorePointError, is_damage};

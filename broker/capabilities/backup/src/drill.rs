@@ -20,11 +20,8 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::record_batch::batch_headers;
 use strandline_replica::Partitions;
 use strandline_supervisor::{JobSpec, Phase, Supervisor};
-use strandline_tiering::StoreJob;
-use strandline_tiering::TierError;
-use strandline_tiering::store::HOUSEKEEPING_REQUESTS;
-use strandline_tiering::store::ReadOnlyStore;
-use strandline_tiering::{BackupStore, ErrorKind};
+use strandline_tiering::store::{HOUSEKEEPING_REQUESTS, ReadOnlyStore};
+use strandline_tiering::{BackupStore, ErrorKind, StoreJob, TierError};
 use tokio_util::sync::CancellationToken;
 
 use crate::comparison::{Compared, Comparison};

@@ -21,8 +21,7 @@ use strandline_resources::Charge;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_RESTORE_INTERVAL;
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
-use strandline_tiering::StoreJob;
-use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, TierError};
+use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, StoreJob, TierError};
 
 use tokio::time::Instant;
 

@@ -222,3 +222,99 @@ impl<'a> AllRoots<'a> {
         range.start_offset.max(known) < range.end_offset.min(end)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TP: TopicPartition = TopicPartition { topic_id: Uuid([1; 16]), partition: 0 };
+    const CLONE: TopicPartition = TopicPartition { topic_id: Uuid([2; 16]), partition: 0 };
+    const LIFE: Uuid = Uuid([3; 16]);
+    const FORMER_LIFE: Uuid = Uuid([4; 16]);
+
+    /// A partition with segments below `tiered_end_offset`, and ten more records.
+    fn manifests(tp: TopicPartition, tiered_end_offset: i64) -> Manifests {
+        let root = PartitionRoot {
+            manifest: Arc::new(ManifestState { tiered_end_offset, ..ManifestState::default() }),
+            leader_epochs: crate::life_epochs(0),
+            end_offset: Some(tiered_end_offset + 10),
+            segments: Vec::new(),
+            has_left: false,
+        };
+        Manifests { partitions: HashMap::from([(tp, root)]), ..Manifests::default() }
+    }
+
+    fn object(name: &str, store_id: Uuid, metadata_index: i64) -> BackupObject {
+        BackupObject { key: name.into(), store_id, metadata_index, ..BackupObject::default() }
+    }
+
+    fn point(store_id: Uuid, index: i64, tails: Option<&[&str]>) -> PointRoots {
+        PointRoots {
+            object: object("point", store_id, index),
+            manifests: manifests(TP, index),
+            tails: tails.map(|names| names.iter().map(|name| Path::from(*name)).collect()),
+            is_kept: false,
+        }
+    }
+
+    #[test]
+    fn a_tail_is_kept_if_a_point_names_it_or_it_follows_the_last_point_of_its_life() {
+        let points = [
+            point(FORMER_LIFE, 50, Some(&[])),
+            point(LIFE, 10, Some(&["named"])),
+            point(LIFE, 20, Some(&[])),
+        ];
+        let live = Manifests::default();
+        let roots = AllRoots::new(&live, LIFE, &points, 0);
+        let is_kept = |name, life, index| roots.needs_tail(&object(name, life, index), &[]);
+        assert!(is_kept("named", LIFE, 5));
+        assert!(!is_kept("other", LIFE, 19));
+        assert!(is_kept("other", LIFE, 20));
+        assert!(!is_kept("other", FORMER_LIFE, 49));
+        assert!(is_kept("other", FORMER_LIFE, 50));
+    }
+
+    #[test]
+    fn a_point_that_names_no_tails_keeps_those_between_its_segments_and_its_end() {
+        let points = [point(LIFE, 100, None), point(LIFE, 200, None)];
+        let live = manifests(TP, 300);
+        let roots = AllRoots::new(&live, LIFE, &points, 0);
+        let is_kept = |start_offset, end_offset| {
+            let range = TailRange {
+                topic_id: TP.topic_id,
+                start_offset,
+                end_offset,
+                ..TailRange::default()
+            };
+            roots.needs_tail(&object("tail", LIFE, -1), &[range])
+        };
+        assert!(!is_kept(90, 100));
+        assert!(is_kept(90, 101));
+        assert!(!is_kept(110, 200));
+        // A restore of the newest state continues beyond the last point.
+        assert!(is_kept(250, 260));
+    }
+
+    #[test]
+    fn only_the_last_point_of_a_life_keeps_segments_that_it_does_not_name() {
+        let points = [point(LIFE, 10, Some(&[])), point(LIFE, 20, Some(&[]))];
+        let live = manifests(TP, 30);
+        let roots = AllRoots::new(&live, LIFE, &points, 0).of(TP);
+        let ends: Vec<_> = roots.manifests.iter().map(|(_, it)| it.tiered_end_offset).collect();
+        assert_eq!(ends, [30, 10, 20]);
+        let span = Span { offsets: 20..i64::MAX, leader_epochs: crate::life_epochs(0) };
+        assert_eq!(roots.spans, [span]);
+    }
+
+    #[test]
+    fn a_deleted_clone_keeps_the_objects_of_its_source_until_it_expires() {
+        let mut live = manifests(CLONE, 10);
+        live.clones.insert(TP.topic_id, vec![CLONE.topic_id]);
+        live.deleted.insert(CLONE.topic_id, expiry_ms(1_000, Duration::from_secs(1)));
+        let roots = |now_ms| AllRoots::new(&live, LIFE, &[], now_ms).of(TP);
+        assert!(roots(1_999).live.is_none());
+        assert_eq!(roots(1_999).manifests.len(), 1);
+        assert!(roots(2_000).manifests.is_empty());
+        assert_eq!(expiry_ms(1, Duration::MAX), i64::MAX);
+    }
+}

@@ -142,13 +142,11 @@ impl TailIndex {
             ranges.retain(tp, |_, range| survives(range, unclean_epoch));
             Some((tp, ranges))
         };
-        let (objects, next_number) = (self.objects.clone(), self.next_number);
-        Self {
-            ranges: partitions.filter_map(ranges).collect(),
-            objects,
-            next_number,
-            ..Self::default()
-        }
+        let ranges: HashMap<_, _> = partitions.filter_map(ranges).collect();
+        let numbers = ranges.iter().flat_map(|(tp, ranges)| ranges.iter(*tp).map(|it| it.0));
+        let numbers: HashSet<i64> = numbers.collect();
+        let objects = numbers.into_iter().map(|it| (it, self.objects[&it].clone())).collect();
+        Self { ranges, objects, next_number: self.next_number, ..Self::default() }
     }
 
     /// All ranges of a partition, each with its object.

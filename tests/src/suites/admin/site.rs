@@ -10,6 +10,7 @@ use strandline_harness::http::Answer;
 use strandline_harness::wait::wait_until;
 
 use super::api::{Api, PASSWORD, TIMEOUT};
+use crate::suites::common::audit_entries;
 
 /// The name of a topic, a group, a user, a link and a tenant.
 pub(super) const SECRET: &str = "secret";
@@ -105,10 +106,7 @@ impl Site {
     }
 
     pub(super) fn audit(&self) -> Result<Vec<Value>> {
-        let text = std::fs::read_to_string(self.dir.join("audit.log"))?;
-        // The last line may be incomplete.
-        let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-        Ok(lines.map(serde_json::from_str).collect::<Result<_, _>>()?)
+        audit_entries(&self.dir.join("audit.log"))
     }
 
     /// The audit lines so far, once those of all earlier requests are written.

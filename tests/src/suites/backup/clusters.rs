@@ -7,12 +7,13 @@ use strandline_harness::batch::batch;
 use strandline_harness::wire::Wire;
 use strandline_protocol::ErrorCode;
 
-use super::node::{Node, strandline};
+use super::node::Node;
 use super::promises::expect_failure;
 use super::site::{Objects, Site};
 use super::topic::{self, NOT_TIERED, ONE_IN_SYNC, SEALED, Topic};
 use super::{eventually, links, manual};
 use crate::suites::admin::Api;
+use crate::suites::common::strandline;
 
 const BROKERS: usize = 3;
 

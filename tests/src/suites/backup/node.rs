@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use strandline_client::{Client, ClientOptions};
-use strandline_harness::broker::Broker;
 use strandline_harness::command::{Cmd, Finished};
 use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::minio::Minio;
@@ -15,6 +14,7 @@ use strandline_harness::tools;
 use strandline_harness::wire::Wire;
 
 use super::{TIMEOUT, eventually};
+use crate::suites::common::strandline;
 
 pub(super) struct Node {
     pub(super) data: PathBuf,
@@ -23,10 +23,6 @@ pub(super) struct Node {
     pub(super) days_ahead: u32,
     port: u16,
     process: Option<Process>,
-}
-
-pub(super) fn strandline(words: &str) -> Result<Cmd> {
-    Ok(Broker::command_line()?.args(words.split(' ')))
 }
 
 impl Node {

@@ -1,8 +1,7 @@
 //! The directory of one check: its store, and the configuration of the brokers that use it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use strandline_harness::ports::{free_pair, free_port};
@@ -10,6 +9,7 @@ use strandline_harness::ports::{free_pair, free_port};
 use super::eventually;
 use super::node::Node;
 use super::topic::Topic;
+use crate::suites::common::files;
 
 /// Files and memory are small, because many brokers run side by side. Apart from the first one
 /// after a start, restore points are made only on request, and so are drills.
@@ -109,9 +109,7 @@ impl Site {
 
     /// All objects. Those that are deleted meanwhile may be left out.
     pub(super) fn all_objects(&self) -> Result<Objects> {
-        let mut found = Objects::new();
-        add_files(&self.store, &mut found)?;
-        Ok(found)
+        Ok(files(&self.store)?.into_iter().collect())
     }
 
     /// The objects whose names end in `.kind`.
@@ -167,20 +165,4 @@ impl Site {
         }
         Ok(())
     }
-}
-
-fn add_files(dir: &Path, found: &mut Objects) -> Result<()> {
-    let entries = match std::fs::read_dir(dir) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        entries => entries?,
-    };
-    for entry in entries {
-        let path = entry?.path();
-        if path.is_dir() {
-            add_files(&path, found)?;
-        } else if path.is_file() {
-            found.insert(path);
-        }
-    }
-    Ok(())
 }

@@ -14,7 +14,8 @@ use strandline_harness::wire::Wire;
 use super::store::behind_proxy;
 use super::{TIMEOUT, broker};
 use crate::suite::Run;
-use crate::suites::model::{files, now};
+use crate::suites::common::files;
+use crate::suites::model::now;
 
 const TOPIC: &str = "tailed";
 

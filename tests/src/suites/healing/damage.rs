@@ -10,7 +10,8 @@ use strandline_protocol::ErrorCode;
 
 use super::site::{Site, TIMEOUT, TOPIC, flip};
 use crate::records::{self, Isolation};
-use crate::suites::model::{Session, files};
+use crate::suites::common::files;
+use crate::suites::model::Session;
 use crate::transaction::Transaction;
 
 /// ListOffsets: the first offset on the leader's disk.

@@ -12,7 +12,6 @@ use rand::{Rng as _, RngCore as _, SeedableRng as _};
 use strandline_checksum::crc32c;
 use strandline_client::whole_batches;
 use strandline_harness::batch::TIMESTAMP;
-use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
 use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::latency::LatencyProxy;
@@ -27,6 +26,7 @@ use strandline_protocol::record_batch::RecordBatchBuilder;
 use super::site::{FOREVER, TIMEOUT, wait_for_health};
 use crate::suite::Run;
 use crate::suites::admin::Api;
+use crate::suites::common::strandline;
 
 const DISK_BYTES: u64 = 96 << 20;
 const VALUE_BYTES: usize = 100_000;
@@ -114,11 +114,6 @@ impl Server {
     fn metric(&self, name: &str) -> Result<f64> {
         Ok(metric_sum(&get_ok(&self.admin, "/metrics")?, name, &[]))
     }
-}
-
-fn strandline(words: &str) -> Result<Cmd> {
-    let command = Broker::command_line()?.args(words.split(' '));
-    Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
 }
 
 /// What one producer has written: by key, the offset and the checksum of the last value.

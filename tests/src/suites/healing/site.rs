@@ -9,7 +9,6 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use serde_json::Value;
 use strandline_harness::batch::{batch, content_hash};
-use strandline_harness::broker::Broker;
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::command::Cmd;
 use strandline_harness::http::metric_sum;
@@ -18,7 +17,7 @@ use strandline_harness::wire::{Wire, batches};
 use strandline_protocol::ErrorCode;
 
 use crate::suites::admin::Api;
-use crate::suites::model::files;
+use crate::suites::common::{files, strandline};
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) const TOPIC: &str = "orders";
@@ -78,7 +77,7 @@ impl Site {
 
     /// A command that uses the Kafka protocol.
     pub(super) fn client(&self, words: &str) -> Result<Cmd> {
-        Ok(Broker::command_line()?.args(words.split(' ')).args(["-b", self.cluster.bootstrap()]))
+        Ok(strandline(words)?.args(["-b", self.cluster.bootstrap()]))
     }
 
     /// Creates [`TOPIC`] with one partition, which the first broker leads.

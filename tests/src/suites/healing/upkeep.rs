@@ -14,7 +14,7 @@ use strandline_harness::wire::Wire;
 
 use super::site::{FOREVER, TIMEOUT, TOPIC};
 use crate::suites::admin::Api;
-use crate::suites::model::files;
+use crate::suites::common::files;
 
 pub(super) fn cache_size(dir: &Path) -> Result<()> {
     let mut broker = BrokerOptions::new(dir).set("tier.cache.size", "256MiB").start()?;

@@ -9,7 +9,8 @@ use strandline_harness::broker::{Broker, BrokerOptions};
 
 use super::strandline;
 use crate::suite::Run;
-use crate::suites::model::{files, now};
+use crate::suites::common::files;
+use crate::suites::model::now;
 
 const ROUNDS: usize = 6;
 const RECORDS: usize = 20;

@@ -26,7 +26,6 @@ use strandline_harness::{parallel, say};
 
 use self::history::{History, ROUND, named};
 use self::ledger::Ledger;
-pub(super) use self::operations::files;
 use self::operations::{OPERATIONS, Role};
 use self::player::{Failure, Performed, Player};
 pub(super) use self::world::{PASSWORD, Session, To, check, now};

@@ -12,6 +12,7 @@ use strandline_harness::wait::wait_until;
 
 use super::Setting;
 use crate::suites::admin::Api;
+use crate::suites::common::{self, strandline};
 use crate::suites::registry::Registry;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -33,9 +34,7 @@ pub(super) fn options(dir: &Path) -> BrokerOptions {
 
 /// The files below `dir` whose paths contain `part`.
 pub(crate) fn files(dir: &Path, part: &str) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    let found =
-        entries.flat_map(|path| if path.is_dir() { files(&path, part) } else { vec![path] });
+    let found = common::files(dir).into_iter().flatten();
     found.filter(|path| path.to_string_lossy().contains(part)).collect()
 }
 
@@ -51,9 +50,7 @@ impl Site {
     }
 
     pub(super) fn command(&self, words: &str) -> Result<Cmd> {
-        let command = Broker::command_line()?
-            .args(words.split(' '))
-            .env("BOOTSTRAP_SERVERS", &self.bootstrap);
+        let command = strandline(words)?.env("BOOTSTRAP_SERVERS", &self.bootstrap);
         let needs_admin = ["link", "schema", "table", "tier", "topic clone", "topic undelete"]
             .iter()
             .any(|first| words.starts_with(first))

@@ -2,8 +2,6 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use strandline_harness::broker::Broker;
-use strandline_harness::command::Cmd;
 use strandline_harness::minio::{Minio, element};
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
@@ -12,6 +10,7 @@ use strandline_protocol::compression::Codec;
 use super::kafka::batch;
 use super::site::{BUCKET, OPERATOR, Site, Store, TIMEOUT, eventually};
 use crate::suite::Run;
+use crate::suites::common::with_arguments as strandline;
 use crate::suites::model::{Session, now};
 
 const ACME: &str = "acme/admin";
@@ -62,11 +61,6 @@ fn point(site: &Site) -> Result<i64> {
 
 fn restore(site: &mut Site, at_ms: i64) -> Result<()> {
     site.found(1, &["cluster", "restore", "--yes", "--at", &at_ms.to_string()])
-}
-
-fn strandline(words: &[&str]) -> Result<Cmd> {
-    let command = Broker::command_line()?.args(words).timeout(TIMEOUT);
-    Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
 }
 
 fn key(minio: &Minio, extension: &str) -> Result<String> {

@@ -288,10 +288,9 @@ fn restored_tenant(site: &Site) -> Result<()> {
     let at = now();
     owner(site, "topic alter later --set deletion.protection=true")?;
     create(site, "newer", "--set deletion.protection=true")?;
-    refuses(
-        site.admin(OPERATOR, &format!("tenant restore acme --at {at} --dry-run"))?,
-        "--keep newer",
-    )?;
+    let plan =
+        site.admin(OPERATOR, &format!("tenant restore acme --at {at} --dry-run"))?.finish()?;
+    ensure!(!plan.is_success() && plan.stderr.contains("--keep newer"), "{plan:?}");
     for words in [
         "tenant suspend acme",
         &format!("tenant restore acme --at {at} --keep newer"),

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
 use strandline_harness::minio::Minio;
 use strandline_harness::ports::{free_pair, free_port};
@@ -14,6 +13,7 @@ use strandline_harness::process::Process;
 
 use super::search::search;
 use crate::suites::admin::Api;
+use crate::suites::common::{audit_entries, strandline};
 use crate::suites::model::{PASSWORD, Session};
 
 /// The super user, who belongs to no tenant.
@@ -82,12 +82,6 @@ pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T>
             result => return result,
         }
     }
-}
-
-/// The program with words that are separated by spaces, and with access to MinIO.
-pub(super) fn strandline(words: &str) -> Result<Cmd> {
-    let command = Broker::command_line()?.args(words.split(' ')).timeout(TIMEOUT);
-    Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
 }
 
 impl Site {
@@ -267,14 +261,9 @@ impl Site {
 
     /// The complete lines of all brokers' audit logs.
     pub(super) fn audit(&self) -> Result<Vec<Value>> {
-        let mut lines = Vec::new();
-        for id in 1..=self.nodes.len() {
-            let text = std::fs::read_to_string(self.data(id).with_extension("audit"))?;
-            for line in text.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
-                lines.push(serde_json::from_str(line)?);
-            }
-        }
-        Ok(lines)
+        let logs =
+            (1..=self.nodes.len()).map(|id| audit_entries(&self.data(id).with_extension("audit")));
+        Ok(logs.collect::<Result<Vec<_>>>()?.concat())
     }
 
     /// Fails if a broker has panicked, or has logged an error that contains nothing `allowed`.

@@ -6,9 +6,10 @@ use strandline_harness::broker::refuses;
 use strandline_protocol::compression::Codec;
 
 use super::kafka::batch;
-use super::site::{OPERATOR, Site, Store, eventually, strandline};
+use super::site::{OPERATOR, Site, Store, eventually};
 use crate::suite::Run;
 use crate::suites::admin::Api;
+use crate::suites::common::strandline;
 use crate::suites::model::PASSWORD;
 
 const OWNER: &str = "acme/admin";

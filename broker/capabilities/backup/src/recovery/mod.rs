@@ -26,8 +26,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_replica::{Partitions, request};
-use strandline_supervisor::spawn_owned;
-use strandline_supervisor::{Job, JobSpec, Phase, Supervisor};
+use strandline_supervisor::{Job, JobSpec, Phase, Supervisor, spawn_owned};
 use strandline_tiering::Tier;
 use strandline_transport::{Lane, Link, LinkError, Service, answer};
 

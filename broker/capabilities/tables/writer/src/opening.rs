@@ -248,7 +248,10 @@ impl Opening<'_> {
                 read => return read.map(Some),
             }
         }
-        first_error.map_or(Ok(None), Err)
+        // A writer that had not noticed the loss of its store has left only the commit that the broker
+        // then refused. That is no table.
+        let is_leftover = files.iter().all(|(commit, _)| *commit == self.stored.commit + 1);
+        first_error.filter(|_| !is_leftover).map_or(Ok(None), Err)
     }
 
     /// The tables of the built-in catalog whose rows have the metadata file `url`.

@@ -5,9 +5,9 @@ use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
-use super::empty::files;
 use super::restore_copy::check_copy;
 use super::{Done, Needs, Operation, Role};
+use crate::suites::common::files;
 use crate::suites::healing::flip;
 use crate::suites::model::world::{World, pick};
 

@@ -1,9 +1,6 @@
 //! Deletes everything. Once retention has passed, the disks must have no records, and the store only
 //! the cluster's identity, its last restore point, its bills and its list of erasures.
 
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
-
 use anyhow::{Context, Result};
 use rand::rngs::SmallRng;
 use serde_json::Value;
@@ -12,6 +9,7 @@ use super::cutover::delete_link;
 use super::delete::delete;
 use super::transact::decide_all;
 use super::{Done, Needs, Operation, Role};
+use crate::suites::common::files;
 use crate::suites::model::reference::Mismatch;
 use crate::suites::model::world::{Node, World, persist, strandline};
 
@@ -65,19 +63,4 @@ fn check_disk(node: &Node) -> Result<()> {
     let logs = files.iter().map(|file| file["logs"].as_u64().context("a file has no `logs`"));
     let (logs, subject) = (logs.sum::<Result<u64>>()?, format!("logs of broker {}", node.id));
     Ok(Mismatch::unless_equal("a disk is not empty", &subject, &0, &logs)?)
-}
-
-/// All files below a directory, in order. Those that are deleted meanwhile may be left out.
-pub(crate) fn files(dir: &Path) -> Result<Vec<PathBuf>> {
-    let entries = match std::fs::read_dir(dir) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries?,
-    };
-    let mut found = Vec::new();
-    for entry in entries {
-        let path = entry?.path();
-        found.extend(if path.is_dir() { files(&path)? } else { vec![path] });
-    }
-    found.sort();
-    Ok(found)
 }

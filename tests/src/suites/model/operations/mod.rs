@@ -73,7 +73,6 @@ mod wrong_clock;
 use anyhow::Result;
 use rand::rngs::SmallRng;
 
-pub(crate) use self::empty::files;
 use super::world::World;
 
 pub(super) const OPERATIONS: &[Operation] = &[

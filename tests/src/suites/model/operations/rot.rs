@@ -5,7 +5,8 @@ use anyhow::{Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
-use super::{Done, Needs, Operation, Role, files};
+use super::{Done, Needs, Operation, Role};
+use crate::suites::common::files;
 use crate::suites::healing::flip;
 use crate::suites::model::world::{World, persist, pick, set};
 

@@ -6,12 +6,12 @@ use anyhow::{Context, Result, ensure};
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
 use strandline_harness::http::{get_ok, metric_sum};
-use strandline_harness::minio::Minio;
 use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
 use strandline_harness::tools;
 
 use super::{Address, TIMEOUT};
+use crate::suites::common::with_minio;
 
 /// Intervals are seconds, so that a minute covers days. Files and memory are small, because many
 /// brokers run side by side. Without a cache, what is not on the disk is read from the store.
@@ -67,8 +67,7 @@ pub(crate) fn strandline(words: &str) -> Result<Cmd> {
 }
 
 fn with_words(program: Cmd, words: &str) -> Cmd {
-    let command = program.args(words.split(' ')).timeout(2 * TIMEOUT);
-    Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value))
+    with_minio(program.args(words.split(' ')).timeout(2 * TIMEOUT))
 }
 
 /// The options for settings, each written `NAME=VALUE`.

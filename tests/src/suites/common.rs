@@ -1,0 +1,51 @@
+//! What the sites of all suites do: run the command line, and read the files that brokers write.
+
+use std::ffi::OsStr;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use serde_json::Value;
+use strandline_harness::broker::Broker;
+use strandline_harness::command::Cmd;
+use strandline_harness::minio::Minio;
+
+/// Runs our program with the words of a line as its arguments.
+pub(crate) fn strandline(words: &str) -> Result<Cmd> {
+    with_arguments(&words.split(' ').collect::<Vec<_>>())
+}
+
+/// The same for arguments that may contain spaces.
+pub(crate) fn with_arguments(arguments: &[impl AsRef<OsStr>]) -> Result<Cmd> {
+    Ok(with_minio(Broker::command_line()?.args(arguments)))
+}
+
+pub(crate) fn with_minio(command: Cmd) -> Cmd {
+    Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value))
+}
+
+/// The files below `dir`, sorted. A broker may delete folders meanwhile, so a missing one is empty.
+pub(crate) fn files(dir: &Path) -> Result<Vec<PathBuf>> {
+    let entries = match std::fs::read_dir(dir) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let mut found = Vec::new();
+    for entry in entries {
+        let path = entry?.path();
+        if path.is_dir() {
+            found.extend(files(&path)?);
+        } else if path.is_file() {
+            found.push(path);
+        }
+    }
+    found.sort();
+    Ok(found)
+}
+
+/// The entries of an audit log, without a last line that is still being written.
+pub(crate) fn audit_entries(path: &Path) -> Result<Vec<Value>> {
+    let text = std::fs::read_to_string(path)?;
+    let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+    Ok(lines.map(serde_json::from_str).collect::<Result<_, _>>()?)
+}
