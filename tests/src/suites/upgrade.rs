@@ -30,12 +30,18 @@ const TOPIC: &str = "upgrade";
 /// The level that the current version finalizes.
 const LEVEL: i32 = 6;
 
+/// The variable that names the program of an older release, from which the cluster is upgraded.
+const OLDER_PROGRAM: &str = "STRANDLINE_TEST_OLDER_PROGRAM";
+
 fn run(run: &mut Run) -> Result<()> {
     for client in [Client::Java, Client::Confluent] {
         client.install()?;
     }
     let (data, current) = (run.dir().join("cluster"), workspace::broker_program()?);
-    let previous = run.is_full().then(tools::previous_program).transpose()?;
+    let previous = match std::env::var_os(OLDER_PROGRAM) {
+        Some(program) => Some(program.into()),
+        None => run.is_full().then(tools::previous_program).transpose()?,
+    };
     let first = if previous.is_some() { "upgraded" } else { "restarted at the former level" };
     let mut to_all = vec![(first, &current)];
     let mut cluster = match &previous {
@@ -89,7 +95,7 @@ fn refuse_previous(cluster: &mut Cluster, previous: &Path, current: &Path) -> Re
     cluster.use_program(previous);
     refuses(
         cluster.start_command(NODES[0]),
-        &format!("level {LEVEL}, this build supports levels 1 to {}", LEVEL - 1),
+        &format!("level {LEVEL}, this build supports levels 1 to"),
     )?;
     cluster.use_program(current);
     cluster.start_again(NODES[0])?;
