@@ -85,7 +85,7 @@ module.exports = {
     await search(person, "ledger", { Start: { label: "Oldest first" } });
     assert.deepEqual(await marks(person), ["aborted", "", "pending"]);
     await person.inspect("transactions");
-    assert.deepEqual(await person.download("JSON lines"), ["ledger.jsonl", strandline("consume ledger --isolation read_committed -o json")]);
+    assert.deepEqual(await person.download("JSON lines"), ["ledger-incomplete.jsonl", strandline("consume ledger --isolation read_committed -o json")]);
   },
 
   async "exported CSV has no formulas"(person) {

@@ -109,7 +109,7 @@ pub(super) fn round_trips(site: &Site) -> Result<()> {
             )
         };
         send(&tree)?.output()?;
-        fails(send(&json!({ "name": 5, "children": [] }))?, "record 1")?;
+        fails(send(&json!({ "name": 5, "children": [] }))?, "line 1")?;
         let read: Value = serde_json::from_str(
             &site.run(&format!("consume {kind} --decode --value-contains leaf"))?,
         )?;
