@@ -141,13 +141,13 @@ impl fmt::Display for ClusterStatus {
             writeln!(f)?;
             match health.recovery_point_seconds {
                 Some(0) => {
-                    writeln!(f, "recovery    the object store has all acknowledged records")?
+                    writeln!(f, "recovery    the object store has all acknowledged records of tiered topics")?
                 }
                 Some(age) => {
                     let age = crate::units::duration(age as f64);
                     writeln!(
                         f,
-                        "recovery    the object store has all records but those of the last {age}"
+                        "recovery    the object store has all records of tiered topics but those of the last {age}"
                     )?;
                 }
                 None => {}
