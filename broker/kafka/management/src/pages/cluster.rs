@@ -140,9 +140,10 @@ impl fmt::Display for ClusterStatus {
         if let Some(health) = &self.health {
             writeln!(f)?;
             match health.recovery_point_seconds {
-                Some(0) => {
-                    writeln!(f, "recovery    the object store has all acknowledged records of tiered topics")?
-                }
+                Some(0) => writeln!(
+                    f,
+                    "recovery    the object store has all acknowledged records of tiered topics"
+                )?,
                 Some(age) => {
                     let age = crate::units::duration(age as f64);
                     writeln!(

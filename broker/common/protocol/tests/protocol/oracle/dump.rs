@@ -4,7 +4,24 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 /// Fields of ours in messages of Kafka, which its classes keep as unknown tagged fields.
-const OWN_FIELDS: [&str; 4] = ["lostfrom", "lostto", "fromoffset", "beforetimestamp"];
+const OWN_FIELDS: &[&str] = &[
+    "adminhastls",
+    "adminport",
+    "beforetimestamp",
+    "checkedto",
+    "checkfrom",
+    "errormessage",
+    "fromoffset",
+    "includeadminport",
+    "includetiered",
+    "isforced",
+    "lostfrom",
+    "lostto",
+    "preview",
+    "repairedoffsets",
+    "tieredsize",
+    "unreadable",
+];
 
 /// A value without its types: what both sides must agree on.
 #[derive(Debug, Clone, PartialEq)]

@@ -83,7 +83,15 @@ fn encoding_in_another_version_agrees_with_kafka() {
     let mut source = Seeded(seed());
     let (mut same, mut refused) = (0, 0);
     // Fields of ours are left out of versions without them, where Kafka's classes refuse unknown ones.
-    let own_fields_since = [("DeleteRecordsRequest", 2), ("ListOffsetsRequest", 6)];
+    let own_fields_since = [
+        ("DeleteRecordsRequest", 2),
+        ("DeleteRecordsResponse", 2),
+        ("DescribeLogDirsRequest", 2),
+        ("DescribeLogDirsResponse", 2),
+        ("IncrementalAlterConfigsRequest", 1),
+        ("IncrementalAlterConfigsResponse", 1),
+        ("ListOffsetsRequest", 6),
+    ];
     for entry in all() {
         let since = own_fields_since.iter().find(|(name, _)| *name == entry.name);
         for from in entry.versions.clone() {
