@@ -76,18 +76,18 @@ pub fn iceberg_sink_worker() -> Result<Cmd> {
     Ok(java.args(["-cp", &classes, "org.apache.kafka.connect.cli.ConnectStandalone"]))
 }
 
-/// Apache Iceberg's REST catalog, which takes its ports as arguments.
+/// Apache Iceberg's REST catalog, which takes its ports as arguments. `pin` names its version.
 ///
 /// # Errors
 /// When the jars cannot be downloaded.
-pub fn iceberg_catalog() -> Result<Cmd> {
+pub fn iceberg_catalog(pin: &str) -> Result<Cmd> {
     let version = |name| versions()?.of("tables-java", name);
     let artifacts = [
-        ("org.apache.iceberg", "iceberg-core", version("iceberg")?),
-        ("org.apache.iceberg", "iceberg-core:tests", version("iceberg")?),
+        ("org.apache.iceberg", "iceberg-core", version(pin)?),
+        ("org.apache.iceberg", "iceberg-core:tests", version(pin)?),
         ("org.eclipse.jetty.ee10", "jetty-ee10-servlet", version("jetty")?),
     ];
-    let classes = format!("{}/*", maven::jars("iceberg-catalog", &artifacts)?.display());
+    let classes = format!("{}/*", maven::jars(&format!("{pin}-catalog"), &artifacts)?.display());
     let program = source("IcebergCatalog").with_extension("java");
     Ok(Cmd::new(maven::java()?).args(["-cp", &classes]).arg(program))
 }

@@ -26,9 +26,9 @@ fn with_catalog(setting: Setting<'_>, port: u16) -> BrokerOptions {
 }
 
 /// It gets a new address, and another engine compacts a table.
-pub(super) fn apache(setting: Setting<'_>) -> Result<()> {
+pub(super) fn apache(setting: Setting<'_>, pin: &str) -> Result<()> {
     let ports = [free_port()?, free_port()?];
-    let _catalog = start(iceberg_catalog()?.args(ports.map(|port| port.to_string())))?;
+    let _catalog = start(iceberg_catalog(pin)?.args(ports.map(|port| port.to_string())))?;
     let topics = ["avro", "avro-upsert"];
     let mut broker = with_catalog(setting, ports[0]).start()?;
     let site = Site::of(&broker);

@@ -99,10 +99,13 @@ const CHECKS: [(&str, Check); 40] = [
     ("the manual", manual::run),
 ];
 
-const FULL_CHECKS: [(&str, Check); 3] = [
+const FULL_CHECKS: [(&str, Check); 4] = [
     ("a mirror of PostgreSQL through Debezium", mirror::whole_rows),
     ("a mirror of PostgreSQL with the default replica identity", mirror::default_identity),
-    ("Apache Iceberg's REST catalog", catalogs::apache),
+    ("Apache Iceberg's REST catalog", |setting| catalogs::apache(setting, "iceberg")),
+    ("Apache Iceberg's REST catalog before 1.9", |setting| {
+        catalogs::apache(setting, "old-iceberg")
+    }),
 ];
 
 fn run(run: &mut Run) -> Result<()> {
