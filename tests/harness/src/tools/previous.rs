@@ -30,9 +30,12 @@ pub fn previous_program() -> Result<PathBuf> {
         // Cargo compares file times, so in a shared target directory it would take today's
         // crates for up-to-date builds of the old sources.
         let target = tree.join("target");
-        let build = ["build", "--quiet", "--profile", "ci", "--bin", "strandline", "--target-dir"];
+        let build =
+            ["build", "--quiet", "--profile", "ci", "--workspace", "--bins", "--target-dir"];
         cargo().args(build).arg(&target).dir(&tree).output()?;
-        std::fs::copy(target.join("ci/strandline"), folder.join("strandline"))?;
+        for program in ["strandline", "strandline-table-writer"] {
+            std::fs::copy(target.join("ci").join(program), folder.join(program))?;
+        }
         std::fs::remove_file(archive)?;
         Ok(std::fs::remove_dir_all(tree)?)
     })?;
