@@ -101,8 +101,11 @@ fn lose_brokers(world: &mut World, random: &mut SmallRng) -> Result<()> {
 fn findings(world: &World) -> Result<Vec<(i32, Value)>> {
     let read = |node: &Node| {
         let mut health = node.api_of("")?.get("/v1/health")?;
-        check_remedies(&health)
-            .map_err(|error| Mismatch::wrong("dangerous advice", error.to_string()))?;
+        // The former release does not list its remedies.
+        if strandline_harness::tools::mixed_program()?.is_none() {
+            check_remedies(&health)
+                .map_err(|error| Mismatch::wrong("dangerous advice", error.to_string()))?;
+        }
         Ok((node.id, health["findings"].take()))
     };
     world.cluster.live().map(read).collect()

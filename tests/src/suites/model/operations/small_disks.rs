@@ -6,6 +6,7 @@ use rand::rngs::SmallRng;
 
 use super::evict::EARLIEST_LOCAL;
 use super::produce::write_some;
+use super::protect::has_level_6;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::Topic;
 use crate::suites::model::world::{World, configs, persist, set};
@@ -19,7 +20,9 @@ pub(super) const OPERATION: Operation = Operation {
 };
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    let Some((name, _)) = world.pick_topic(random, Topic::is_tiered) else {
+    // The former release lacks the setting.
+    let Some((name, _)) = world.pick_topic(random, Topic::is_tiered).filter(|_| has_level_6(world))
+    else {
         return Ok(Done::NotApplicable);
     };
     let kept =
