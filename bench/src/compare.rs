@@ -10,7 +10,7 @@ use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
     headline, history, idle, latency, link, partitions, perf_test, produce, production, rebalance,
-    recovery, replay, replication, schemas, soak, start, tables, tenants, tls, transactions,
+    recovery, replay, replication, schemas, soak, start, tables, tails, tenants, tls, transactions,
     upsert,
 };
 use crate::report;
@@ -136,6 +136,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("headline", headline::rows),
     ("crowd", crowd::rows),
     ("ceilings", production::ceiling_rows),
+    ("tails", tails::rows),
     ("cloud", cloud::rows),
     ("counts", counts::rows),
     ("latency", latency::rows),

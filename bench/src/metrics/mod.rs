@@ -27,6 +27,7 @@ pub(crate) mod schemas;
 pub(crate) mod soak;
 pub(crate) mod start;
 pub(crate) mod tables;
+pub(crate) mod tails;
 pub(crate) mod tenants;
 pub(crate) mod tls;
 pub(crate) mod transactions;

@@ -83,6 +83,11 @@ impl Store {
         lock(&self.state).bucket.sizes().filter(|(key, _)| key.ends_with(suffix)).count()
     }
 
+    /// The size of all objects.
+    pub(crate) fn bytes(&self) -> usize {
+        lock(&self.state).bucket.sizes().map(|(_, size)| size).sum()
+    }
+
     /// That for the files of Iceberg tables, since the last call.
     pub(crate) fn take_table_traffic(&self) -> Traffic {
         std::mem::take(&mut lock(&self.state).table_traffic)

@@ -1,0 +1,60 @@
+//! Whether one broker's tails keep up with its journal, with the store of the cloud profile.
+
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+
+use super::TOPIC;
+use crate::cloud::Store;
+use crate::compare::Run;
+use crate::load::{Events, Stream, create_topic};
+use crate::row::{Row, Target};
+use crate::system::single_settings;
+
+const PARTITIONS: i32 = 12;
+const PARTITION_BYTES: usize = 96 << 20;
+
+/// About 64 KiB.
+const EVENTS_PER_BATCH: i64 = 480;
+
+pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
+    let events = Events::new(EVENTS_PER_BATCH)?;
+    let mut rows = Vec::new();
+    for memory in ["1GiB", "4GiB"] {
+        let round = |_| {
+            run.on_empty_directory(&run.strandline, &mut |_, dir| {
+                measure(run, dir, &events, memory)
+            })
+        };
+        let rates = (0..run.rounds()).map(round).collect::<Result<Vec<_>>>()?;
+        let (journal, tails): (Vec<_>, Vec<_>) = rates.into_iter().unzip();
+        let metric = format!("tails of one broker with {memory} of memory, against its journal");
+        rows.push(Row::new(metric, "MB/s", &tails, &[], Target::OfLimitAtLeast(1.0, &journal)));
+    }
+    Ok(rows)
+}
+
+/// Returns the MB/s at which the journal takes the records, and those at which the store then gets them.
+fn measure(run: &Run, dir: &Path, events: &Events, memory: &str) -> Result<(f64, f64)> {
+    let store = Store::start()?;
+    let (bootstrap, mut settings) = single_settings(dir, None)?;
+    settings.extend([format!("tier.url={}", store.url()), format!("memory={memory}")]);
+    // No upload starts by itself.
+    settings.extend(["tier.tail.interval=1h", "tier.restore.interval=1h"].map(String::from));
+    let mut broker = run.strandline.spawn_with(dir, bootstrap, &settings)?;
+    broker.wait_until_listening()?;
+    create_topic(&broker.bootstrap, TOPIC, PARTITIONS)?;
+    let upload = || run.strandline.administer(dir, &["tier", "snapshot"]);
+    upload()?;
+
+    let partitions = (0..PARTITIONS).collect();
+    let mut stream = Stream { leader: &broker.bootstrap, topic: TOPIC, partitions, written: 0 };
+    let started = Instant::now();
+    let bytes = stream.run(events, events.batches_in(PARTITION_BYTES))?;
+    let (written, before, started) = (started.elapsed(), store.bytes(), Instant::now());
+    upload()?;
+    let (uploaded, stored) = (started.elapsed(), store.bytes() - before);
+    ensure!(stored as u64 >= bytes, "the store has got {stored} of {bytes} bytes");
+    Ok([written, uploaded].map(|time| bytes as f64 / 1e6 / time.as_secs_f64()).into())
+}
