@@ -45,7 +45,7 @@ pub use scripts::{
 pub(crate) use serializers::install_serializers;
 pub use serializers::{SERIALIZERS, avro_oracle, serializer};
 pub use tables::{
-    avro_converter, duckdb_shell, iceberg_catalog, iceberg_sink_worker, table_program,
+    avro_converter, duckdb_shell, iceberg_program, iceberg_sink_worker, table_program,
 };
 pub use versions::{Versions, versions};
 

@@ -10,7 +10,6 @@ use super::install::folder;
 use super::scripts::environment;
 use super::{debian, maven, versions};
 use crate::command::Cmd;
-use crate::minio::Minio;
 use crate::workspace;
 
 /// The program `name` in an environment with `engine`, and with the credentials of the tests' MinIO.
@@ -31,9 +30,7 @@ pub fn table_program(name: &str, engine: &str) -> Result<Cmd> {
         )?;
         program = program.env("ICEBERG_JARS", jars.join("*")).env("PYSPARK_PYTHON", python);
     }
-    Ok(Minio::credentials()
-        .into_iter()
-        .fold(program, |program, (name, value)| program.env(name, value)))
+    Ok(program.with_minio())
 }
 
 /// Writes a program to `path` that stands for DuckDB's shell, whose extensions cannot be downloaded
@@ -76,11 +73,11 @@ pub fn iceberg_sink_worker() -> Result<Cmd> {
     Ok(java.args(["-cp", &classes, "org.apache.kafka.connect.cli.ConnectStandalone"]))
 }
 
-/// Apache Iceberg's REST catalog, which takes its ports as arguments. `pin` names its version.
+/// `IcebergCatalog` or `IcebergClient`, with the version of Apache Iceberg that `pin` names.
 ///
 /// # Errors
 /// When the jars cannot be downloaded.
-pub fn iceberg_catalog(pin: &str) -> Result<Cmd> {
+pub fn iceberg_program(name: &str, pin: &str) -> Result<Cmd> {
     let version = |name| versions()?.of("tables-java", name);
     let artifacts = [
         ("org.apache.iceberg", "iceberg-core", version(pin)?),
@@ -88,7 +85,7 @@ pub fn iceberg_catalog(pin: &str) -> Result<Cmd> {
         ("org.eclipse.jetty.ee10", "jetty-ee10-servlet", version("jetty")?),
     ];
     let classes = format!("{}/*", maven::jars(&format!("{pin}-catalog"), &artifacts)?.display());
-    let program = source("IcebergCatalog").with_extension("java");
+    let program = source(name).with_extension("java");
     Ok(Cmd::new(maven::java()?).args(["-cp", &classes]).arg(program))
 }
 

@@ -4,10 +4,9 @@ use anyhow::{Result, ensure};
 use serde_json::Value;
 use strandline_harness::broker::BrokerOptions;
 use strandline_harness::command::Cmd;
-use strandline_harness::minio::Minio;
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
-use strandline_harness::tools::{iceberg_catalog, table_program};
+use strandline_harness::tools::{iceberg_program, table_program};
 use strandline_harness::wait::wait_until;
 
 use super::Setting;
@@ -15,20 +14,21 @@ use super::site::{Site, TIMEOUT, files, options};
 use crate::suites::admin::Api;
 use crate::suites::model::now;
 
-fn start(command: Cmd) -> Result<Process> {
+pub(super) fn start(command: Cmd) -> Result<Process> {
     let process = Process::start("the catalog", command)?;
     process.wait_for("it listens", TIMEOUT, |line| (line == "listening").then_some(()))?;
     Ok(process)
 }
 
-fn with_catalog(setting: Setting<'_>, port: u16) -> BrokerOptions {
+pub(super) fn with_catalog(setting: Setting<'_>, port: u16) -> BrokerOptions {
     options(setting.dir).set("table.catalog.url", format!("http://127.0.0.1:{port}"))
 }
 
 /// It gets a new address, and another engine compacts a table.
 pub(super) fn apache(setting: Setting<'_>, pin: &str) -> Result<()> {
     let ports = [free_port()?, free_port()?];
-    let _catalog = start(iceberg_catalog(pin)?.args(ports.map(|port| port.to_string())))?;
+    let _catalog =
+        start(iceberg_program("IcebergCatalog", pin)?.args(ports.map(|port| port.to_string())))?;
     let topics = ["avro", "avro-upsert"];
     let mut broker = with_catalog(setting, ports[0]).start()?;
     let site = Site::of(&broker);
@@ -72,9 +72,7 @@ pub(super) fn glue(setting: Setting<'_>) -> Result<()> {
     let port = free_port()?;
     let _catalog = start(table_program("catalog", "pyiceberg")?.arg(port.to_string()).arg("glue"))?;
     let options = with_catalog(setting, port).set("table.catalog.sigv4.region", "eu-west-1");
-    let with_keys =
-        Minio::credentials().into_iter().fold(options, |of, (name, value)| of.env(name, value));
-    let mut broker = with_keys.start()?;
+    let mut broker = options.with_minio().start()?;
     let site = Site::of(&broker);
     site.create("users", 1, "table.mode=schema")?;
     site.register("users-value", "JSON", r#"{"properties": {"userId": {"type": "integer"}}}"#)?;

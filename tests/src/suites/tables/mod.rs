@@ -8,6 +8,7 @@ mod differences;
 mod election;
 mod external;
 mod history;
+mod java_client;
 mod keys;
 mod kills;
 mod manual;
@@ -99,12 +100,18 @@ const CHECKS: [(&str, Check); 40] = [
     ("the manual", manual::run),
 ];
 
-const FULL_CHECKS: [(&str, Check); 4] = [
+const FULL_CHECKS: [(&str, Check); 6] = [
     ("a mirror of PostgreSQL through Debezium", mirror::whole_rows),
     ("a mirror of PostgreSQL with the default replica identity", mirror::default_identity),
     ("Apache Iceberg's REST catalog", |setting| catalogs::apache(setting, "iceberg")),
     ("Apache Iceberg's REST catalog before 1.9", |setting| {
         catalogs::apache(setting, "old-iceberg")
+    }),
+    ("our requests are those of Iceberg's Java client", |setting| {
+        java_client::run(setting, "iceberg")
+    }),
+    ("our requests are those of Iceberg's Java client before 1.9", |setting| {
+        java_client::run(setting, "old-iceberg")
     }),
 ];
 

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use iceberg::spec::{MAIN_BRANCH, Schema, TableMetadata, TableMetadataBuildResult};
 use iceberg::{TableRequirement, TableUpdate};
-use serde_json::json;
+use serde_json::{Value, json};
 use strandline_table_protocol::Assignment;
 
 use crate::directory::{Directory, METADATA_SUFFIX};
@@ -78,26 +78,39 @@ impl Catalog<'_> {
             table.directory.put(&url, serde_json::to_vec(&next.metadata)?.into()).await?;
             return Ok((url, next.metadata));
         };
-        let requirements = [
-            TableRequirement::UuidMatch { uuid: table.metadata.uuid() },
-            TableRequirement::RefSnapshotIdMatch {
-                r#ref: MAIN_BRANCH.to_owned(),
-                snapshot_id: table.metadata.current_snapshot_id(),
-            },
-            TableRequirement::CurrentSchemaIdMatch {
-                current_schema_id: table.metadata.current_schema_id(),
-            },
-        ];
-        // Like Iceberg's Java client. Catalogs before 1.9 remove only one snapshot per update.
-        let single = |id| TableUpdate::RemoveSnapshots { snapshot_ids: vec![id] };
-        let updates = next.changes.into_iter().flat_map(|update| match update {
-            TableUpdate::RemoveSnapshots { snapshot_ids } => {
-                snapshot_ids.into_iter().map(single).collect()
-            }
-            other => vec![other],
-        });
-        let identifier = json!({"namespace": [self.assignment.namespace], "name": table.name});
-        let request = json!({"identifier": identifier, "requirements": requirements, "updates": updates.collect::<Vec<_>>()});
+        let request = commit_request(&table.metadata, next);
         external.commit(&self.assignment.namespace, &table.name, &request).await
     }
+}
+
+/// Catalogs are tested with Iceberg's Java client, so the request has the form that it sends.
+fn commit_request(base: &TableMetadata, next: TableMetadataBuildResult) -> Value {
+    let requirements = [
+        TableRequirement::UuidMatch { uuid: base.uuid() },
+        TableRequirement::RefSnapshotIdMatch {
+            r#ref: MAIN_BRANCH.to_owned(),
+            snapshot_id: base.current_snapshot_id(),
+        },
+        TableRequirement::CurrentSchemaIdMatch { current_schema_id: base.current_schema_id() },
+        TableRequirement::LastAssignedFieldIdMatch {
+            last_assigned_field_id: base.last_column_id(),
+        },
+        TableRequirement::DefaultSpecIdMatch { default_spec_id: base.default_partition_spec_id() },
+        TableRequirement::LastAssignedPartitionIdMatch {
+            last_assigned_partition_id: base.last_partition_id(),
+        },
+    ];
+    let updates = next.changes.into_iter().flat_map(|update| match update {
+        // Catalogs before 1.9 remove only one snapshot per update.
+        TableUpdate::RemoveSnapshots { snapshot_ids } => {
+            let single = |id| json!(TableUpdate::RemoveSnapshots { snapshot_ids: vec![id] });
+            snapshot_ids.into_iter().map(single).collect()
+        }
+        TableUpdate::AddSchema { schema } => {
+            let last_id = next.metadata.last_column_id();
+            vec![json!({"action": "add-schema", "schema": schema, "last-column-id": last_id})]
+        }
+        other => vec![json!(other)],
+    });
+    json!({"requirements": requirements, "updates": updates.collect::<Vec<_>>()})
 }

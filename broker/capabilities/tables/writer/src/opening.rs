@@ -248,8 +248,8 @@ impl Opening<'_> {
                 read => return read.map(Some),
             }
         }
-        // A writer that had not noticed the loss of its store has left only the commit that the broker
-        // then refused. That is no table.
+        // A writer that has not noticed the loss of its store writes one more commit, which the
+        // broker refuses. If only its files exist, the table is lost and must be built again.
         let is_leftover = files.iter().all(|(commit, _)| *commit == self.stored.commit + 1);
         first_error.filter(|_| !is_leftover).map_or(Ok(None), Err)
     }
