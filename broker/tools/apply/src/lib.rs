@@ -64,9 +64,10 @@ pub async fn plan(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>>
 
 async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
     let acls = acls::compare(target, file).await?;
+    let tenants = tenants::list_if_needed(target, file).await?;
     let sections = [
-        plans::compare(target, file).await?,
-        tenants::compare(target, file).await?,
+        plans::compare(target, file, &tenants).await?,
+        tenants::compare(target, file, tenants).await?,
         users::compare(target, file, !acls.is_empty()).await?,
         schemas::compare(target, file).await?,
         topics::compare(target, file).await?,

@@ -24,7 +24,11 @@ pub(crate) struct Plan {
     policy: Option<Entries<String>>,
 }
 
-pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+pub(crate) async fn compare(
+    target: Target<'_>,
+    file: &Declaration,
+    tenants: &tenants::Existing,
+) -> Result<Vec<Change>> {
     let declared = file.sections.plans.as_ref();
     if declared.is_none() && file.sections.tenants.is_none() {
         return Ok(Vec::new());
@@ -38,7 +42,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         true => !is_pruned(name),
         false => declared.is_some_and(|all| all.has(name)),
     };
-    tenants::check_plans(target, file, will_exist).await?;
+    tenants::check_plans(target, file, tenants, will_exist)?;
     for Entry { line, name, value } in declared.iter().flat_map(|all| all.iter()) {
         let old = existing.remove(name);
         let mut change = Change::set(old.is_some(), KIND, name, *line);

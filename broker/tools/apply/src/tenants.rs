@@ -36,9 +36,23 @@ pub(crate) struct Tenant {
     suspended: Option<bool>,
 }
 
-pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
+/// The cluster's tenants by name.
+pub(crate) type Existing = BTreeMap<String, types::Tenant>;
+
+/// Empty if the file can affect no tenant, because only an operator may list them.
+pub(crate) async fn list_if_needed(target: Target<'_>, file: &Declaration) -> Result<Existing> {
+    let is_needed =
+        file.sections.tenants.is_some() || (target.prune && file.sections.plans.is_some());
+    if is_needed { list(target).await } else { Ok(Existing::new()) }
+}
+
+pub(crate) async fn compare(
+    target: Target<'_>,
+    file: &Declaration,
+    mut existing: Existing,
+) -> Result<Vec<Change>> {
     let Some(declared) = &file.sections.tenants else { return Ok(Vec::new()) };
-    let (mut existing, mut changes) = (list(target).await?, Vec::new());
+    let mut changes = Vec::new();
     for entry in declared.iter() {
         let Entry { line, name, value } = entry;
         let old = existing.remove(name);
@@ -122,9 +136,10 @@ fn administrator(tenant: &types::Tenant) -> Option<&str> {
 }
 
 /// Refuses a file that would leave a tenant with a plan that does not exist.
-pub(crate) async fn check_plans(
+pub(crate) fn check_plans(
     target: Target<'_>,
     file: &Declaration,
+    existing: &Existing,
     exists: impl Fn(&str) -> bool,
 ) -> Result<()> {
     let declared = file.sections.tenants.as_ref();
@@ -139,10 +154,10 @@ pub(crate) async fn check_plans(
     if !target.prune || file.sections.plans.is_none() {
         return Ok(());
     }
-    for (name, tenant) in list(target).await? {
-        let is_erased = declared.is_some_and(|all| !all.has(&name)) && tenant.created_ms.is_some();
-        let keeps_plan = !is_erased && !has_plan.contains(&name);
-        if let Some(plan) = tenant.plan.filter(|plan| keeps_plan && !exists(plan)) {
+    for (name, tenant) in existing {
+        let is_erased = declared.is_some_and(|all| !all.has(name)) && tenant.created_ms.is_some();
+        let keeps_plan = !is_erased && !has_plan.contains(name);
+        if let Some(plan) = tenant.plan.as_ref().filter(|plan| keeps_plan && !exists(plan)) {
             let place = file.place(None);
             bail!(
                 "{place} omits the plan `{plan}`, which the tenant `{name}` has; nothing was changed"
@@ -194,7 +209,7 @@ fn own_limits(tenant: &types::Tenant) -> Texts {
     own.map(|it| (it.name.clone(), limit_text(&it.name, it.limit))).collect()
 }
 
-async fn list(target: Target<'_>) -> Result<BTreeMap<String, types::Tenant>> {
+async fn list(target: Target<'_>) -> Result<Existing> {
     let tenants = target.admin.all(ListTenants::default()).await.context("cannot list tenants")?;
     let living = tenants.into_iter().filter(|it| it.state != TenantState::Deleted);
     let described = stream::iter(living).map(async |it| {
