@@ -381,7 +381,7 @@ impl Options {
             .with_protocol_versions(&self.versions)
             .map_err(failed)?;
         let is_asked = self.client_auth != ClientAuth::None;
-        let lists = self.lists(former)?;
+        let lists = if is_asked { self.lists(former)? } else { Lists::default() };
         let verifier = is_asked.then(|| self.verifier(&lists)).transpose()?.map(Arc::new);
         let builder = match &verifier {
             None => builder.with_no_client_auth(),
