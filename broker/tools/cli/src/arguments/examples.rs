@@ -42,7 +42,7 @@ pub(super) const GROUP_RESET: &str = "Examples:
 
 pub(super) const REPLAY: &str = "Examples:
   strandline replay orders --from 7days --out last-week.jsonl
-    strandline topic create copy --partitions 3
+  strandline topic create copy --partitions 3
   strandline replay orders --from 1h --into copy";
 
 pub(super) const SCHEMA: &str = r#"Examples:
