@@ -14,14 +14,14 @@ use strandline_protocol::TopicPartition;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::store::instrument::Operation;
 use strandline_tiering::{
-    Candidate, Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetentionSettings,
-    TierDriver, TierError, TierHost, TierMode, TierOptions, UploadPlan,
+    Candidate, Keys, LedPartition, LocalBackfill, ParsedKey, RetentionSettings, TierDriver,
+    TierError, TierHost, TierMode, TierOptions, UploadPlan,
 };
 
 use crate::fault::{Fault, FaultStore};
 use crate::gate::Gate;
 use crate::support::{
-    CLUSTER, Fixture, MemoryLog, NOW_MS, Shape, TestLog, options, read_from, rng, tp,
+    CLUSTER, Fixture, MemoryLog, NOW_MS, Shape, TestLog, led_partition, options, read_from, rng, tp,
 };
 
 struct Host {
@@ -82,21 +82,13 @@ impl TierHost for Host {
             .filter(|s| s.base_offset() >= led.local_start)
             .collect();
         Some(LedPartition {
-            tp,
-            leader_epoch: 0,
             log_start_offset: led.log_start,
             local_start_offset: led.local_start,
             last_stable_offset: led.stable,
-            active: None,
-
-            seals_at_ms: None,
             mode: led.mode,
             retention: led.retention,
             segments,
-            keeps_local_copy: false,
-            backfill_bytes_max: 0,
-            evicts_below: 0,
-            replicas: Some(OtherReplicas::NONE),
+            ..led_partition(tp)
         })
     }
 

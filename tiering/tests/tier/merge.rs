@@ -17,16 +17,16 @@ use strandline_protocol::record_batch::RecordBatchBuilder;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::store::instrument::Operation;
 use strandline_tiering::{
-    Keys, LedPartition, LocalBackfill, ManifestLog as _, MergeOptions, Merger, OtherReplicas,
-    RetentionSettings, SegmentEntry, TierError, TierHost, TierMode, TierOptions, inspect,
+    Keys, LedPartition, LocalBackfill, ManifestLog as _, MergeOptions, Merger, RetentionSettings,
+    SegmentEntry, TierError, TierHost, TierOptions, inspect,
 };
 
 use crate::fault::FaultStore;
 use crate::faults::{FAULTS, check_references, small};
 use crate::repair::{Replica, WITHOUT_GAPS};
 use crate::support::{
-    CLUSTER, CommitFault, Fixture, MemoryLog, NOW_MS, Shape, TestBatch, TestLog, options,
-    read_from, rng, tp,
+    CLUSTER, CommitFault, Fixture, MemoryLog, NOW_MS, Shape, TestBatch, TestLog, led_partition,
+    options, read_from, rng, tp,
 };
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -48,22 +48,7 @@ impl TierHost for Host {
     }
 
     fn partition(&self, tp: TopicPartition) -> Option<LedPartition> {
-        Some(LedPartition {
-            tp,
-            leader_epoch: 0,
-            log_start_offset: 0,
-            local_start_offset: i64::MAX,
-            last_stable_offset: i64::MAX,
-            active: None,
-            seals_at_ms: None,
-            mode: TierMode::Copy,
-            retention: self.retention,
-            segments: Vec::new(),
-            keeps_local_copy: false,
-            backfill_bytes_max: 0,
-            evicts_below: 0,
-            replicas: Some(OtherReplicas::NONE),
-        })
+        Some(LedPartition { retention: self.retention, ..led_partition(tp) })
     }
 
     fn cluster_time_ms(&self) -> Option<i64> {

@@ -23,13 +23,15 @@ use strandline_protocol::clock::{Clock, ManualClock, SystemClock};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_seeds::{check_seeds, only_seed, seed_count};
 use strandline_tiering::{
-    Keys, LedPartition, LocalBackfill, OtherReplicas, ParsedKey, RetainedSegment,
-    RetentionSettings, Tier, TierDriver, TierError, TierHost, TierMode, TierOptions,
+    Keys, LedPartition, LocalBackfill, ParsedKey, RetainedSegment, RetentionSettings, Tier,
+    TierDriver, TierError, TierHost, TierOptions,
 };
 
 use crate::mount::{Mount, Weather};
 use crate::repair::Replica;
-use crate::support::{CLUSTER, MemoryLog, TestLog, batch, collect, options, read_from, tp};
+use crate::support::{
+    CLUSTER, MemoryLog, TestLog, batch, collect, led_partition, options, read_from, tp,
+};
 
 /// Seeds unless told otherwise.
 const SEEDS: u64 = 200;
@@ -120,22 +122,17 @@ impl TierHost for Host {
         let log = logs.get(&tp)?;
         let local = log.segments().filter(|(_, end)| *end > log.local_start);
         Some(LedPartition {
-            tp,
             leader_epoch: self.epoch,
             log_start_offset: log.log_start,
             local_start_offset: log.local_start,
             last_stable_offset: log.all.end_offset,
             active: log.active(),
-            seals_at_ms: None,
-            mode: TierMode::Copy,
-            keeps_local_copy: false,
-            backfill_bytes_max: 0,
-            evicts_below: 0,
-            replicas: Some(OtherReplicas::NONE),
+
             retention: log.retention,
             segments: local
                 .map(|(base, end)| log.all.segment(base.max(log.local_start), end))
                 .collect(),
+            ..led_partition(tp)
         })
     }
 

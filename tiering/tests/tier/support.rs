@@ -13,8 +13,8 @@ use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::RecordBatchBuilder;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::{
-    ChunkCacheOptions, EpochStart, ProducersAtEnd, Roots, SegmentSource, Tier, TierError,
-    TierOptions,
+    ChunkCacheOptions, EpochStart, LedPartition, OtherReplicas, ProducersAtEnd, RetentionSettings,
+    Roots, SegmentSource, Tier, TierError, TierMode, TierOptions,
 };
 
 pub(crate) use crate::memory_log::{CommitFault, MemoryLog};
@@ -318,4 +318,24 @@ pub(crate) fn next_offset(mut bytes: &[u8]) -> i64 {
 pub(crate) fn rng(seed: u64) -> SmallRng {
     println!("seed {seed}");
     SmallRng::seed_from_u64(seed)
+}
+
+/// An empty partition of a single broker, whose segments are copied to the store.
+pub(crate) fn led_partition(tp: TopicPartition) -> LedPartition {
+    LedPartition {
+        tp,
+        leader_epoch: 0,
+        log_start_offset: 0,
+        local_start_offset: i64::MAX,
+        last_stable_offset: i64::MAX,
+        active: None,
+        seals_at_ms: None,
+        mode: TierMode::Copy,
+        retention: RetentionSettings::default(),
+        segments: Vec::new(),
+        keeps_local_copy: false,
+        backfill_bytes_max: 0,
+        evicts_below: 0,
+        replicas: Some(OtherReplicas::NONE),
+    }
 }
