@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal};
 use strandline_harness::command::Cmd;
-use strandline_harness::minio::Minio;
 
 use crate::cloud::{Network, SlowDisk};
 
@@ -202,10 +201,7 @@ impl Strandline {
 
     /// The program, with access to MinIO.
     pub(crate) fn command(&self) -> Cmd {
-        let command = strandline_harness::broker::Broker::command_of(&self.binary);
-        Minio::credentials()
-            .into_iter()
-            .fold(command, |command, (name, value)| command.env(name, value))
+        strandline_harness::broker::Broker::command_of(&self.binary).with_minio()
     }
 
     /// Makes `ca.pem` and `broker.pem` in `dir`.

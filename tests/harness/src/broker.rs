@@ -11,6 +11,7 @@ use rustix::process::Signal;
 
 use crate::command::Cmd;
 use crate::http;
+use crate::minio::Minio;
 use crate::ports::free_port;
 use crate::process::Process;
 use crate::workspace;
@@ -111,6 +112,12 @@ impl BrokerOptions {
     pub fn env(mut self, name: &str, value: &str) -> Self {
         self.variables.push((name.to_owned(), value.to_owned()));
         self
+    }
+
+    /// Gives the broker access to a [`Minio`].
+    #[must_use]
+    pub fn with_minio(self) -> Self {
+        Minio::credentials().into_iter().fold(self, |it, (name, value)| it.env(name, value))
     }
 
     /// Expects warnings and errors that contain `part`.

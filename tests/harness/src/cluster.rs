@@ -10,7 +10,6 @@ use rustix::process::{Pid, Signal};
 use crate::broker::{Broker, is_error};
 use crate::command::Cmd;
 use crate::http;
-use crate::minio::Minio;
 use crate::ports::{free_pair, free_port, free_ports};
 use crate::process::Process;
 use crate::{tools, workspace};
@@ -49,12 +48,9 @@ fn value<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     line.split_whitespace().find_map(|word| word.strip_prefix(name))
 }
 
-/// A build of the broker's program, with access to a [`Minio`].
+/// A build of the broker's program, with access to MinIO.
 fn command_of(program: &Path) -> Cmd {
-    let command = Broker::command_of(program);
-    Minio::credentials()
-        .into_iter()
-        .fold(command, |command, (name, value)| command.env(name, value))
+    Broker::command_of(program).with_minio()
 }
 
 impl Cluster {

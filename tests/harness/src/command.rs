@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use crate::minio::Minio;
+
 /// Lines of output shown when a program fails.
 const SHOWN_LINES: usize = 40;
 
@@ -79,6 +81,12 @@ impl Cmd {
     pub fn dir(mut self, dir: &Path) -> Self {
         self.command.current_dir(dir);
         self
+    }
+
+    /// Gives the program access to a [`Minio`].
+    #[must_use]
+    pub fn with_minio(self) -> Self {
+        Minio::credentials().into_iter().fold(self, |it, (name, value)| it.env(name, value))
     }
 
     /// Sets the deadline.

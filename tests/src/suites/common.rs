@@ -8,7 +8,6 @@ use anyhow::Result;
 use serde_json::Value;
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
-use strandline_harness::minio::Minio;
 
 /// Runs our program with the words of a line as its arguments.
 pub(crate) fn strandline(words: &str) -> Result<Cmd> {
@@ -17,11 +16,17 @@ pub(crate) fn strandline(words: &str) -> Result<Cmd> {
 
 /// The same for arguments that may contain spaces.
 pub(crate) fn with_arguments(arguments: &[impl AsRef<OsStr>]) -> Result<Cmd> {
-    Ok(with_minio(Broker::command_line()?.args(arguments)))
+    Ok(Broker::command_line()?.args(arguments).with_minio())
 }
 
-pub(crate) fn with_minio(command: Cmd) -> Cmd {
-    Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value))
+/// The same for the broker with these addresses.
+pub(crate) fn for_broker(words: &str, bootstrap: &str, admin: &str) -> Result<Cmd> {
+    let command = strandline(words)?.env("BOOTSTRAP_SERVERS", bootstrap);
+    let needs_admin = ["link", "schema", "table", "tier", "topic clone", "topic undelete"]
+        .iter()
+        .any(|first| words.starts_with(first))
+        || ["--erase", "--decode", "--schema "].iter().any(|option| words.contains(option));
+    Ok(if needs_admin { command.args(["--admin", admin]) } else { command })
 }
 
 /// The files below `dir`, sorted. A broker may delete folders meanwhile, so a missing one is empty.

@@ -113,16 +113,13 @@ fn configs(segment: &'static str) -> [(&'static str, &'static str); 7] {
 }
 
 pub(super) fn options(run: &Run, minio: &Minio, name: &str) -> BrokerOptions {
-    let mut options = BrokerOptions::new(run.dir().join(name))
+    let options = BrokerOptions::new(run.dir().join(name))
         .tier(minio.tier(BUCKET, name))
         .set("log.retention.check.interval.ms", "200")
         // What the crashes leave behind is to be gone when the objects are counted.
         .set("tier.orphan.retention", "0")
         .allow_warnings();
-    for (name, value) in Minio::credentials() {
-        options = options.env(name, value);
-    }
-    options
+    options.with_minio()
 }
 
 fn start(run: &Run, minio: &Minio) -> Result<Broker> {
@@ -473,15 +470,12 @@ fn check_segments(listed: &[Listed], history: &History) -> Result<()> {
 
 /// A broker with other metadata does not start on a prefix that is taken.
 fn foreign_prefix(run: &Run, minio: &Minio) -> Result<()> {
-    let mut command = Broker::command_line()?
+    let command = Broker::command_line()?
         .args(["dev", "--listen", "127.0.0.1:0", "--data"])
         .arg(run.dir().join("foreign"))
         .args(["--set", "admin.listener=127.0.0.1:0"])
         .args(["--tier", &minio.tier(BUCKET, PREFIX)]);
-    for (name, value) in Minio::credentials() {
-        command = command.env(name, value);
-    }
-    refuses(command, "use another prefix")
+    refuses(command.with_minio(), "use another prefix")
 }
 
 /// Creates the topic with one partition and writes some segments; the broker takes them whatever the
@@ -534,10 +528,7 @@ fn wrong_credentials(run: &Run, minio: &Minio) -> Result<()> {
             .then_some(())
     })?;
     broker.stop()?;
-    broker.start_again_with(|options| {
-        let credentials = Minio::credentials().into_iter();
-        credentials.fold(options, |options, (name, value)| options.env(name, value))
-    })?;
+    broker.start_again_with(BrokerOptions::with_minio)?;
     let mut wire = Wire::connect(broker.bootstrap())?;
     wait_until("uploads resume", TIMEOUT, || is_offloaded(&mut wire))?;
     broker.stop()?;

@@ -1,21 +1,18 @@
 //! The tests of `tiering/` that need a real object store.
 
 use anyhow::{Result, ensure};
-use strandline_harness::minio::Minio;
 use strandline_harness::workspace::cargo;
 
 /// Runs the tests that are ignored elsewhere; a run of none is an error.
 pub(super) fn tier_tests(endpoint: &str) -> Result<()> {
     // The whole workspace, so that the features, and what is compiled, are those of suite `unit`.
     // Quiet, so that an error shows what failed and not what was compiled.
-    let mut test = cargo()
+    let test = cargo()
         .args(["test", "--quiet", "--profile", "ci", "--workspace"])
         .args(["--test", "tier", "--", "--ignored", "minio::"])
         .env("STRANDLINE_MINIO", endpoint);
-    for (name, value) in Minio::credentials() {
-        test = test.env(name, value);
-    }
-    ensure!(passed(&test.output()?) > 0, "no test of the tier ran");
+
+    ensure!(passed(&test.with_minio().output()?) > 0, "no test of the tier ran");
     Ok(())
 }
 

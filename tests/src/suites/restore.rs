@@ -88,10 +88,7 @@ fn restore(data: &Path, arguments: &[&str]) -> Result<Cmd> {
 
 /// A broker with access to MinIO.
 fn broker(data: &Path) -> BrokerOptions {
-    let options = BrokerOptions::new(data).allow_warnings();
-    Minio::credentials()
-        .into_iter()
-        .fold(options, |options, (name, value)| options.env(name, value))
+    BrokerOptions::new(data).allow_warnings().with_minio()
 }
 
 fn topic(bootstrap: &str, name: &str) -> Topic {

@@ -5,12 +5,13 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use strandline_harness::broker::{Broker, refuses};
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::{tools, workspace};
 
+use super::admin::Api;
 use super::witnesses::Witnesses;
 use crate::suite::{Class, Need, Run, Suite, When};
 
@@ -62,9 +63,13 @@ fn run(run: &mut Run) -> Result<()> {
             break;
         }
     }
+    let former = level(&cluster)?;
     run.check("the level is finalized", finalize(&cluster));
     if let Some(previous) = &previous {
-        run.check("there is no way back", refuse_previous(&mut cluster, previous, &current));
+        run.check(
+            "there is no way back",
+            refuse_previous(&mut cluster, previous, former, &current),
+        );
     }
     witnesses.judge(run)?;
     run.check("clean stop", cluster.stop());
@@ -82,6 +87,12 @@ fn restart_all(cluster: &mut Cluster, program: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Until it is finalized, a cluster has the highest level of the version that founded it.
+fn level(cluster: &Cluster) -> Result<i64> {
+    let level = Api::new(cluster.admin_address(NODES[1])?).get("/v1/cluster/level")?;
+    level["current"].as_i64().context("no level")
+}
+
 fn finalize(cluster: &Cluster) -> Result<()> {
     let shown = upgrade(cluster, &[])?;
     ensure!(shown.contains(&format!("Every broker supports level {LEVEL}")), "{shown}");
@@ -90,12 +101,17 @@ fn finalize(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-fn refuse_previous(cluster: &mut Cluster, previous: &Path, current: &Path) -> Result<()> {
+fn refuse_previous(
+    cluster: &mut Cluster,
+    previous: &Path,
+    former: i64,
+    current: &Path,
+) -> Result<()> {
     cluster.stop_one(NODES[0])?;
     cluster.use_program(previous);
     refuses(
         cluster.start_command(NODES[0]),
-        &format!("level {LEVEL}, this build supports levels 1 to"),
+        &format!("level {LEVEL}, this build supports levels 1 to {former}"),
     )?;
     cluster.use_program(current);
     cluster.start_again(NODES[0])?;

@@ -7,7 +7,6 @@ use serde_json::Value;
 use strandline_client::{Client, ClientOptions};
 use strandline_harness::command::{Cmd, Finished};
 use strandline_harness::http::{get_ok, metric_sum};
-use strandline_harness::minio::Minio;
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
 use strandline_harness::tools;
@@ -42,8 +41,7 @@ impl Node {
     /// A command that takes the configuration file.
     pub(super) fn configured(&self, words: &str) -> Result<Cmd> {
         let command = strandline(words)?.arg("--config").arg(self.config());
-        let credentials = Minio::credentials().into_iter();
-        let command = credentials.fold(command, |command, (name, value)| command.env(name, value));
+
         if self.days_ahead == 0 {
             return Ok(command);
         }

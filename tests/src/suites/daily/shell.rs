@@ -6,7 +6,6 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::command::Cmd;
-use strandline_harness::minio::Minio;
 
 pub(super) struct Shell {
     dir: PathBuf,
@@ -42,7 +41,7 @@ impl Shell {
         });
         let command = Broker::command_line()?.args(words).dir(&self.dir);
         let command = command.env("XDG_CONFIG_HOME", &self.dir).env_remove("BOOTSTRAP_SERVERS");
-        Ok(Minio::credentials().into_iter().fold(command, |it, (name, value)| it.env(name, value)))
+        Ok(command.with_minio())
     }
 
     pub(super) fn run(&self, words: &str) -> Result<String> {

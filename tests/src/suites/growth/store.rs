@@ -101,10 +101,7 @@ pub(super) fn behind_proxy(
     let proxy = LatencyProxy::start(address.parse()?)?;
     let url = minio.tier(bucket, "tier").replace(&address, &proxy.address().to_string());
     let options = options.tier(url).set("tier.create.bucket", true);
-    Ok((
-        Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value)),
-        proxy,
-    ))
+    Ok((options.with_minio(), proxy))
 }
 
 /// The fetches of `strandline replay`. Each waits for the store.

@@ -163,9 +163,7 @@ pub(super) fn silent_store(dir: &Path) -> Result<()> {
     let mut minio = Minio::start(&dir.join("minio"))?;
     let options =
         BrokerOptions::new(dir.join("broker")).tier(minio.tier("healing", "tier")).allow_warnings();
-    let options =
-        Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value));
-    let mut broker = options.start()?;
+    let mut broker = options.with_minio().start()?;
     Wire::connect(broker.bootstrap())?.create_topic(TOPIC, 1, &[])?;
     Api::new(broker.admin()).command("tier snapshot")?.output()?;
     broker.stop()?;

@@ -44,9 +44,7 @@ fn distant(dir: &Path, settings: &[(&str, &str)]) -> Result<(Minio, LatencyProxy
     let address = minio.endpoint().replace("http://", "");
     let proxy = LatencyProxy::start(address.parse()?)?;
     let url = minio.tier("healing", "tier").replace(&address, &proxy.address().to_string());
-    let options = BrokerOptions::new(dir.join("broker")).tier(url).allow_warnings();
-    let options =
-        Minio::credentials().into_iter().fold(options, |it, (name, value)| it.env(name, value));
+    let options = BrokerOptions::new(dir.join("broker")).tier(url).allow_warnings().with_minio();
     let broker = settings.iter().fold(options, |it, (name, value)| it.set(name, value)).start()?;
     Ok((minio, proxy, broker))
 }

@@ -18,10 +18,7 @@ pub(super) fn shared_bucket(laptop: &Laptop) -> Result<()> {
     minio.request("PUT", "shared/tier/notes.txt", &[], "not ours")?;
     let exec = |options: &str| {
         let command = laptop.exec(&format!("--tier s3://shared/tier {options}"), WRITE);
-        let login = Minio::credentials().into_iter();
-        login
-            .fold(command, |it, (name, value)| it.env(name, value))
-            .env("AWS_ENDPOINT_URL", minio.endpoint())
+        command.with_minio().env("AWS_ENDPOINT_URL", minio.endpoint())
     };
     for options in ["--ephemeral", "--ephemeral --nodes 3"] {
         exec(options).output()?;

@@ -183,7 +183,7 @@ pub(super) fn link_into_context(dir: &Path) -> Result<()> {
     target.run("link cutover t")?;
     source.registry.register("late-value", &record_schema([3]))?;
     target.run("link verify")?;
-    target.command("topic clone t copy")?.args(["--admin", target.broker.admin()]).output()?;
+    target.run("topic clone t copy")?;
     for topic in ["t", "copy"] {
         target
             .command(&format!("produce {topic} --schema :.old:{topic}-value"))?
@@ -224,7 +224,7 @@ pub(super) fn waves(dir: &Path) -> Result<()> {
     wave("clicks", "", "clicks")?;
     target.registry.has("/subjects/pay-R/versions", &json!([1]))?;
     target.registry.has("/config/pay-value", &json!({ "compatibilityLevel": "FULL" }))?;
-    target.command("topic clone pay copy")?.args(["--admin", target.broker.admin()]).output()?;
+    target.run("topic clone pay copy")?;
     target.registry.has("/subjects/copy-R/versions", &json!([1]))?;
     source.stop()?;
     target.stop()

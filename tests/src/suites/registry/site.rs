@@ -6,7 +6,7 @@ use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::command::Cmd;
 
 use crate::suites::admin::Api;
-use crate::suites::common::strandline;
+use crate::suites::common::for_broker;
 
 #[derive(Debug)]
 pub(super) struct Site {
@@ -51,10 +51,7 @@ impl Site {
 
     /// A command of `strandline`, with the addresses that it needs.
     pub(super) fn command(&self, words: &str) -> Result<Cmd> {
-        let command = strandline(words)?.env("BOOTSTRAP_SERVERS", self.broker.bootstrap());
-        let needs_admin = ["schema", "link"].iter().any(|first| words.starts_with(first))
-            || ["--decode", "--schema "].iter().any(|option| words.contains(option));
-        Ok(if needs_admin { command.args(["--admin", self.broker.admin()]) } else { command })
+        for_broker(words, self.broker.bootstrap(), self.broker.admin())
     }
 
     pub(super) fn run(&self, words: &str) -> Result<String> {

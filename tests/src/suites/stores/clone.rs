@@ -63,9 +63,7 @@ fn options(disk: &Path, store: &Minio) -> BrokerOptions {
         .set("log.retention.check.interval.ms", "200")
         .set("tier.trash.retention", "0")
         .set("tier.orphan.retention", "0");
-    Minio::credentials()
-        .into_iter()
-        .fold(options, |options, (name, value)| options.env(name, value))
+    options.with_minio()
 }
 
 /// Writes batches of 64 KiB and gives their hashes in order.

@@ -12,7 +12,7 @@ use strandline_harness::wait::wait_until;
 
 use super::Setting;
 use crate::suites::admin::Api;
-use crate::suites::common::{self, strandline};
+use crate::suites::common;
 use crate::suites::registry::Registry;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -50,13 +50,7 @@ impl Site {
     }
 
     pub(super) fn command(&self, words: &str) -> Result<Cmd> {
-        let command = strandline(words)?.env("BOOTSTRAP_SERVERS", &self.bootstrap);
-        let needs_admin = ["link", "schema", "table", "tier", "topic clone", "topic undelete"]
-            .iter()
-            .any(|first| words.starts_with(first))
-            || words.contains("--erase");
-        Ok(if needs_admin { command.args(["--admin", &self.admin]) } else { command }
-            .timeout(TIMEOUT))
+        Ok(common::for_broker(words, &self.bootstrap, &self.admin)?.timeout(TIMEOUT))
     }
 
     pub(super) fn run(&self, words: &str) -> Result<String> {
@@ -95,8 +89,7 @@ impl Site {
 
     /// Writes lines of JSON with the latest schema of the topic's values. `options` begin with a space.
     pub(super) fn produce_json(&self, topic: &str, options: &str, lines: &str) -> Result<()> {
-        let words =
-            format!("produce {topic} --schema {topic}-value --admin {}{options}", self.admin);
+        let words = format!("produce {topic} --schema {topic}-value{options}");
         self.command(&words)?.input(lines).output().map(drop)
     }
 

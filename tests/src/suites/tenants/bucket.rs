@@ -8,9 +8,9 @@ use strandline_harness::process::Process;
 use strandline_protocol::compression::Codec;
 
 use super::kafka::batch;
-use super::site::{BUCKET, OPERATOR, Site, Store, TIMEOUT, eventually};
+use super::site::{BUCKET, OPERATOR, Site, Store, TIMEOUT, eventually, strandline};
 use crate::suite::Run;
-use crate::suites::common::with_arguments as strandline;
+
 use crate::suites::model::{Session, now};
 
 const ACME: &str = "acme/admin";
@@ -181,7 +181,7 @@ fn locked(site: &Site, minio: &Minio) -> Result<()> {
     // Not even a copy that somebody has put back is shown.
     let source = format!("x-amz-copy-source: {path}?versionId={version}");
     minio.request("PUT", &path, &[&source], "")?;
-    let shown = strandline(&["tier", "cat", &minio.tier(BUCKET, &segment)])?.finish()?;
+    let shown = strandline("tier cat")?.arg(minio.tier(BUCKET, &segment)).finish()?;
     ensure!(!shown.is_success() && !shown.all().contains("record-of-held"), "{}", shown.all());
 
     hold("OFF", "An8G3mv4SfhAibzslQjGDw==")?;
@@ -203,7 +203,7 @@ fn start_replica(site: &Site, url: &str) -> Result<(Process, Session)> {
     );
     let file = site.dir.join("replica.toml");
     std::fs::write(&file, settings)?;
-    let command = strandline(&["server", "--read-only", "--from", url, "--config"])?.arg(file);
+    let command = strandline("server --read-only --from")?.args([url, "--config"]).arg(file);
     let process = Process::start("the replica", command)?;
     process.wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))?;
     Ok((process, Session::connect(&address, None)?))

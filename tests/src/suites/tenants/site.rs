@@ -13,7 +13,7 @@ use strandline_harness::process::Process;
 
 use super::search::search;
 use crate::suites::admin::Api;
-use crate::suites::common::{audit_entries, strandline};
+use crate::suites::common::{self, audit_entries};
 use crate::suites::model::{PASSWORD, Session};
 
 /// The super user, who belongs to no tenant.
@@ -82,6 +82,11 @@ pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T>
             result => return result,
         }
     }
+}
+
+/// The program with words that are separated by spaces, and with this suite's deadline.
+pub(super) fn strandline(words: &str) -> Result<Cmd> {
+    Ok(common::strandline(words)?.timeout(TIMEOUT))
 }
 
 impl Site {

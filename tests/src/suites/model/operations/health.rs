@@ -102,7 +102,7 @@ fn findings(world: &World) -> Result<Vec<(i32, Value)>> {
     let read = |node: &Node| {
         let mut health = node.api_of("")?.get("/v1/health")?;
         // The former release does not list its remedies.
-        if strandline_harness::tools::mixed_program()?.is_none() {
+        if node.former_program()?.is_none() {
             check_remedies(&health)
                 .map_err(|error| Mismatch::wrong("dangerous advice", error.to_string()))?;
         }

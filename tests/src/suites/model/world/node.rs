@@ -11,7 +11,6 @@ use strandline_harness::process::Process;
 use strandline_harness::tools;
 
 use super::{Address, TIMEOUT};
-use crate::suites::common::with_minio;
 
 /// Intervals are seconds, so that a minute covers days. Files and memory are small, because many
 /// brokers run side by side. Without a cache, what is not on the disk is read from the store.
@@ -67,7 +66,7 @@ pub(crate) fn strandline(words: &str) -> Result<Cmd> {
 }
 
 fn with_words(program: Cmd, words: &str) -> Cmd {
-    with_minio(program.args(words.split(' ')).timeout(2 * TIMEOUT))
+    program.args(words.split(' ')).timeout(2 * TIMEOUT).with_minio()
 }
 
 /// The options for settings, each written `NAME=VALUE`.
@@ -128,12 +127,16 @@ impl Node {
             format!("cluster.replication.connections={}", self.id.rem_euclid(3) + 1),
         ];
         let shared = self.dir.with_file_name(SETTINGS_FILE);
-        let command =
-            match tools::mixed_program()?.filter(|_| words == "server" && self.id % 2 == 0) {
-                Some(previous) => with_words(Broker::command_of(&previous), words),
-                None => strandline(words)?,
-            };
+        let command = match self.former_program()?.filter(|_| words == "server") {
+            Some(previous) => with_words(Broker::command_of(&previous), words),
+            None => strandline(words)?,
+        };
         Ok(command.arg("--config").arg(shared).args(set(&own)))
+    }
+
+    /// The former release, if this broker of a mixed cluster runs it.
+    pub(crate) fn former_program(&self) -> Result<Option<PathBuf>> {
+        Ok(tools::mixed_program()?.filter(|_| self.id % 2 == 0))
     }
 
     /// Starts the process without waiting for it. Its log is next to its data directory.
