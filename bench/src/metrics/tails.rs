@@ -9,6 +9,7 @@ use super::TOPIC;
 use crate::cloud::Store;
 use crate::compare::Run;
 use crate::load::{Events, Stream, create_topic};
+use crate::machine::prefault_free;
 use crate::row::{Row, Target};
 use crate::system::single_settings;
 
@@ -37,10 +38,11 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 
 /// Returns the MB/s at which the journal takes the records, and those at which the store then gets them.
 fn measure(run: &Run, dir: &Path, events: &Events, memory: &str) -> Result<(f64, f64)> {
+    prefault_free(dir)?;
     let store = Store::start()?;
     let (bootstrap, mut settings) = single_settings(dir, None)?;
     settings.extend([format!("tier.url={}", store.url()), format!("memory={memory}")]);
-    // No upload starts by itself.
+    // So that a backlog builds up. Only the first restore point uploads by itself.
     settings.extend(["tier.tail.interval=1h", "tier.restore.interval=1h"].map(String::from));
     let mut broker = run.strandline.spawn_with(dir, bootstrap, &settings)?;
     broker.wait_until_listening()?;
@@ -52,9 +54,11 @@ fn measure(run: &Run, dir: &Path, events: &Events, memory: &str) -> Result<(f64,
     let mut stream = Stream { leader: &broker.bootstrap, topic: TOPIC, partitions, written: 0 };
     let started = Instant::now();
     let bytes = stream.run(events, events.batches_in(PARTITION_BYTES))?;
-    let (written, before, started) = (started.elapsed(), store.bytes(), Instant::now());
+    let journal = bytes as f64 / 1e6 / started.elapsed().as_secs_f64();
+    let (before, started) = (store.bytes(), Instant::now());
     upload()?;
-    let (uploaded, stored) = (started.elapsed(), store.bytes() - before);
-    ensure!(stored as u64 >= bytes, "the store has got {stored} of {bytes} bytes");
-    Ok([written, uploaded].map(|time| bytes as f64 / 1e6 / time.as_secs_f64()).into())
+    let (elapsed, stored) = (started.elapsed(), store.bytes());
+    ensure!(stored as u64 >= bytes, "the store has {stored} of {bytes} bytes");
+    ensure!(stored - before > stored / 4, "too little was left to upload");
+    Ok((journal, (stored - before) as f64 / 1e6 / elapsed.as_secs_f64()))
 }
