@@ -42,7 +42,7 @@ async fn an_epoch_without_records_ends_at_the_end_of_the_log() {
     let topic_id = node.create_topic("t", 1).await;
     let mut epochs = vec![latest(&node).await];
     assert_eq!(end_of(&node, epochs[0]).await, (epochs[0], 0));
-    assert_eq!(node.produce_one(topic_id, -1, 1_000).await, 0);
+    assert_eq!(node.produce_one(topic_id, -1, 30_000).await, 0);
     for _ in 0..2 {
         node = node.start_again().await;
         epochs.push(latest(&node).await);
@@ -52,7 +52,7 @@ async fn an_epoch_without_records_ends_at_the_end_of_the_log() {
         }
     }
     assert_eq!(end_of(&node, epochs[2] + 1).await, (-1, -1));
-    assert_eq!(node.produce_one(topic_id, -1, 1_000).await, 0);
+    assert_eq!(node.produce_one(topic_id, -1, 30_000).await, 0);
     assert_eq!(end_of(&node, epochs[2]).await, (epochs[2], 2));
     for epoch in &epochs[..2] {
         assert_eq!(end_of(&node, *epoch).await, (epochs[0], 1));
@@ -73,7 +73,7 @@ async fn the_largest_timestamp_is_found_where_everything_is_in_the_store() {
     let node = Node::start(Arc::new(AllowAll), &settings).await;
     let topic_id = node.create_topic("t", 1).await;
     for _ in 0..3 {
-        assert_eq!(node.produce_one(topic_id, -1, 1_000).await, 0);
+        assert_eq!(node.produce_one(topic_id, -1, 30_000).await, 0);
     }
     let tp = TopicPartition { topic_id, partition: 0 };
     let log = node.broker().journal.log(&tp).unwrap();
