@@ -17,7 +17,7 @@ use crate::process::Process;
 use crate::workspace;
 
 /// Variables of the tests: to the broker, all that begin so are settings.
-const OWN_VARIABLES: [&str; 14] = [
+const OWN_VARIABLES: [&str; 16] = [
     "STRANDLINE_ADMIN",
     "STRANDLINE_BROKER",
     "STRANDLINE_SEED",
@@ -26,6 +26,8 @@ const OWN_VARIABLES: [&str; 14] = [
     "STRANDLINE_TEST_AGAINST",
     "STRANDLINE_TEST_HISTORY",
     "STRANDLINE_TEST_KAFKA",
+    "STRANDLINE_TEST_MIXED",
+    "STRANDLINE_TEST_OLDER_PROGRAM",
     "STRANDLINE_TEST_PARTS",
     "STRANDLINE_TEST_SEED",
     "STRANDLINE_TEST_SEEDS",
