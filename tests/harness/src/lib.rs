@@ -30,6 +30,7 @@ pub mod lines;
 pub mod machine;
 pub mod minio;
 pub mod needs;
+#[cfg(target_os = "linux")]
 pub mod network;
 pub mod object_store;
 pub mod old_kafka;

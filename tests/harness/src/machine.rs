@@ -2,12 +2,10 @@
 
 use std::collections::HashMap;
 use std::ffi::OsStr;
-use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::cgroup::Cgroup;
 use crate::command::Cmd;
@@ -98,7 +96,12 @@ impl Network {
     ///
     /// # Errors
     /// When this process is not root.
+    #[cfg(target_os = "linux")]
     pub fn enter(&self) -> Result<()> {
+        use std::os::fd::AsFd as _;
+
+        use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
         let namespace = std::fs::File::open(format!("/run/netns/{}", self.name))?;
         Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
     }
