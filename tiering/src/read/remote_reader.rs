@@ -216,7 +216,7 @@ impl RemoteReader {
         check_tiered(manifest, wanted.offset)?;
         let wanted = Wanted { max_bytes: wanted.max_bytes.clamp(1, READ_BYTES_MAX), ..wanted };
         let stream = self.inner.streams.take(manifest.tp, wanted.offset);
-        let small = self.open_ahead(manifest, wanted, stream.is_some()).await;
+        let small = self.open_ahead(manifest, wanted, stream.is_some()).await?;
         let mut offset = wanted.offset;
         // A range may end without a batch, because the log has gaps where records were removed.
         // Continue with the next object then.

@@ -7,6 +7,7 @@ use tokio::time::{Instant, timeout_at};
 use super::footer_reader::{is_small, opening_bytes};
 use super::remote_reader::{FoundBatches, RemoteReader};
 use super::scan::Wanted;
+use crate::error::TierError;
 use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
 use crate::object::parse_batch;
@@ -31,23 +32,24 @@ impl RemoteReader {
         manifest: &Manifest,
         wanted: Wanted,
         is_sequential: bool,
-    ) -> Vec<SegmentEntry> {
+    ) -> Result<Vec<SegmentEntry>, TierError> {
         // What is read ahead waits in the chunk cache, which all readers share.
         let share = self.options().chunk_cache.memory_bytes / 2 / (self.streams() + 1);
         let ahead = if is_sequential { share.min(AHEAD_BYTES_MAX) } else { 0 };
         let mut left = i64::try_from(ahead.max(wanted.max_bytes)).unwrap_or(i64::MAX);
         let (mut opened, mut next) = (Vec::new(), wanted.offset);
-        // The read that needs a page reports its failure.
-        while left > 0
-            && opened.len() < AHEAD_MAX
-            && next < wanted.limit_offset
-            && let Ok(Some(entry)) = self.manifests().entry_at(manifest, next).await
-            && self.request(manifest, &entry)
-        {
+        while left > 0 && opened.len() < AHEAD_MAX && next < wanted.limit_offset {
+            let entry = match self.manifests().entry_at(manifest, next).await {
+                Ok(Some(entry)) if self.request(manifest, &entry) => entry,
+                // This read needs that page. No fetch waits long enough to see a second request fail.
+                Err(error) if opened.is_empty() => return Err(error),
+                // The read that needs a later page reports its failure.
+                _ => break,
+            };
             (next, left) = (entry.end_offset, left - entry.data_bytes);
             opened.push(entry);
         }
-        opened.into_iter().take(JOINED_MAX).take_while(is_small).collect()
+        Ok(opened.into_iter().take(JOINED_MAX).take_while(is_small).collect())
     }
 
     /// Continues a read that has reached the end of its object in those of `small` that follow.

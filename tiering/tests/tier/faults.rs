@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -158,6 +158,25 @@ async fn every_fault_at_every_request_is_survived() {
     }
     println!("{survived} faults survived");
     assert!(survived > 300, "only {survived} faults were injected");
+}
+
+/// A fetch waits only briefly, so it sees an outage only if the request that it waits for ends the read.
+#[tokio::test]
+async fn a_read_ends_when_the_request_for_its_page_fails() {
+    let log = TestLog::random(&mut rng(15), 32, Shape::default());
+    let written = Fixture::new(small());
+    written.upload_all(tp(0), 0, log.segments(0, 4)).await;
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&requests);
+    let plan = move |_, _, _: &object_store::path::Path| {
+        counted.fetch_add(1, Ordering::SeqCst);
+        Some(Fault::Error)
+    };
+    let store = Arc::new(FaultStore::new(Arc::clone(&written.store), Arc::new(plan)));
+    let restarted = Fixture::over(store, Arc::clone(&written.log), small());
+    let error = restarted.tier.read(tp(0), 0, 3000, i64::MAX).await.unwrap_err();
+    assert!(matches!(&error, TierError::Store(fault) if fault.key.ends_with(".page")), "{error}");
+    assert_eq!(requests.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test]
