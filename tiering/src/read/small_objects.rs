@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::FutureExt;
 use tokio::time::{Instant, timeout_at};
 
 use super::footer_reader::{is_small, opening_bytes};
@@ -39,13 +40,15 @@ impl RemoteReader {
         let mut left = i64::try_from(ahead.max(wanted.max_bytes)).unwrap_or(i64::MAX);
         let (mut opened, mut next) = (Vec::new(), wanted.offset);
         while left > 0 && opened.len() < AHEAD_MAX && next < wanted.limit_offset {
-            let entry = match self.manifests().entry_at(manifest, next).await {
-                Ok(Some(entry)) if self.request(manifest, &entry) => entry,
-                // This read needs that page. No fetch waits long enough to see a second request fail.
-                Err(error) if opened.is_empty() => return Err(error),
-                // The read that needs a later page reports its failure.
-                _ => break,
+            let lookup = self.manifests().entry_at(manifest, next);
+            // This read needs only the first page, so it must not wait for a later one. The request
+            // for that continues, and the read that needs it reports its failure.
+            let entry = if opened.is_empty() {
+                lookup.await?
+            } else {
+                lookup.now_or_never().and_then(Result::ok).flatten()
             };
+            let Some(entry) = entry.filter(|entry| self.request(manifest, entry)) else { break };
             (next, left) = (entry.end_offset, left - entry.data_bytes);
             opened.push(entry);
         }

@@ -179,6 +179,26 @@ async fn a_read_ends_when_the_request_for_its_page_fails() {
     assert_eq!(requests.load(Ordering::SeqCst), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_read_does_not_wait_for_a_page_that_only_its_read_ahead_needs() {
+    let log = TestLog::random(&mut rng(15), 64, Shape::default());
+    let written = Fixture::new(small());
+    written.upload_all(tp(0), 0, log.segments(0, 4)).await;
+    let is_away = Arc::new(AtomicBool::new(false));
+    let seen = Arc::clone(&is_away);
+    let plan = move |_, _, key: &object_store::path::Path| {
+        (seen.load(Ordering::SeqCst) && key.as_ref().ends_with(".page")).then_some(Fault::Hang)
+    };
+    let store = Arc::new(FaultStore::new(Arc::clone(&written.store), Arc::new(plan)));
+    let restarted = Fixture::over(store, Arc::clone(&written.log), small());
+    // A read of one byte loads only the pages of the first object.
+    restarted.tier.read(tp(0), 0, 1, i64::MAX).await.unwrap();
+    is_away.store(true, Ordering::SeqCst);
+    let read = restarted.tier.read(tp(0), 0, 1 << 20, i64::MAX);
+    let records = tokio::time::timeout(small().request_timeout / 2, read).await.unwrap().unwrap();
+    assert!(!records.is_empty());
+}
+
 #[tokio::test]
 async fn every_undecided_commit_is_survived() {
     let mut rng = rng(12);
