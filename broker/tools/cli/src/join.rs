@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use strandline_admin::departure::replicas;
 use strandline_client::Client;
-use strandline_protocol::messages::ListPartitionReassignmentsRequest;
+use strandline_protocol::messages::{DescribeClusterRequest, ListPartitionReassignmentsRequest};
 
 use super::arguments::{Bootstrap, DataFormat};
 use super::output::{note, result};
@@ -51,10 +51,25 @@ pub(super) async fn watch(node: i32, bootstrap: Bootstrap, format: DataFormat) -
         if since.elapsed() >= QUIET_PERIOD
             && let Progress::Joined(replicas, 0) = progress
         {
-            return Ok(result(format, &json!({ "broker": node, "replicas": replicas }))?);
+            let down = brokers_down(&client).await?;
+            for id in &down {
+                note(format!(
+                    "broker {id} is down. Unless it is drained, broker {node} gets its share only \
+                     once it is back. If it is lost, run: strandline cluster replace {id}"
+                ));
+            }
+            let joined = json!({ "broker": node, "replicas": replicas, "brokers_down": down });
+            return Ok(result(format, &joined)?);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// The balancer pauses for these, which looks as if it had finished.
+async fn brokers_down(client: &Client) -> Result<Vec<i32>> {
+    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+    let brokers = client.request(&request).await?.brokers;
+    Ok(brokers.iter().filter(|broker| broker.is_fenced).map(|broker| broker.broker_id).collect())
 }
 
 async fn progress(client: &Client, node: i32) -> Result<Progress> {

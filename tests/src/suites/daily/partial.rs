@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use strandline_harness::cluster::Cluster;
 
 use super::shell::Shell;
@@ -33,6 +33,8 @@ pub(super) fn run(dir: &Path) -> Result<()> {
         serde_json::from_str::<Value>(&described.stdout).with_context(|| described.all())?;
     let known = (0..3).filter(|at| offsets["offsets"][at]["lag"] == 1).count();
     ensure!(!described.is_success() && (1..3).contains(&known), "{described:?}");
+    let added = shell.json("cluster add 2")?;
+    ensure!(added["brokers_down"] == json!([3]), "{added}");
     cluster.start_again(3)?;
     eventually(|| shell.expect("consume single", &"kept\n".repeat(3)))
 }
