@@ -20,7 +20,7 @@ use self::printer::Printed;
 pub(super) use self::printer::Printer;
 use self::times::Times;
 use super::answer::check_partition;
-use super::arguments::{Consume, Short};
+use super::arguments::{Bootstrap, Consume, Short};
 use super::group::within;
 use super::output::note;
 use super::schema::Decoding;
@@ -43,9 +43,7 @@ pub(super) async fn run(arguments: Consume) -> Result<()> {
     let client = Arc::new(arguments.bootstrap.connect().await?);
     let bootstrap = arguments.bootstrap.suggested();
     let topic = &arguments.topic;
-    let partitions = client.partitions(topic).await.with_context(|| {
-        format!("cannot read `{topic}`; list the topics with: strandline topic{bootstrap} list")
-    })?;
+    let partitions = partitions_to_read(&client, topic, &arguments.bootstrap).await?;
     if arguments.decode {
         printer.decoding = Some(Decoding::open(&client, &arguments).await?);
     }
@@ -60,6 +58,23 @@ pub(super) async fn run(arguments: Consume) -> Result<()> {
              {topic} --partition {partition}"
         ),
         _ => error,
+    })
+}
+
+/// The partitions of a topic whose records the user has asked for.
+pub(super) async fn partitions_to_read(
+    client: &Client,
+    topic: &str,
+    bootstrap: &Bootstrap,
+) -> Result<Vec<i32>> {
+    client.partitions(topic).await.with_context(|| match topic.split_once('/') {
+        Some((tenant, name)) => {
+            format!("cannot read `{topic}`: only a user of tenant `{tenant}` can, as `{name}`")
+        }
+        None => {
+            let options = bootstrap.suggested();
+            format!("cannot read `{topic}`; list the topics with: strandline topic{options} list")
+        }
     })
 }
 

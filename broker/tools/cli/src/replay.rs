@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::time::Instant;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use serde_json::json;
 use strandline_client::{Client, Offsets};
 
@@ -24,6 +24,7 @@ use self::pace::Pace;
 use self::part::Part;
 use self::request::{Request, wait_for_transactions};
 use super::arguments::Replay;
+use super::consume::partitions_to_read;
 use super::output::{note, result};
 use super::progress::Progress;
 use super::schema::check_same_context;
@@ -34,10 +35,7 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run(arguments: Replay) -> Result<()> {
     let client = Arc::new(arguments.bootstrap.connect().await?);
     let topic = arguments.topic.as_str();
-    let partitions = client.partitions(topic).await.with_context(|| {
-        let options = arguments.bootstrap.suggested();
-        format!("cannot read `{topic}`; list the topics with: strandline topic{options} list")
-    })?;
+    let partitions = partitions_to_read(&client, topic, &arguments.bootstrap).await?;
     let mut request = Request::new(&client, &arguments).await?;
     let mut to = Destination::open(&client, &arguments, &mut request, &partitions).await?;
     let mut offsets = request.offsets(&client, &partitions).await?;

@@ -10,7 +10,6 @@ use strandline_protocol::compression::Codec;
 use super::kafka::batch;
 use super::site::{BUCKET, OPERATOR, Site, Store, TIMEOUT, eventually, strandline};
 use crate::suite::Run;
-
 use crate::suites::model::{Session, now};
 
 const ACME: &str = "acme/admin";

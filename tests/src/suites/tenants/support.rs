@@ -103,6 +103,7 @@ fn only_looks(site: &Site) -> Result<()> {
         let (is_success, text) = command(site, OPERATOR, &format!("{words} --tenant acme"))?;
         ensure!(!is_success && !text.contains(RECORD), "`{words}`: {text}");
     }
+    refuses(site.client(OPERATOR, "consume acme/orders")?, "only a user of tenant `acme`")?;
     let token = std::fs::read_to_string(site.data(1).join("admin.token"))?;
     let local = format!("Authorization: Local {}", token.lines().nth(1).context("no token")?);
     for api in [site.api(OPERATOR), Api::new(site.admin_address(1)).with(&local)] {
