@@ -33,13 +33,14 @@ const STAGES: [&str; 3] = ["journal-writer", "journal-disk", "bulk"];
 
 /// How a topic is written.
 #[derive(Clone, Copy)]
-struct Shape {
+pub(super) struct Shape {
     name: &'static str,
-    partitions: i32,
-    events_per_batch: i64,
+    pub(super) partitions: i32,
+    pub(super) events_per_batch: i64,
 }
 
-const LARGE: Shape = Shape { name: "64 KiB batches", partitions: 12, events_per_batch: 480 };
+pub(super) const LARGE: Shape =
+    Shape { name: "64 KiB batches", partitions: 12, events_per_batch: 480 };
 const SMALL: Shape =
     Shape { name: "1 KiB batches in 200 partitions", partitions: 200, events_per_batch: 7 };
 

@@ -6,6 +6,7 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 
 use super::TOPIC;
+use super::production::LARGE;
 use crate::cloud::Store;
 use crate::compare::Run;
 use crate::load::{Events, Stream, create_topic};
@@ -13,14 +14,10 @@ use crate::machine::prefault_free;
 use crate::row::{Row, Target};
 use crate::system::single_settings;
 
-const PARTITIONS: i32 = 12;
 const PARTITION_BYTES: usize = 96 << 20;
 
-/// About 64 KiB.
-const EVENTS_PER_BATCH: i64 = 480;
-
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
-    let events = Events::new(EVENTS_PER_BATCH)?;
+    let events = Events::new(LARGE.events_per_batch)?;
     let mut rows = Vec::new();
     for memory in ["1GiB", "4GiB"] {
         let round = |_| {
@@ -46,11 +43,11 @@ fn measure(run: &Run, dir: &Path, events: &Events, memory: &str) -> Result<(f64,
     settings.extend(["tier.tail.interval=1h", "tier.restore.interval=1h"].map(String::from));
     let mut broker = run.strandline.spawn_with(dir, bootstrap, &settings)?;
     broker.wait_until_listening()?;
-    create_topic(&broker.bootstrap, TOPIC, PARTITIONS)?;
+    create_topic(&broker.bootstrap, TOPIC, LARGE.partitions)?;
     let upload = || run.strandline.administer(dir, &["tier", "snapshot"]);
     upload()?;
 
-    let partitions = (0..PARTITIONS).collect();
+    let partitions = (0..LARGE.partitions).collect();
     let mut stream = Stream { leader: &broker.bootstrap, topic: TOPIC, partitions, written: 0 };
     let started = Instant::now();
     let bytes = stream.run(events, events.batches_in(PARTITION_BYTES))?;
