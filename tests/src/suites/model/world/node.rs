@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
 use strandline_harness::http::{get_ok, metric_sum};
@@ -153,9 +154,12 @@ impl Node {
         process.wait_for("it was ready", TIMEOUT, is_ready)
     }
 
-    /// Ends it with SIGKILL, if it is running.
+    /// Ends it with SIGKILL, if it is running. Its table writer may still write to the store for a
+    /// moment, so this waits until the output that they share is closed.
     pub(crate) fn kill(&mut self) -> Result<()> {
-        self.process.take().map_or(Ok(()), |mut process| process.kill())
+        let Some(mut process) = self.process.take() else { return Ok(()) };
+        process.signal(Signal::KILL)?;
+        process.wait_end(TIMEOUT).map(drop)
     }
 
     /// Stops it in an orderly way.
@@ -173,5 +177,11 @@ impl Node {
     /// Whether it was started and not ended by the model.
     pub(crate) fn is_up(&self) -> bool {
         self.process.is_some()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.kill();
     }
 }
