@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::net::{Shutdown, TcpStream};
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context, Result};
@@ -28,11 +30,14 @@ pub enum Lanes {
     Bulk,
 }
 
-/// The network of one cluster. Its rules go when it is dropped. Needs root.
+/// The network of one cluster. Its rules go when it is dropped, or its process is killed. Needs root.
 #[derive(Debug)]
 pub struct Network {
     nft: PathBuf,
     table: String,
+    /// Deletes the table when its input is closed. Rules that outlived an interrupted run would
+    /// cut off the brokers of a later one, which get the same ports.
+    cleaner: Child,
     /// The port of the control lane; the bulk lane has the next one.
     ports: BTreeMap<i32, u16>,
 }
@@ -63,11 +68,17 @@ impl Network {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         Need::Root.provide()?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let network = Self {
-            nft: tools::nft()?,
-            table: format!("strandline_tests_{}_{number}", std::process::id()),
-            ports,
-        };
+        let nft = tools::nft()?;
+        let table = format!("strandline_tests_{}_{number}", std::process::id());
+        // In a group of its own, it survives Ctrl-C.
+        let cleaner = Command::new("sh")
+            .args(["-c", r#"read -r _; exec "$0" delete table inet "$1""#])
+            .arg(&nft)
+            .arg(&table)
+            .stdin(Stdio::piped())
+            .process_group(0)
+            .spawn()?;
+        let network = Self { nft, table, cleaner, ports };
         network.nft(&["add", "table", "inet", &network.table])?;
         network.nft(&["add", "chain", "inet", &network.table, "cuts", HOOK])?;
         Ok(network)
@@ -156,6 +167,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        let _ = self.nft(&["delete", "table", "inet", &self.table]);
+        // Waiting closes its input first.
+        let _ = self.cleaner.wait();
     }
 }
