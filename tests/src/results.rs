@@ -15,13 +15,9 @@ use strandline_harness::workspace;
 
 use crate::suite::{Amount, Outcome, Suite, When};
 
-/// A run with one of these variables has other checks, so it neither reuses nor keeps a result.
-const SELECTIONS: [&str; 4] = [
-    "STRANDLINE_TEST_PARTS",
-    "STRANDLINE_TEST_SEEDS",
-    "STRANDLINE_TEST_HISTORY",
-    "STRANDLINE_TEST_WITHOUT",
-];
+/// A run with a variable that begins so has other checks or programs, so it neither reuses nor keeps
+/// a result.
+const VARIATION_PREFIX: &str = "STRANDLINE_TEST_";
 
 /// The suites that have passed before this run.
 #[derive(Debug)]
@@ -43,7 +39,8 @@ impl Results {
     pub(crate) fn open(suites: &[&'static Suite], amount: Amount) -> Result<Self> {
         let code = workspace::code()?;
         let mut contents = BTreeMap::new();
-        if SELECTIONS.iter().any(|name| std::env::var_os(name).is_some()) {
+        if std::env::vars_os().any(|(name, _)| name.to_string_lossy().starts_with(VARIATION_PREFIX))
+        {
             return Ok(Self { lines: Vec::new(), contents });
         }
         for suite in
