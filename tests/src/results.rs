@@ -11,13 +11,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
+use strandline_harness::broker::test_variables;
 use strandline_harness::workspace;
 
 use crate::suite::{Amount, Outcome, Suite, When};
-
-/// A run with a variable that begins so has other checks or programs, so it neither reuses nor keeps
-/// a result.
-const VARIATION_PREFIX: &str = "STRANDLINE_TEST_";
 
 /// The suites that have passed before this run.
 #[derive(Debug)]
@@ -39,8 +36,8 @@ impl Results {
     pub(crate) fn open(suites: &[&'static Suite], amount: Amount) -> Result<Self> {
         let code = workspace::code()?;
         let mut contents = BTreeMap::new();
-        if std::env::vars_os().any(|(name, _)| name.to_string_lossy().starts_with(VARIATION_PREFIX))
-        {
+        // A run with other checks or programs neither reuses nor keeps a result.
+        if test_variables().next().is_some() {
             return Ok(Self { lines: Vec::new(), contents });
         }
         for suite in

@@ -16,28 +16,24 @@ use crate::ports::free_port;
 use crate::process::Process;
 use crate::workspace;
 
-/// Variables of the tests: to the broker, all that begin so are settings.
-const OWN_VARIABLES: [&str; 16] = [
+/// Variables of the tests besides [`test_variables`]. A broker would read them all as settings.
+const OWN_VARIABLES: [&str; 6] = [
     "STRANDLINE_ADMIN",
     "STRANDLINE_BROKER",
     "STRANDLINE_SEED",
     "STRANDLINE_SEEDS",
     "STRANDLINE_TOOLS",
-    "STRANDLINE_TEST_AGAINST",
-    "STRANDLINE_TEST_HISTORY",
-    "STRANDLINE_TEST_KAFKA",
-    "STRANDLINE_TEST_MIXED",
-    "STRANDLINE_TEST_OLDER_PROGRAM",
-    "STRANDLINE_TEST_PARTS",
-    "STRANDLINE_TEST_SEED",
-    "STRANDLINE_TEST_SEEDS",
-    "STRANDLINE_TEST_SEQUENCES",
-    "STRANDLINE_TEST_WITHOUT",
     "STRANDLINE_WRITE_FIXTURE",
 ];
 
 /// How long a start may take before a test gives up. What a start should take is measured elsewhere.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The names of the `STRANDLINE_TEST_` variables that are set. They select other checks or programs.
+pub fn test_variables() -> impl Iterator<Item = String> {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    names.filter(|name| name.starts_with("STRANDLINE_TEST_"))
+}
 
 /// How a broker is started.
 #[derive(Debug, Clone)]
@@ -266,7 +262,8 @@ impl Broker {
     /// The same for another build of the program.
     #[must_use]
     pub fn command_of(program: &Path) -> Cmd {
-        OWN_VARIABLES.into_iter().fold(Cmd::new(program), Cmd::env_remove)
+        let command = OWN_VARIABLES.into_iter().fold(Cmd::new(program), Cmd::env_remove);
+        test_variables().fold(command, |command, name| command.env_remove(&name))
     }
 
     /// The text of `/metrics`.
