@@ -15,6 +15,7 @@ use strandline_admin::json_record::Uncommitted;
 use strandline_admin::reading::Reading;
 use strandline_client::OffsetQuery;
 use strandline_client::{Client, ClientError, EARLIEST, Fetched, GroupConsumer, Isolation, LATEST};
+use strandline_security::Tenant;
 
 use self::printer::Printed;
 pub(super) use self::printer::Printer;
@@ -67,7 +68,8 @@ pub(super) async fn partitions_to_read(
     topic: &str,
     bootstrap: &Bootstrap,
 ) -> Result<Vec<i32>> {
-    client.partitions(topic).await.with_context(|| match topic.split_once('/') {
+    let in_tenant = topic.split_once('/').filter(|(tenant, _)| Tenant::is_valid(tenant));
+    client.partitions(topic).await.with_context(|| match in_tenant {
         Some((tenant, name)) => {
             format!("cannot read `{topic}`: only a user of tenant `{tenant}` can, as `{name}`")
         }
