@@ -65,7 +65,7 @@ pub(super) async fn watch(node: i32, bootstrap: Bootstrap, format: DataFormat) -
     }
 }
 
-/// The balancer pauses for these, which looks as if it had finished.
+/// The balancer pauses while a broker is down, so a quiet period alone does not mean that it is done.
 async fn brokers_down(client: &Client) -> Result<Vec<i32>> {
     let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
     let brokers = client.request(&request).await?.brokers;
