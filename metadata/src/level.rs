@@ -9,7 +9,7 @@ use crate::resource_type;
 pub const MIN: i32 = 1;
 
 /// The highest level that this build reads, and writes once it is finalized.
-pub const MAX: i32 = SIXTH;
+pub const MAX: i32 = SEVENTH;
 
 /// Since this level partitions change their replicas, and their leaders on request; compacted
 /// topics are in the object store; and there are share groups, ACLs, quotas and users.
@@ -32,6 +32,9 @@ pub const FIFTH: i32 = 5;
 /// Since this level tail objects are compressed, several of one partition are uploaded at once, and
 /// topics can be protected.
 pub const SIXTH: i32 = 6;
+
+/// Since this level a member of a consumer group can commit its partitions with an earlier epoch.
+pub const SEVENTH: i32 = 7;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

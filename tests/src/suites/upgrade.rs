@@ -29,7 +29,7 @@ pub(crate) const SUITE: Suite = Suite {
 const TOPIC: &str = "upgrade";
 
 /// The level that the current version finalizes.
-const LEVEL: i32 = 6;
+const LEVEL: i32 = tools::PREVIOUS_LEVEL + 1;
 
 /// The variable that names the program of an older release, from which the cluster is upgraded.
 const OLDER_PROGRAM: &str = "STRANDLINE_TEST_OLDER_PROGRAM";

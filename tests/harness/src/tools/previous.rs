@@ -9,10 +9,10 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-const COMMIT: &str = "68aff1a12668fd73c423090093af378af9dcb105";
+const COMMIT: &str = "e118dbbc3c3ac620a1821e70628eb7575c5cdedf";
 
 /// The highest level that it supports.
-pub const PREVIOUS_LEVEL: i32 = 5;
+pub const PREVIOUS_LEVEL: i32 = 6;
 
 /// A program that supports only the former level.
 ///

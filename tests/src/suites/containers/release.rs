@@ -17,7 +17,7 @@ use super::engine::{Engine, TIMEOUT};
 const HELM_TIMEOUT: Duration = Duration::from_secs(400);
 
 /// The last commit that counts as released.
-const RELEASED: &str = "68aff1a1";
+const RELEASED: &str = "e118dbbc";
 
 const RESOURCES: &str = "
 topics:
