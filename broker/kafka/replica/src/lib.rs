@@ -52,7 +52,6 @@ mod queue;
 pub mod read;
 mod read_only;
 mod records;
-mod rejected_batches;
 pub mod replica;
 mod replication;
 mod request;

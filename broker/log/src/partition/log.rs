@@ -318,6 +318,14 @@ impl PartitionLog {
         self.inner.lock().epochs.epoch_at(offset)
     }
 
+    /// Whether the log checks the sequence of this producer's next batch.
+    #[must_use]
+    pub fn knows_producer(&self, producer_id: i64) -> bool {
+        let inner = self.inner.lock();
+        let oldest_ms = self.core.store.now_ms() - inner.options.producer_expiration_ms;
+        inner.producers.as_ref().is_some_and(|table| table.knows(producer_id, oldest_ms))
+    }
+
     /// What is known of every producer, by producer id.
     #[must_use]
     pub fn producers(&self) -> Vec<ProducerState> {

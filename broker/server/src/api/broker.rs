@@ -40,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 use super::RequestContext;
 use super::fetch::FetchSessions;
 use super::init_producer_id::ProducerIds;
+use super::produce::Refusals;
 
 /// What a [`Broker`] is made of.
 #[derive(Debug)]
@@ -95,6 +96,7 @@ pub struct Broker {
     pub(crate) is_read_only: bool,
     pub(crate) fetch_sessions: FetchSessions,
     pub(crate) producer_ids: ProducerIds,
+    pub(crate) refusals: Refusals,
     pub(crate) markers_ahead: MarkersAhead,
     pub registry: Registry,
     pub(crate) namespace: Namespace,
@@ -179,6 +181,7 @@ impl Broker {
             share_sessions: ShareSessions::new(sessions.unwrap_or(1)),
             fetch_sessions: FetchSessions::new(slots.unwrap_or(0)),
             producer_ids: ProducerIds::default(),
+            refusals: Refusals::default(),
             markers_ahead: MarkersAhead::default(),
             namespace: Namespace,
             blocking: tenancy.shares(None).blocking.clone(),

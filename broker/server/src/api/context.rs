@@ -17,6 +17,7 @@ use strandline_tenancy::{Account, Work};
 use super::forwarding::NO_CONNECTION;
 use super::listener::Listener;
 use super::metadata_freshness::MetadataFreshness;
+use super::produce::Forgotten;
 
 /// The client's software (KIP-511).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,6 +57,7 @@ pub struct RequestContext {
     pub received: Duration,
     /// Whether the metadata of this broker are as new as the request.
     pub(super) freshness: Arc<MetadataFreshness>,
+    pub(super) forgotten_refusal: Forgotten,
 }
 
 impl RequestContext {
@@ -84,6 +86,7 @@ impl RequestContext {
             api_version: 0,
             received: Duration::ZERO,
             freshness: Arc::default(),
+            forgotten_refusal: Forgotten::default(),
         }
     }
 

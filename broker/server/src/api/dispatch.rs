@@ -207,6 +207,10 @@ async fn begin_produce(
     let received = limited.filter(|_| !context.is_broker).map(|charge| (charge, incoming.bytes));
     let mut appending = pin!(produce::append(broker, context, request));
     let (mut produced, computed) = response.measure(appending.as_mut()).await;
+    if produced.is_order_unknown {
+        let reason = "too many batches were refused to keep this producer's in order";
+        return StartedRequest::Done(Reply::Close(reason.to_owned()));
+    }
     let throttled = produced.take_throttled();
     if silent {
         response.observe();

@@ -4,6 +4,7 @@
 //! Steps that most requests skip are boxed, because every request moves a future of the largest size.
 
 mod metered;
+mod refusals;
 mod schemas;
 mod transaction;
 
@@ -27,6 +28,8 @@ use strandline_tenancy::Admitted;
 use tokio::time::Instant;
 
 use self::metered::MeteredBatches;
+use self::refusals::{Attempt, Predecessor};
+pub(crate) use self::refusals::{Forgotten, Refusals};
 use self::transaction::Transaction;
 use super::leader_hints::LeaderHints;
 use super::topic_ref::TopicRef;
@@ -46,6 +49,8 @@ pub struct Produced {
     timeout: Duration,
     _metered: MeteredBatches,
     throttled: Throttled,
+    /// The connection has to be closed, because the order of a producer's batches is not known.
+    pub(super) is_order_unknown: bool,
 }
 
 /// The partitions of a request whose uploads are behind, with the bytes that it has added to them.
@@ -95,6 +100,7 @@ pub async fn append(
         record_errors_left: RECORD_ERRORS_MAX,
         leaders: LeaderHints::default(),
         has_waited: false,
+        is_order_unknown: false,
         first_admission: None,
         metered: MeteredBatches::default(),
         throttled: Throttled::default(),
@@ -113,7 +119,8 @@ pub async fn append(
             rack: node.rack,
         }),
     };
-    Produced { response, _metered: append.metered, throttled: append.throttled, wait, timeout }
+    let Append { metered, throttled, is_order_unknown, .. } = append;
+    Produced { response, wait, timeout, _metered: metered, throttled, is_order_unknown }
 }
 
 fn acks(acks: i16) -> Option<Acks> {
@@ -154,6 +161,7 @@ struct Append<'a> {
     leaders: LeaderHints,
     /// A request waits for one change of a leader at most.
     has_waited: bool,
+    is_order_unknown: bool,
     /// When the tenant's account was asked about the first batch.
     first_admission: Option<Instant>,
     metered: MeteredBatches,
@@ -162,28 +170,26 @@ struct Append<'a> {
 
 impl<'a> Append<'a> {
     async fn topic(&mut self, topic: TopicProduceData) -> TopicProduceResponse {
-        let resolved = self.broker.check(self.context, || self.resolve(&topic)).await;
+        let named = TopicRef::new(self.context, IDS_FROM, &topic.name, topic.topic_id);
+        let resolved = self.broker.check(self.context, || self.resolve(&named)).await;
         let mut partition_responses = Vec::with_capacity(topic.partition_data.len());
         for data in topic.partition_data {
             let index = data.index;
+            let attempt = self.attempt(&named, &data);
             let result = match resolved {
                 Ok(topic_id) => {
                     let tp = TopicPartition { topic_id, partition: index };
-                    let header = data.records.as_ref().and_then(first_header);
-                    let appended = self.partition(tp, data).await;
-                    appended.map_err(|mut rejected| {
-                        if let Some((header, replica)) = header.zip(self.broker.partitions.get(&tp))
-                        {
-                            rejected.code = replica.rejection_error(&header, rejected.code);
-                        }
-                        (Some(tp), rejected)
-                    })
+                    let appended = self.partition(tp, data, attempt.as_ref()).await;
+                    appended.map_err(|rejected| (Some(tp), rejected))
                 }
                 Err(code @ ErrorCode::PolicyViolation) => {
                     Err((None, Rejected::new(code, authorization::READ_ONLY)))
                 }
                 Err(code) => Err((None, Rejected::new(code, ""))),
             };
+            if let Some(attempt) = &attempt {
+                attempt.finish(result.as_ref().map_or_else(|(_, it)| it.code, |_| ErrorCode::None));
+            }
             partition_responses.push(match result {
                 Ok(response) => response,
                 Err((tp, rejected)) => self.rejected(index, tp, rejected),
@@ -193,13 +199,32 @@ impl<'a> Append<'a> {
         TopicProduceResponse { name: topic.name, topic_id: topic.topic_id, partition_responses }
     }
 
+    fn attempt(&self, topic: &TopicRef, data: &PartitionProduceData) -> Option<Attempt<'a>> {
+        let RequestContext { tenant, principal, forgotten_refusal, received, .. } = self.context;
+        let header = first_header(data.records.as_ref()?)?;
+        // With the user, so that nobody can hold back the batches of another.
+        let destination = (tenant, principal, topic, data.index);
+        self.broker.refusals.attempt(forgotten_refusal, destination, &header, *received)
+    }
+
+    /// Refuses a batch because of the one before it.
+    fn hold_back(&mut self, predecessor: Predecessor) -> Rejected {
+        let code = match predecessor {
+            Predecessor::Refused(code) => code,
+            Predecessor::Forgotten => {
+                self.is_order_unknown = true;
+                ErrorCode::NotLeaderOrFollower
+            }
+        };
+        Rejected::new(code, "an earlier batch of this producer was refused, and must be sent first")
+    }
+
     /// The id of the topic, if the client may write to it.
-    fn resolve(&self, topic: &TopicProduceData) -> Result<Uuid, ErrorCode> {
+    fn resolve(&self, named: &TopicRef) -> Result<Uuid, ErrorCode> {
         if self.acks.is_none() {
             return Err(ErrorCode::InvalidRequiredAcks);
         }
         self.transactional_id?;
-        let named = TopicRef::new(self.context, IDS_FROM, &topic.name, topic.topic_id);
         let found = named.resolve(self.broker, self.context, Operation::Write)?;
         Ok(found.id)
     }
@@ -208,11 +233,15 @@ impl<'a> Append<'a> {
         &mut self,
         tp: TopicPartition,
         data: PartitionProduceData,
+        attempt: Option<&Attempt<'_>>,
     ) -> Result<PartitionProduceResponse, Rejected> {
         let of_code = |code| Rejected::new(code, "");
         let mut partition = self.broker.leading(&tp);
         let takes_appends = partition.as_ref().is_ok_and(|partition| partition.takes_appends());
-        if !takes_appends && !std::mem::replace(&mut self.has_waited, true) {
+        // The producer cannot retry until the batches after a refused one are answered too.
+        let follows = attempt.and_then(Attempt::follows);
+        let is_doomed = matches!(follows, Some(Predecessor::Refused(_)));
+        if !takes_appends && !is_doomed && !std::mem::replace(&mut self.has_waited, true) {
             Box::pin(self.broker.wait_for_leader(self.context, &tp)).await;
             partition = self.broker.leading(&tp);
         }
@@ -251,8 +280,7 @@ impl<'a> Append<'a> {
         }
         let bytes = valid.batch.len() as u64;
         let _admitted = self.admit(&partition, &valid).await?;
-        let appended = self.append(&partition, &valid).await;
-        let appended = appended.map_err(|code| Rejected::new(code, error_message(code)))?;
+        let appended = self.append_in_order(&partition, &valid, attempt).await?;
         self.metered.add((&partition, &appended), (self.wait, self.slot), bytes);
         self.broker.metrics.zones.producers.inc_by(bytes);
         if !appended.duplicate {
@@ -287,6 +315,26 @@ impl<'a> Append<'a> {
                 false => ErrorCode::PolicyViolation,
             };
             Rejected::new(code, refused.to_string())
+        })
+    }
+
+    /// Appends a batch, unless it would overtake a refused one.
+    async fn append_in_order(
+        &mut self,
+        partition: &Partition,
+        valid: &Validated,
+        attempt: Option<&Attempt<'_>>,
+    ) -> Result<Appended, Rejected> {
+        if let Some(attempt) = attempt
+            && let Some(predecessor) = attempt.overtakes()
+            && !partition.log().knows_producer(attempt.producer_id)
+        {
+            return Err(self.hold_back(predecessor));
+        }
+        let appended = self.append(partition, valid).await;
+        appended.map_err(|code| match (code, attempt.and_then(Attempt::follows)) {
+            (ErrorCode::OutOfOrderSequenceNumber, Some(predecessor)) => self.hold_back(predecessor),
+            _ => Rejected::new(code, error_message(code)),
         })
     }
 

@@ -16,7 +16,6 @@ use strandline_log::{
     AppendError, AppendOrigin, Appended, LogObserver, PartitionLog, TransactionEnd,
 };
 use strandline_metrics::Measure;
-use strandline_protocol::record_batch::BatchHeader;
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 
 use self::disk_space::DiskSpace;
@@ -28,7 +27,6 @@ use super::leader::{Event, IsrProposal, Leader, Leadership};
 use super::leader_stream::LeaderStream;
 use super::partitions::Wakers;
 use super::purgatory::{DelayedFetch, DelayedProduce, FetchPurgatory, ProducePurgatory};
-use super::rejected_batches::RejectedBatches;
 use super::replica::{Acknowledgement, LogEnds, Replica};
 use super::topic::TopicHandle;
 
@@ -75,7 +73,6 @@ struct State {
     /// The end offsets and bytes of a tenant's linked batches. They are metered when they are
     /// committed, because the next leader would copy truncated ones again.
     unmetered: VecDeque<(i64, u64)>,
-    rejected_batches: RejectedBatches,
     followers: Vec<Weak<FollowerSession>>,
     /// A change of the in-sync replicas waits to be proposed.
     isr_changes: bool,
@@ -347,11 +344,6 @@ impl Partition {
     /// Whether this broker leads, and the log reached `end_offset` before its leader epoch began.
     pub fn is_from_former_epoch(&self, end_offset: i64) -> bool {
         self.with_leader(|leader| end_offset <= leader.epoch_start_offset())
-    }
-
-    /// The error with which a batch is refused because of `error`: the one of the batch before it if that is the cause.
-    pub fn rejection_error(&self, batch: &BatchHeader, error: ErrorCode) -> ErrorCode {
-        self.state.lock().rejected_batches.reject(batch, error)
     }
 
     /// Writes the marker of a transaction. `wait` is completed when it is committed.
