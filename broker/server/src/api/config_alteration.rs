@@ -13,7 +13,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_security::{Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::change::{self, Change, ChangeError};
 use strandline_settings::registry::broker_setting;
-use strandline_settings::topic_settings::LINK_NAME;
+use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
 use strandline_settings::{Settings, TopicConfig, reason_without_meaning, rules};
 use tokio::sync::Mutex;
 
@@ -191,9 +191,10 @@ impl Target<'_> {
             }
         };
         let before = self.stored(kind, name)?;
-        // A client that replaces all settings knows neither links nor the protection.
+        // A client that replaces all configs does not know those that the broker or an operator has added.
+        let added = [LINK_NAME.name, PROTECTION, REMOTE_STORAGE_ENABLE.name];
         let mut kept = before.clone();
-        kept.retain(|name, _| !replaces || name == LINK_NAME.name || name == PROTECTION);
+        kept.retain(|name, _| !replaces || added.contains(&name.as_str()));
         let mut after =
             change::apply(self.settings, resource, &kept, changes).map_err(|error| {
                 let code = match error {
