@@ -13,6 +13,7 @@ use strandline_metadata::{Metadata, Topic};
 use strandline_metrics::topic_label;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
+use strandline_replica::tier::lacks_store;
 use strandline_replica::{Partitions, request};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_TRASH_RETENTION;
@@ -216,7 +217,8 @@ impl Previews {
         let mut measurements = Vec::new();
         for (at, &(topic_id, deletion)) in question.iter().enumerate() {
             let led = partitions.of_topic(&Uuid(topic_id)).into_iter();
-            measurements.extend(led.filter(|it| it.leader_epoch().is_some()).map(|partition| {
+            let led = led.filter(|it| it.leader_epoch().is_some() && !lacks_store(metadata, it));
+            measurements.extend(led.map(|partition| {
                 async move {
                     let loss = timeout_at(
                         deadline,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_log::{DiskLevel, Journal};
 use strandline_metadata::Metadata;
+use strandline_replica::tier::lacks_store;
 use strandline_replica::{Partition, Partitions};
 use strandline_tiering::Tier;
 
@@ -49,6 +50,22 @@ impl ReplicaHealth {
         let finding = finding.about(id).caused_by(errors.into_iter().min()?);
         about_partitions(finding, &self.metadata.topology(), &partitions)
     }
+
+    fn missing_store(&self, all: &[Arc<Partition>]) -> Option<HealthFinding> {
+        let lacking = all.iter().filter(|partition| lacks_store(&self.metadata, partition));
+        let lacking: Vec<_> = lacking.map(|partition| partition.topic_partition()).collect();
+        let id = self.metadata.broker_id();
+        let finding = HealthKind::Reads.finding(
+            format!("are tiered, but broker {id} has no tier.url"),
+            "Where it leads, consumers of old records wait, and nothing is uploaded or expires.",
+            "Set tier.url on that broker to the cluster's object store, and restart it.",
+        );
+        about_partitions(
+            finding.about(format!("tier.url {id}")),
+            &self.metadata.topology(),
+            &lacking,
+        )
+    }
 }
 
 impl HealthSource for ReplicaHealth {
@@ -88,6 +105,7 @@ impl HealthSource for ReplicaHealth {
             }));
         }
         found.extend(about(too_many_producers(id), |it| it.log().refuses_new_producers()));
+        found.extend(self.missing_store(&all));
         if self.metadata.is_full() {
             let problem = "there is no disk space for more metadata";
             let affects = "Offset commits, transactions, new groups and new topics fail.";

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use strandline_log::Checked;
 use strandline_replica::Partition;
+use strandline_replica::tier::{NO_STORE, lacks_store};
 use strandline_supervisor::{JobSpec, Supervisor};
 use strandline_tiering::{Due, ErrorKind, ScrubSchedule, Tier, TierError};
 use tokio::time::Instant;
@@ -79,7 +80,12 @@ impl Repairer {
                     ));
                 }
             },
-            None => offset,
+            None => {
+                if lacks_store(&self.options.metadata, partition) {
+                    skipped.push(NO_STORE.to_owned());
+                }
+                offset
+            }
         };
         // All copies are checked up to the same offset.
         let continues =

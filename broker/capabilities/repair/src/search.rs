@@ -9,6 +9,7 @@ use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::RecordBatch;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Partition;
+use strandline_replica::tier::{NO_STORE, lacks_store};
 use strandline_tiering::{
     Copies, ErrorKind, Found, Missing, ProducersAtEnd, Spares, Tier, TierError,
 };
@@ -175,7 +176,9 @@ impl<'a> Search<'a> {
         let is_stored = |tier: &Arc<Tier>| {
             self.partition.topic().config().tiered || tier.tiered_end_offset(tp) > 0
         };
-        if options.tier.as_ref().is_some_and(is_stored) {
+        if options.tier.as_ref().is_some_and(is_stored)
+            || lacks_store(&options.metadata, self.partition)
+        {
             sources.push(Source::Objects);
             if missing.clean_end == 0 && !options.is_read_only {
                 sources.extend([Source::Tails, Source::Spares]);
@@ -223,7 +226,7 @@ impl<'a> Search<'a> {
                 let offer = Box::pin(self.offer_of_store(tier, source, missing, &mut state)).await;
                 offer.map_err(|error| error.explain())
             }
-            (_, None) => Ok(Offer::of(nothing_until(i64::MAX), Trust::Loose)),
+            (_, None) => Err(NO_STORE.to_owned()),
         };
         offer.inspect_err(|reason| drop(state.failed.insert(source, reason.clone())))
     }

@@ -50,8 +50,8 @@ pub fn topic(settings: &Settings, overrides: &BTreeMap<String, String>) -> Vec<D
     let describe = |setting: &&'static Setting| {
         let mut entry = resource(settings, setting, overrides, ConfigSource::DynamicTopic);
         if setting.name == REMOTE_STORAGE_ENABLE.name {
-            // The effective state: without an object store no topic is tiered.
-            entry.value = Some(effective.tiered.to_string());
+            // Without an object store, the default tiers no topic.
+            entry.value = Some(effective.wants_store.to_string());
         }
         entry
     };

@@ -36,10 +36,11 @@ pub fn check_topic(
     }
     let values = Values { settings, overrides: after };
     compaction(&values)?;
-    tiering(&values)?;
+    let was_tiered = before.is_some_and(|before| settings.topic(before).wants_store);
+    tiering(&values, was_tiered)?;
     table(&values)?;
-    if let Some(before) = before {
-        disabling(&Values { settings, overrides: before }, &values)?;
+    if was_tiered {
+        disabling(&values)?;
     }
     Ok(())
 }
@@ -160,11 +161,12 @@ fn table(values: &Values<'_>) -> Result<(), Refused> {
 
 /// Kafka's rules for tiered topics. A topic that is tiered only by the cluster's default need not
 /// follow them: it is not tiered where they fail.
-fn tiering(values: &Values<'_>) -> Result<(), Refused> {
+fn tiering(values: &Values<'_>, was_tiered: bool) -> Result<(), Refused> {
     if !values.sets(&topic::REMOTE_STORAGE_ENABLE) || !values.get(&topic::REMOTE_STORAGE_ENABLE) {
         return Ok(());
     }
-    if !values.settings.tiering() {
+    // While a bucket is added to one broker after another, the others still change its topics.
+    if !values.settings.tiering() && !was_tiered {
         return refuse(
             "Tiered Storage functionality is disabled in the broker. Topic cannot be configured \
              with remote log storage.",
@@ -217,9 +219,8 @@ fn local_retention(
     Ok(())
 }
 
-fn disabling(before: &Values<'_>, after: &Values<'_>) -> Result<(), Refused> {
-    let tiered = |values: &Values<'_>| values.settings.topic(values.overrides).tiered;
-    let turned_off = tiered(before) && !after.get(&topic::REMOTE_STORAGE_ENABLE);
+fn disabling(after: &Values<'_>) -> Result<(), Refused> {
+    let turned_off = !after.get(&topic::REMOTE_STORAGE_ENABLE);
     if turned_off && !after.get(&topic::REMOTE_LOG_DELETE_ON_DISABLE) {
         return refuse(
             "It is invalid to disable remote storage without deleting remote data. If you want to \

@@ -80,6 +80,10 @@ pub struct TopicConfig {
     /// Sealed segments are uploaded and readable from the object store. Needs a store and the
     /// topic's config.
     pub tiered: bool,
+    /// The topic is tiered, or would be by its own config if this broker had a store.
+    pub wants_store: bool,
+    /// This broker has `tier.url`.
+    pub has_store: bool,
     /// Uploaded data stays readable, but nothing new is uploaded.
     pub tier_copy_disabled: bool,
     /// Tiering was turned off for the topic: uploaded data is deleted.
@@ -121,6 +125,7 @@ impl TopicConfig {
         let local_retention_bytes =
             local(values.get(&topic::LOCAL_RETENTION_BYTES), retention_bytes);
         let wanted = values.get(&topic::REMOTE_STORAGE_ENABLE);
+        let has_store = settings.tiering();
         Self {
             cleanup_delete,
             cleanup_compact,
@@ -142,7 +147,10 @@ impl TopicConfig {
             min_insync_replicas: usize::try_from(values.get(&topic::MIN_INSYNC_REPLICAS))
                 .unwrap_or(1),
             unclean_leader_election: values.get(&topic::UNCLEAN_LEADER_ELECTION_ENABLE),
-            tiered: wanted && settings.tiering(),
+            tiered: wanted && has_store,
+            wants_store: wanted
+                && (has_store || overrides.contains_key(topic::REMOTE_STORAGE_ENABLE.name)),
+            has_store,
             tier_copy_disabled: values.get(&topic::REMOTE_LOG_COPY_DISABLE),
             tier_discarded: !wanted && values.get(&topic::REMOTE_LOG_DELETE_ON_DISABLE),
             tier_local_copy: values.get(&topic::TIER_LOCAL_COPY),

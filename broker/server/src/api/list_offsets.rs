@@ -30,6 +30,7 @@ use strandline_protocol::messages::list_offsets_response::{
 use strandline_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use strandline_protocol::record_batch::RecordBatch;
 use strandline_protocol::{ErrorCode, TopicPartition};
+use strandline_replica::tier::lacks_store;
 use strandline_replica::{Isolation, Partition};
 use strandline_security::Operation;
 use strandline_settings::broker_settings::REQUEST_TIMEOUT_MS;
@@ -281,11 +282,23 @@ impl Asked<'_> {
     /// The first record at `offset` or later.
     async fn at_offset(&self, partition: &Arc<Partition>, offset: i64) -> Result<Found, ErrorCode> {
         let from = offset.max(partition.log().log_start_offset());
-        let place = match &self.broker.tier {
-            Some(tier) if from < partition.log().local_log_start_offset() => Place::Store(tier),
-            _ => Place::Log { limit: partition.visible_end(self.isolation) },
+        let place = match self.store_of(partition, from)? {
+            Some(tier) => Place::Store(tier),
+            None => Place::Log { limit: partition.visible_end(self.isolation) },
         };
         Ok(self.first_since(place, partition, 0, from).await?.unwrap_or(Found::NOTHING))
+    }
+
+    /// The object store, if the local log begins after `from`. Without it, a search would skip records.
+    fn store_of(&self, partition: &Partition, from: i64) -> Result<Option<&Tier>, ErrorCode> {
+        let log = partition.log();
+        if log.local_log_start_offset() <= from.max(log.log_start_offset()) {
+            return Ok(None);
+        }
+        match lacks_store(&self.broker.metadata, partition) {
+            true => Err(ErrorCode::KafkaStorageError),
+            false => Ok(self.broker.tier.as_deref()),
+        }
     }
 
     fn tiered_end(&self, partition: &Partition) -> i64 {
@@ -299,7 +312,7 @@ impl Asked<'_> {
     /// The first record with the largest timestamp.
     async fn max_timestamp(&self, partition: &Arc<Partition>) -> Result<Found, ErrorCode> {
         let mut best = self.largest_in_log(partition).await?;
-        let Some(tier) = &self.broker.tier else {
+        let Some(tier) = self.store_of(partition, 0)? else {
             return Ok(best);
         };
         let bound = tier.max_timestamp(partition.topic_partition());
@@ -382,10 +395,8 @@ impl Asked<'_> {
         timestamp: i64,
         from: i64,
     ) -> Result<Option<Found>, ErrorCode> {
-        let log = partition.log();
-        let start = log.log_start_offset().max(from);
-        let only_there = start < log.local_log_start_offset();
-        let Some(tier) = self.broker.tier.as_ref().filter(|_| only_there) else {
+        let start = partition.log().log_start_offset().max(from);
+        let Some(tier) = self.store_of(partition, start)? else {
             return Ok(None);
         };
         self.first_since(Place::Store(tier), partition, timestamp, start).await

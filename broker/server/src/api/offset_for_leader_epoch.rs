@@ -10,6 +10,7 @@ use strandline_protocol::messages::offset_for_leader_epoch_response::{
 };
 use strandline_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use strandline_protocol::{ErrorCode, TopicPartition};
+use strandline_replica::Partition;
 use strandline_security::{Operation, Resource};
 
 use super::topic_ref::TopicRef;
@@ -68,7 +69,7 @@ async fn partition(
         if epoch >= 0 {
             return Ok((epoch, end));
         }
-        Ok(remote(broker, &tp, asked.leader_epoch).await.unwrap_or((-1, -1)))
+        Ok(remote(broker, &partition, asked.leader_epoch).await?.unwrap_or((-1, -1)))
     };
     match found.await {
         Ok((leader_epoch, end_offset)) => {
@@ -78,16 +79,20 @@ async fn partition(
     }
 }
 
-/// Looks up an epoch that is older than the local log.
-async fn remote(broker: &Broker, tp: &TopicPartition, epoch: i32) -> Option<(i32, i64)> {
-    let tier = broker.tier.as_ref()?;
-    let partition = broker.partitions.get(tp)?;
+/// Looks up an epoch that is older than the local log. A consumer resets its offset if there is none,
+/// so a store that cannot be read is an error.
+async fn remote(
+    broker: &Broker,
+    partition: &Partition,
+    epoch: i32,
+) -> Result<Option<(i32, i64)>, ErrorCode> {
     let last = partition.log().local_log_start_offset() - 1;
     if last < partition.log().log_start_offset() {
-        return None;
+        return Ok(None);
     }
-    let epochs = tier.leader_epochs_at(*tp, last).await.ok()?;
-    let at = epochs.iter().rposition(|e| e.leader_epoch <= epoch)?;
-    let end = epochs.get(at + 1)?.start_offset;
-    Some((epochs[at].leader_epoch, end))
+    let tier = broker.tier.as_ref().ok_or(ErrorCode::KafkaStorageError)?;
+    let epochs = tier.leader_epochs_at(partition.topic_partition(), last).await;
+    let epochs = epochs.map_err(|_| ErrorCode::KafkaStorageError)?;
+    let at = epochs.iter().rposition(|e| e.leader_epoch <= epoch);
+    Ok(at.and_then(|at| Some((epochs[at].leader_epoch, epochs.get(at + 1)?.start_offset))))
 }

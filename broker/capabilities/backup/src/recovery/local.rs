@@ -42,8 +42,7 @@ struct Stored {
 struct Round<'a> {
     request: &'a RecoveryRequest,
     topology: Arc<Topology>,
-    /// `None` without an object store.
-    stored: Result<Option<Stored>, String>,
+    stored: Result<Stored, String>,
     /// As of now, and as of the last loss of a majority.
     transactions: [RestoredTransactions; 2],
 }
@@ -62,8 +61,8 @@ impl PartitionRecovery {
         let (index, topology) = (metadata.applied_index().cast_signed(), metadata.topology());
         self.options.partitions.applied(topology.index).await;
         let stored = match &self.options.tier {
-            Some(tier) => self.read_store(tier, request, &topology, &mut tails).await.map(Some),
-            None => Ok(None),
+            Some(tier) => self.read_store(tier, request, &topology, &mut tails).await,
+            None => Err(strandline_replica::tier::NO_STORE.to_owned()),
         };
         let indexes = [index, topology.majority_lost_at().map_or(index, |lost_at| lost_at - 1)];
         let transactions = indexes.map(|index| RestoredTransactions::new(metadata.tables(), index));
@@ -120,7 +119,7 @@ impl PartitionRecovery {
 
     /// Whether the store may have records of a partition.
     fn is_stored(&self, tp: &TopicPartition) -> bool {
-        self.options.partitions.get(tp).is_some_and(|it| it.topic().config().tiered)
+        self.options.partitions.get(tp).is_some_and(|it| it.topic().config().wants_store)
             || self.options.metadata.tables().partition_state(tp).tiered_end_offset > 0
     }
 
@@ -141,7 +140,7 @@ impl PartitionRecovery {
         let (replica, is_stored) =
             (Replica { asked, registration, partition }, self.is_stored(&tp));
         let (stored, store_failure) = match &round.stored {
-            Ok(stored) => (stored.as_ref(), None),
+            Ok(stored) => (Some(stored), None),
             Err(reason) if is_stored && !round.request.is_availability_first => {
                 return Err(reason.clone());
             }

@@ -185,7 +185,8 @@ impl Compactor {
     /// The offset from which the log is still to be uploaded.
     pub(super) fn uploaded_end(&self, partition: &Partition) -> i64 {
         let config = partition.topic().config();
-        if !config.tiered || config.tier_copy_disabled {
+        let is_tiered = config.tiered || crate::tier::lacks_store(&self.metadata, partition);
+        if !is_tiered || config.tier_copy_disabled {
             return i64::MAX;
         }
         self.metadata.tables().partition_state(&partition.topic_partition()).tiered_end_offset

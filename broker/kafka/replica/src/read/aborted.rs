@@ -102,7 +102,7 @@ impl Reader<'_> {
         if !needs_store {
             return Ok(Listed { aborted, unsettled_from: i64::MAX });
         }
-        let (tier, tp) = (self.tier.ok_or(ErrorCode::OffsetOutOfRange)?, log.topic_partition());
+        let (tier, tp) = (self.tier.ok_or(ErrorCode::KafkaStorageError)?, log.topic_partition());
         let failed = |error| {
             tier.report(Some(tp), &error);
             ErrorCode::KafkaStorageError

@@ -20,6 +20,12 @@ impl<'a> Reader<'a> {
         let tp = partition.log().topic_partition();
         let code = match (error, self.tier) {
             (ReadError::BelowLocalStart { .. }, Some(tier)) => return Ok(tier),
+            // This broker lacks `tier.url`, which its health report says.
+            (ReadError::BelowLocalStart { .. }, None)
+                if offset >= partition.log().log_start_offset() =>
+            {
+                return Err(ErrorCode::KafkaStorageError);
+            }
             // Retention has just deleted it.
             (ReadError::BelowLocalStart { .. } | ReadError::AboveEnd { .. }, _) => {
                 return Err(ErrorCode::OffsetOutOfRange);

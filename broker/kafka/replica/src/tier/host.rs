@@ -17,6 +17,7 @@ use strandline_tiering::{
 };
 
 use super::local_restore::LocalRestore;
+use super::missing_store::{begins_in_store, lacks_store};
 use super::stored_tails::{StoredTails, Writer};
 use crate::{Partition, Partitions, table_hold};
 
@@ -148,6 +149,14 @@ impl BrokerTier {
         self.metadata.tables().partition_state(tp).log_start_offset
     }
 
+    /// Whether the local log alone decides what retention deletes. Otherwise one expired local segment
+    /// would take all earlier records in the store with it, however young they are.
+    pub(super) fn is_retained_locally(&self, partition: &Partition) -> bool {
+        !partition.topic().config().tiered
+            && !lacks_store(&self.metadata, partition)
+            && !begins_in_store(&self.metadata, partition)
+    }
+
     /// What the tier has to do for a partition; `None` for nothing.
     fn mode(&self, partition: &Partition) -> Option<TierMode> {
         let config = partition.topic().config();
@@ -163,8 +172,12 @@ impl BrokerTier {
             let tp = partition.topic_partition();
             self.metadata.tables().partition_state(&tp)
         };
+        if !config.tier_discarded {
+            // It was tiered by a default that this broker lacks.
+            return begins_in_store(&self.metadata, partition).then_some(keeps);
+        }
         // Also when nothing is referred to any more: what was is in the trash for a while.
-        if !config.tier_discarded || state().manifest_version == 0 {
+        if state().manifest_version == 0 {
             return None;
         }
         // Until an upgrade is finalized, brokers may be there that could not do their part: the objects stay.

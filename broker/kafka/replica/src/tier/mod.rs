@@ -13,6 +13,7 @@ mod local_restore;
 mod locator;
 mod manifests;
 mod metrics;
+mod missing_store;
 mod offload;
 mod open;
 mod stored_tails;
@@ -26,6 +27,7 @@ pub use inventory::{ListedObject, ObjectCursor, StoredTopic, TierInventory, sele
 pub use locator::StoreLocator;
 pub use manifests::{MetadataManifests, manifest};
 pub use metrics::TierMetrics;
+pub use missing_store::{NO_STORE, lacks_store};
 pub use offload::{OffloadError, offload};
 pub use open::{TierOpenError, directory_id, open};
 pub use untiered_retention::{UntieredRetention, retention_interval};

@@ -67,7 +67,7 @@ impl UntieredRetention {
     async fn pass(&self) -> Result<(), String> {
         let mut result = Ok(());
         for partition in self.host.led() {
-            if partition.topic().config().tiered {
+            if !self.host.is_retained_locally(&partition) {
                 continue;
             }
             let (Some(leader_epoch), Some(offset)) =
