@@ -61,9 +61,18 @@ impl Elections {
         let (mut attempts, mut last_campaign) = (0_u32, self.contact.now());
         // Campaigns since the former leader has ended.
         let mut successions = 0;
+        let mut logged = None;
         loop {
             panics::point("elections");
             let leader = self.leadership.leader();
+            if let Some(new) = leader.filter(|_| leader != logged) {
+                tracing::info!(
+                    controller = new.node_id,
+                    term = new.term,
+                    "a controller was elected"
+                );
+                logged = leader;
+            }
             let voters = self.leadership.voters();
             let rank = voters.iter().flatten().position(|id| *id == self.own);
             let rank = rank.and_then(|rank| u32::try_from(rank).ok());

@@ -15,6 +15,7 @@ use strandline_settings::own_settings::TIER_READ_ONLY;
 use strandline_settings::{Settings, TopicConfig};
 use tokio::sync::watch;
 
+use super::event_log::PartitionEvent;
 use super::follower::Follower;
 use super::leader::Leadership;
 use super::partition::Partition;
@@ -328,6 +329,7 @@ impl Applier {
             // It is served when its log has caught up with the store.
             return Ok(());
         }
+        self.report_election(partition, registration);
         match self.assigned_role(registration) {
             AssignedRole::Lead => return self.lead(partition, registration, config),
             AssignedRole::Follow(leader) => {
@@ -341,6 +343,19 @@ impl Applier {
             AssignedRole::AwaitLeader | AssignedRole::Delete => partition.resign(),
         }
         Ok(())
+    }
+
+    /// Every replica logs it, because the leader's own log may be lost with its machine.
+    fn report_election(&self, partition: &Partition, registration: &PartitionRegistration) {
+        let PartitionRegistration { leader, leader_epoch, unclean_epoch, .. } = *registration;
+        let tp = partition.topic_partition();
+        let former = self.last.partition(&tp.topic_id, tp.partition);
+        if former.is_none_or(|it| it.leader != leader || it.leader_epoch != leader_epoch) {
+            let event =
+                PartitionEvent::Elected { leader, is_unclean: unclean_epoch == leader_epoch };
+            let log = partition.log();
+            partition.report(event, leader_epoch, log.log_start_offset()..log.log_end_offset());
+        }
     }
 
     fn lead(

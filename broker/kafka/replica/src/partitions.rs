@@ -14,6 +14,7 @@ use strandline_settings::TopicConfig;
 use strandline_tiering::TierWaker;
 use tokio::sync::watch;
 
+use super::event_log::EventLog;
 use super::partition::Partition;
 use super::queue::Queue;
 
@@ -40,6 +41,7 @@ pub(super) struct Wakers {
     pub(super) elected: Arc<Queue<TopicPartition>>,
     /// Producers whose batches the journal's writer has made durable.
     pub(super) producers: Arc<WakeRelay>,
+    pub(super) events: Arc<EventLog>,
 }
 
 /// The partitions by topic id and number. Lookups take a shared lock briefly; only the
@@ -86,6 +88,11 @@ impl Partitions {
     /// Wakes producers for the journal's writer, which is cheaper than if it does so itself.
     pub async fn wake_producers(self: Arc<Self>) {
         self.wakers.producers.run().await;
+    }
+
+    /// Logs the events of partitions that were too many for a line each.
+    pub async fn summarize_events(self: Arc<Self>) {
+        self.wakers.events.run().await;
     }
 
     /// The partition `tp`, if this broker has a replica.

@@ -104,6 +104,7 @@ impl Replicas {
         );
         supervisor.spawn("tail_cache", Phase::Background, limiting);
         supervisor.spawn("wake_producers", Phase::Replication, all().wake_producers());
+        supervisor.spawn("partition_events", Phase::Replication, all().summarize_events());
         let inventory = tier.clone().map(|tier| TierInventory::new(metadata(), tier));
         Ok(Self { partitions, loads, replication, host, tier, inventory, usage_counters, followed })
     }

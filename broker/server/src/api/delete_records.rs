@@ -18,7 +18,7 @@ use strandline_protocol::messages::delete_records_response::{
 };
 use strandline_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_replica::Partition;
+use strandline_replica::{Partition, PartitionEvent};
 use strandline_security::{Operation, Resource};
 
 use super::api_error::timeout;
@@ -47,7 +47,7 @@ pub async fn handle(
                 if is_check(asked) || asked.lost_from >= 0 {
                     return Box::pin(repair::handle(broker, topic_id?, asked)).await;
                 }
-                let low_watermark = delete(broker, topic_id?, asked).await?;
+                let low_watermark = delete(broker, context, topic_id?, asked).await?;
                 Ok(DeleteRecordsPartitionResult { low_watermark, ..Default::default() })
             };
             let handled = tokio::time::timeout(timeout, handling).await;
@@ -74,6 +74,7 @@ pub async fn handle(
 
 async fn delete(
     broker: &Arc<Broker>,
+    context: &RequestContext,
     topic_id: Uuid,
     asked: &DeleteRecordsPartition,
 ) -> Result<i64, ErrorCode> {
@@ -95,7 +96,7 @@ async fn delete(
     if offset <= before {
         return Ok(before);
     }
-    set_log_start(broker, &partition, offset).await?;
+    set_log_start(broker, context, &partition, offset).await?;
     Ok(partition.log().log_start_offset())
 }
 
@@ -113,8 +114,9 @@ async fn is_protected(broker: &Broker, topic_id: Uuid) -> bool {
 ///
 /// # Errors
 /// Kafka's code. Nothing is deleted, or it is deleted after the next start.
-pub async fn set_log_start(
+async fn set_log_start(
     broker: &Arc<Broker>,
+    context: &RequestContext,
     partition: &Arc<Partition>,
     offset: i64,
 ) -> Result<(), ErrorCode> {
@@ -134,6 +136,9 @@ pub async fn set_log_start(
         Some(Refusal::FencedLeaderEpoch) => ErrorCode::NotLeaderOrFollower,
         _ => error.error_code(),
     })?;
+    let reason = format!("DeleteRecords by {} from {}", context.principal, context.peer.ip());
+    let offsets = partition.log().log_start_offset()..offset;
+    partition.report(PartitionEvent::Deleted { reason }, leader_epoch, offsets);
     let index = broker.metadata.applied_index();
     let topic = &*partition.topic().label();
     let partition = Arc::clone(partition);

@@ -228,6 +228,12 @@ impl Compactor {
                 Ok(None) => Some(self.backoff()),
                 Ok(Some(compacted)) => {
                     tracing::debug!(partition = %tp, ?place, ?compacted, ?took, "compacted");
+                    if compacted.bytes_after < compacted.bytes_before {
+                        let event =
+                            crate::PartitionEvent::Compacted { is_in_store: place == Place::Store };
+                        let offsets = partition.log().log_start_offset()..compacted.end_offset;
+                        partition.report(event, partition.log().latest_leader_epoch(), offsets);
+                    }
                     if let Some(offset) = compacted.lost_offset {
                         let topic = &*partition.topic().label();
                         tracing::warn!(topic, partition = %tp, offset,

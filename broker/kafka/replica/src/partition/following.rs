@@ -9,6 +9,7 @@ use strandline_log::{AppendError, AppendOrigin, Checkpoint, LogError};
 
 use super::{Partition, ReplicateError};
 use crate::epoch_history::{EpochHistory, Resumption};
+use crate::event_log::PartitionEvent;
 use crate::follower::{Follower, WouldLoseRecords};
 use crate::leader_stream::LeaderStream;
 
@@ -54,6 +55,7 @@ impl Partition {
             return Ok(None);
         };
         let is_new = reset_to.is_some();
+        let before = self.log.local_log_start_offset()..self.log.log_end_offset();
         let done = match reset_to {
             Some((log_start, checkpoint)) => self.log.reset(log_start, &checkpoint),
             None if truncation.end < self.log.log_end_offset() => {
@@ -62,6 +64,12 @@ impl Partition {
             None => self.log.flush(),
         };
         let end = self.log.log_end_offset();
+        if end < before.end {
+            self.report(PartitionEvent::Truncated, truncation.leader_epoch, end..before.end);
+        }
+        if is_new && done.is_ok() {
+            self.report(PartitionEvent::Reset, truncation.leader_epoch, before.start.min(end)..end);
+        }
         // Everything below a checkpoint is committed.
         let least = if is_new { end } else { self.log.log_start_offset() };
         let mut state = self.state.lock();

@@ -5,6 +5,7 @@ mod following;
 mod recovering;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::Waker;
@@ -21,6 +22,7 @@ use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 use self::disk_space::DiskSpace;
 pub use self::recovering::RecoveringLog;
 use super::epoch_history::{EpochHistory, Resumption};
+use super::event_log::PartitionEvent;
 use super::follower::Follower;
 use super::follower_session::FollowerSession;
 use super::leader::{Event, IsrProposal, Leader, Leadership};
@@ -164,6 +166,12 @@ impl Partition {
 
     pub fn log(&self) -> &Arc<PartitionLog> {
         &self.log
+    }
+
+    /// Writes an event to the broker's diagnostic log.
+    pub fn report(&self, event: PartitionEvent, leader_epoch: i32, offsets: Range<i64>) {
+        let name = format!("{}-{}", self.topic.label(), self.topic_partition.partition);
+        self.wakers.events.add(event, &name, leader_epoch, &offsets);
     }
 
     /// The leader epoch; `None` if this broker does not lead it.

@@ -279,6 +279,11 @@ impl BrokerTier {
             is_requested: false,
         };
         self.metadata.propose(command).await.map_err(|error| error.to_string())?;
+        if let Some(partition) = self.partitions.get(&tp) {
+            let reason = deletion_reason(&partition.topic().config());
+            let offsets = partition.log().log_start_offset()..offset;
+            partition.report(crate::PartitionEvent::Deleted { reason }, leader_epoch, offsets);
+        }
         self.apply_log_start(tp, offset).await
     }
 
@@ -301,6 +306,17 @@ impl BrokerTier {
         let set = tokio::task::spawn_blocking(set).await;
         set.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
     }
+}
+
+/// The configs by which the broker deletes a topic's records of its own accord.
+fn deletion_reason(config: &TopicConfig) -> String {
+    let reasons = [
+        config.retention.map(|age| format!("retention.ms={}", age.as_millis())),
+        config.retention_bytes.map(|bytes| format!("retention.bytes={bytes}")),
+        config.tier_discarded.then(|| "remote.log.delete.on.disable=true".to_owned()),
+        config.active_link().map(|link| format!("deleted at the source of link {link}")),
+    ];
+    reasons.into_iter().flatten().collect::<Vec<_>>().join(" or ")
 }
 
 /// The limits of a topic as the tier counts them.

@@ -76,15 +76,10 @@ impl UntieredRetention {
                 continue;
             };
             let tp = partition.topic_partition();
-            let moved = self.host.set_log_start(tp, leader_epoch, offset).await;
-            match moved {
-                Ok(()) => tracing::debug!(partition = %tp, offset,
-                    "retention advanced the log start offset"),
-                Err(error) => {
-                    let topic = &*partition.topic().label();
-                    tracing::warn!(topic, partition = %tp, error, "retention failed");
-                    result = Err(error);
-                }
+            if let Err(error) = self.host.set_log_start(tp, leader_epoch, offset).await {
+                let topic = &*partition.topic().label();
+                tracing::warn!(topic, partition = %tp, error, "retention failed");
+                result = Err(error);
             }
         }
         result
