@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strandline_protocol::codec::StrBytes;
 
-use super::Image;
 use super::offsets::check_shard;
+use super::{Image, assignment_epochs};
 use crate::image::offset_expiration::is_idle;
 use crate::image::tables::GroupEntry;
 use crate::level;
@@ -37,6 +37,9 @@ impl Image {
         if !level::stores_member_principals(self.topology.level) {
             record.members.iter_mut().for_each(|member| member.principal = StrBytes::default());
         }
+        let has_assignment_epochs = level::allows(self.topology.level, level::SEVENTH)
+            && !record.is_share()
+            && !record.is_streams();
         self.admit_group(&record.group_id)?;
         self.tables.change_group(&record.group_id.clone(), |shard| {
             let group = shard.groups.get(&record.group_id);
@@ -52,6 +55,10 @@ impl Image {
                 (group.record, group.modern) = (None, None);
             }
             let modern = group.modern.get_or_insert_default();
+            for member in record.members.iter_mut().filter(|_| has_assignment_epochs) {
+                let former = modern.members.get(&member.member_id);
+                assignment_epochs::carry_over(former.map(Arc::as_ref), member);
+            }
             Arc::make_mut(modern).update(record, &command.removed_members);
             Ok(Reply::Done)
         })

@@ -53,6 +53,9 @@
 //! | `ElectLeader` | the partition has another leader or none; the replica that is to lead is alive, and in sync unless unclean |
 
 mod access;
+mod assignment_epochs;
+#[cfg(test)]
+mod assignment_epochs_test;
 mod brokers;
 mod cluster;
 mod credentials;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
-use super::Image;
+use super::{Image, assignment_epochs};
 use crate::image::ModernGroup;
 use crate::image::group_offsets::{OffsetExtras, StoredOffset};
 use crate::image::offset_expiration::OffsetExpiration;
@@ -43,9 +43,9 @@ impl Image {
             }
         }
         let key = &command.group_id;
-        let partitions =
-            known.iter().map(|(id, o)| TopicPartition { topic_id: *id, partition: o.partition });
-        self.admit_offsets(key, partitions, |partition| self.tables.has_offset(key, partition))?;
+        self.admit_offsets(key, partitions(&known), |partition| {
+            self.tables.has_offset(key, partition)
+        })?;
         self.tables.change_group(key, |shard| {
             let group = shard.groups.get(&command.group_id);
             let (generation, member_id) = (command.generation_id, &command.member_id);
@@ -55,7 +55,7 @@ impl Image {
             }
             match group.and_then(|group| group.modern.as_deref()) {
                 Some(modern) => {
-                    check_modern_member(modern, generation, member_id, in_transaction)?;
+                    check_modern_member(modern, generation, member_id, in_transaction, &known)?;
                 }
                 None => {
                     let record = group.and_then(|group| group.record.as_deref());
@@ -200,6 +200,7 @@ fn check_modern_member(
     epoch: i32,
     member_id: &StrBytes,
     in_transaction: bool,
+    offsets: &[(Uuid, StoredOffset)],
 ) -> Result<(), Refusal> {
     // Old clients name no member with the offsets of a transaction.
     let is_anonymous = in_transaction && member_id.is_empty();
@@ -209,11 +210,20 @@ fn check_modern_member(
     let member = group.members.get(member_id).ok_or(Refusal::UnknownMemberId)?;
     let is_classic = member.classic_session_timeout_ms >= 0;
     let oldest = if group.record.is_streams() { member.oldest_commit_epoch } else { member.epoch };
-    match (oldest..=member.epoch).contains(&epoch) {
+    // No member has assignment epochs below level 7.
+    let has_kept = || {
+        !member.assignment_epochs.is_empty()
+            && assignment_epochs::has_kept(member, epoch, partitions(offsets))
+    };
+    match (oldest..=member.epoch).contains(&epoch) || has_kept() {
         true => Ok(()),
         false if is_classic => Err(Refusal::IllegalGeneration),
         false => Err(Refusal::StaleMemberEpoch),
     }
+}
+
+fn partitions(offsets: &[(Uuid, StoredOffset)]) -> impl Iterator<Item = TopicPartition> {
+    offsets.iter().map(|(id, offset)| TopicPartition { topic_id: *id, partition: offset.partition })
 }
 
 /// Commits an offset, or adds it to the transaction of a producer. `in_order`: it supersedes pending ones.

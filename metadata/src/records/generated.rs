@@ -8453,6 +8453,7 @@ pub struct ModernGroupMember {
     pub principal: StrBytes,
     pub oldest_commit_epoch: i32,
     pub streams: Bytes,
+    pub assignment_epochs: Vec<i32>,
 }
 
 impl Default for ModernGroupMember {
@@ -8478,6 +8479,7 @@ impl Default for ModernGroupMember {
             principal: Default::default(),
             oldest_commit_epoch: Default::default(),
             streams: Default::default(),
+            assignment_epochs: Default::default(),
         }
     }
 }
@@ -8509,6 +8511,7 @@ impl ModernGroupMember {
                     0 => s.principal = r.string(f, "principal")?,
                     1 => s.oldest_commit_epoch = r.i32()?,
                     2 => s.streams = r.bytes(f, "streams")?,
+                    3 => s.assignment_epochs = r.array(f, "assignment_epochs", |r| Ok(r.i32()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -8538,10 +8541,11 @@ impl ModernGroupMember {
         w.i32(s.classic_session_timeout_ms);
         w.array(f, &s.classic_protocols, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.principal.is_empty()) + u32::from(s.oldest_commit_epoch != 0) + u32::from(!s.streams.is_empty()));
+            w.unsigned_varint(u32::from(!s.principal.is_empty()) + u32::from(s.oldest_commit_epoch != 0) + u32::from(!s.streams.is_empty()) + u32::from(!s.assignment_epochs.is_empty()));
             if !s.principal.is_empty() { w.tagged_field(0, |w| { w.string(f, &s.principal)?; Ok(()) })?; }
             if s.oldest_commit_epoch != 0 { w.tagged_field(1, |w| { w.i32(s.oldest_commit_epoch); Ok(()) })?; }
             if !s.streams.is_empty() { w.tagged_field(2, |w| { w.bytes(f, &s.streams)?; Ok(()) })?; }
+            if !s.assignment_epochs.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.assignment_epochs, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -8571,6 +8575,7 @@ impl ModernGroupMember {
         s.principal = g.string();
         s.oldest_commit_epoch = g.i32();
         s.streams = g.bytes();
+        s.assignment_epochs = (0..g.count()).map(|_| g.i32()).collect();
         let _ = (g, v);
         s
     }

@@ -280,7 +280,7 @@ impl AnyGroup {
         let MemberIdentity { member_id, group_instance_id: instance, generation } = member;
         match self {
             Self::Classic(group) => group.validate_commit(now, member_id, instance, generation),
-            Self::Modern(group) => group.validate_epoch(member_id, generation),
+            Self::Modern(group) => group.validate_commit(member_id, generation),
             Self::Streams(group) => group.validate_epoch(member_id, generation),
         }
     }

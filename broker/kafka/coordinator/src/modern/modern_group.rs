@@ -237,8 +237,17 @@ impl ModernGroup {
         self.members.get(member_id).is_some_and(|member| member.classic.is_none())
     }
 
-    /// Checks a commit or a read of offsets: members must know their epoch, and anybody may while the group is
-    /// empty.
+    /// Checks a commit. Whether an earlier epoch is enough depends on the partitions (KIP-1251), which
+    /// the metadata's `apply` decides.
+    ///
+    /// # Errors
+    /// As [`validate_epoch`](Self::validate_epoch).
+    pub fn validate_commit(&self, member_id: &str, epoch: i32) -> Result<(), ErrorCode> {
+        let later = self.members.get(member_id).filter(|member| (0..member.epoch).contains(&epoch));
+        self.validate_epoch(member_id, later.map_or(epoch, |member| member.epoch))
+    }
+
+    /// Checks a read of offsets: members must know their epoch, and anybody may while the group is empty.
     ///
     /// # Errors
     /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, or ILLEGAL_GENERATION for a member of the classic protocol;

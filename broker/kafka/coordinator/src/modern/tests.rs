@@ -138,7 +138,7 @@ fn refusals_have_kafkas_codes() {
 }
 
 #[test]
-fn commits_need_the_current_epoch() {
+fn reads_of_offsets_need_the_current_epoch() {
     let mut group = group();
     assert_eq!(group.validate_epoch("", -1), Ok(()));
     send(&mut group, 0, &request("a", 0));
