@@ -40,6 +40,8 @@ public final class Client {
         Client client = new Client(args);
         if (args[0].equals("produce")) {
             client.produce();
+        } else if (args[0].equals("producers")) {
+            Producers.run(client.properties());
         } else if (args[0].equals("copy")) {
             client.copy();
         } else if (args[0].equals("share")) {

@@ -10,6 +10,7 @@ mod cargo_test;
 mod chaos;
 mod clients;
 mod cluster;
+mod commits;
 mod common;
 mod compaction;
 mod connect;
@@ -21,6 +22,7 @@ mod deploy;
 mod differential;
 mod endpoint;
 mod eos;
+mod evidence;
 mod faults;
 mod fixtures;
 mod fuzz;
@@ -110,6 +112,8 @@ pub(crate) const SUITES: &[Suite] = &[
     model::SUITE,
     compaction::SUITE,
     reads::SUITE,
+    commits::SUITE,
+    evidence::SUITE,
     healing::SUITE,
     healing::DISKS_SUITE,
     large_batches::SUITE,

@@ -26,7 +26,7 @@ fn versions<R: Request>() -> Vec<i16> {
     R::API_KEY.versions().filter(|version| accepts(R::API_KEY, *version)).collect()
 }
 
-fn topic(name: &str, num_partitions: i32, configs: &[(&str, &str)]) -> CreatableTopic {
+pub(super) fn topic(name: &str, num_partitions: i32, configs: &[(&str, &str)]) -> CreatableTopic {
     let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
         name: StrBytes::from(*name),
         value: Some(StrBytes::from(*value)),
@@ -40,7 +40,7 @@ fn topic(name: &str, num_partitions: i32, configs: &[(&str, &str)]) -> Creatable
     }
 }
 
-fn create(topics: Vec<CreatableTopic>) -> CreateTopicsRequest {
+pub(super) fn create(topics: Vec<CreatableTopic>) -> CreateTopicsRequest {
     CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() }
 }
 
@@ -63,7 +63,7 @@ fn values(result: &DescribeConfigsResult) -> BTreeMap<String, (Option<String>, i
 
 type Row<'a> = (i8, &'a str, &'a [(&'a str, i8, Option<&'a str>)]);
 
-fn alter(rows: &[Row<'_>], validate_only: bool) -> IncrementalAlterConfigsRequest {
+pub(super) fn alter(rows: &[Row<'_>], validate_only: bool) -> IncrementalAlterConfigsRequest {
     let config = |(name, operation, value): &(&str, i8, Option<&str>)| AlterableConfig {
         name: StrBytes::from(*name),
         config_operation: *operation,
@@ -687,4 +687,28 @@ async fn topics_are_described_in_pages() {
     assert_eq!(codes, [17, 0, 3]);
     assert_eq!(node.broker().metadata.topology().topic_count(), 3, "it created a topic");
     node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replacing_the_configs_of_a_topic_leaves_its_tiering_as_it_is() {
+    const TIERED: &str = "remote.storage.enable";
+    for (default, own) in [("false", "true"), ("true", "false")] {
+        let node = node(&["tier.url=memory", &format!("tier.default.enable={default}")]).await;
+        node.ask(7, &create(vec![topic("t", 1, &[(TIERED, own), ("segment.ms", "5000")])])).await;
+        let config = alter_configs_request::AlterableConfig {
+            name: "retention.ms".into(),
+            value: Some("-1".into()),
+        };
+        let resources = vec![alter_configs_request::AlterConfigsResource {
+            resource_type: 2,
+            resource_name: "t".into(),
+            configs: vec![config],
+        }];
+        let answer = node.ask(2, &AlterConfigsRequest { resources, validate_only: false }).await;
+        assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+        let described = values(&node.ask(4, &describe(2, "t")).await.results[0]);
+        let found = [TIERED, "retention.ms", "segment.ms"].map(|name| described[name].0.as_deref());
+        assert_eq!(found, [own, "-1", "604800000"].map(Some));
+        node.stop().await;
+    }
 }

@@ -31,7 +31,12 @@ async fn topic(node: &Node, name: &str, config: (&str, &str)) -> Uuid {
     created.topic_id
 }
 
-async fn produce(node: &Node, id: Uuid, acks: i16, batch: Bytes) -> PartitionProduceResponse {
+pub(super) async fn produce(
+    node: &Node,
+    id: Uuid,
+    acks: i16,
+    batch: Bytes,
+) -> PartitionProduceResponse {
     let data = PartitionProduceData { index: 0, records: Some(Records::from(batch)) };
     let request = ProduceRequest {
         acks,

@@ -327,6 +327,26 @@ async fn a_transaction_begins_with_its_first_batch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_batch_of_a_transaction_overtakes_a_refused_one() {
+    for versions in [OLD, NEW] {
+        let node = Node::start(Arc::new(AllowAll), &[]).await;
+        let topic_id = node.create_topic(TOPIC, 1).await;
+        let partition = || node.broker().partitions.of_topic(&topic_id).remove(0);
+        let mut producer = Producer::start(&node, topic_id, versions).await;
+        assert_eq!(producer.add_partition().await, ErrorCode::None);
+        partition().set_stored_ahead(100);
+        assert_eq!(producer.write().await, ErrorCode::KafkaStorageError);
+        partition().set_stored_ahead(0);
+        producer.sequence = 1;
+        assert_eq!(producer.write().await, ErrorCode::KafkaStorageError);
+        producer.sequence = 0;
+        assert_eq!([producer.write().await, producer.write().await], [ErrorCode::None; 2]);
+        assert_eq!(producer.end(true).await, ErrorCode::None);
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_abandoned_transaction_is_aborted_after_its_timeout() {
     let interval = "transaction.abort.timed.out.transaction.cleanup.interval.ms=10";
     let node = Node::start(Arc::new(AllowAll), &[interval]).await;

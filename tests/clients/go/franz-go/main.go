@@ -236,6 +236,8 @@ func main() {
 	switch {
 	case options.Command == "produce":
 		produce(options)
+	case options.Command == "producers":
+		runProducers(options)
 	case options.Command == "copy":
 		copyAll(options)
 	case options.Assign:

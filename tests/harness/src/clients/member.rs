@@ -2,7 +2,7 @@
 //! whose acknowledgements are kept.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, ChildStdin, Stdio};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -189,6 +189,60 @@ impl Member {
     pub fn leave(self) -> Result<Vec<Reading>> {
         let parse = if self.0.client == Client::Kcat { kcat::parse } else { Reading::parse };
         self.0.end()?.iter().map(|line| parse(line)).collect()
+    }
+}
+
+/// Idempotent producers in one process, which send single records on request.
+#[derive(Debug)]
+pub struct Producers {
+    running: Running,
+    unreported: usize,
+}
+
+impl Producers {
+    pub(super) fn start(client: Client, command: Cmd) -> Result<Self> {
+        Ok(Self { running: Running::start(client, command)?, unreported: 0 })
+    }
+
+    /// Sends a record without waiting for it. A new name starts a new producer.
+    ///
+    /// # Errors
+    /// When the program has exited.
+    pub fn send(&mut self, producer: &str, topic: &str, partition: i32, value: &str) -> Result<()> {
+        self.unreported += 1;
+        self.tell(&format!("{producer} {topic} {partition} {value}"))
+    }
+
+    /// Closes a producer.
+    ///
+    /// # Errors
+    /// When the program has exited.
+    pub fn close(&mut self, producer: &str) -> Result<()> {
+        self.tell(producer)
+    }
+
+    fn tell(&mut self, line: &str) -> Result<()> {
+        Ok(writeln!(self.running.input.as_mut().context("its input is closed")?, "{line}")?)
+    }
+
+    /// Waits for the reports of all records since the last call, and returns the delivered values.
+    ///
+    /// # Errors
+    /// When a record gets no report in time.
+    pub fn delivered(&mut self, timeout: Duration) -> Result<Vec<String>> {
+        let Running { client, lines, errors, .. } = &self.running;
+        let sent = std::mem::take(&mut self.unreported);
+        lines.wait(Instant::now() + timeout, |count, is_closed| is_closed || count >= sent);
+        let reports = std::mem::take(&mut lines.lock().0);
+        if reports.len() != sent {
+            bail!(
+                "{} reported {} of {sent} records\n{}",
+                client.name(),
+                reports.len(),
+                errors.text()
+            );
+        }
+        Ok(reports.iter().filter_map(|it| it.strip_prefix("delivered ")).map(Into::into).collect())
     }
 }
 

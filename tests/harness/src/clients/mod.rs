@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 pub use history::History;
-pub use member::{Acks, Copier, Delivery, Member, ShareMembers};
+pub use member::{Acks, Copier, Delivery, Member, Producers, ShareMembers};
 pub use record::{Reading, Written, expected};
 pub use remote::Remote;
 
@@ -155,6 +155,18 @@ impl Client {
             .timeout(TIMEOUT)
             .output()
             .map(drop)
+    }
+
+    /// Starts a process for many producers; possible for Java, confluent-kafka and franz-go.
+    ///
+    /// # Errors
+    /// When the client cannot be started.
+    pub fn producers(self, bootstrap: &str) -> Result<Producers> {
+        let program = match self {
+            Self::Confluent => tools::python_client("confluent_kafka_producers")?,
+            _ => self.program()?,
+        };
+        Producers::start(self, program.args(["producers", "--bootstrap", bootstrap]))
     }
 
     /// Reads every partition from a place to the end.

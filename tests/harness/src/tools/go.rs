@@ -19,6 +19,7 @@ pub fn go_client(name: &str) -> Result<PathBuf> {
         "records/records.go",
         "franz-go/main.go",
         "franz-go/copier.go",
+        "franz-go/producers.go",
         "sarama/main.go",
         "sarama/copier.go",
     ];

@@ -2,6 +2,7 @@
 //! each other, taken for dead, run out of space and lose their store, two faults at a time now and then, and several lose
 //! power at once, while Java and librdkafka write and read: nothing that was acknowledged is lost, doubled or out of order.
 
+mod deliveries;
 mod fault;
 mod pauses;
 mod stage;
@@ -23,8 +24,16 @@ pub(crate) const SUITE: Suite = Suite {
     about: "replicated partitions on three brokers: kills, power cuts, full disks, a store that is away",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 300,
-    needs: &[Need::Root, Need::Ext4, Need::Nftables, Need::Java, Need::Python, Need::Minio],
+    budget_seconds: 400,
+    needs: &[
+        Need::Root,
+        Need::Ext4,
+        Need::Nftables,
+        Need::Java,
+        Need::Python,
+        Need::Go,
+        Need::Minio,
+    ],
     inputs: &[],
     run,
 };
@@ -48,6 +57,8 @@ fn run(run: &mut Run) -> Result<()> {
     for client in [Client::Java, Client::Confluent] {
         client.install()?;
     }
+    let deliveries = deliveries::run(run);
+    run.check("new producers during changes of the leader", deliveries);
     let mut stage = Stage::start(run.dir())?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
     let mut random = run.rng(1);

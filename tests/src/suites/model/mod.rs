@@ -28,7 +28,7 @@ use self::history::{History, ROUND, named};
 use self::ledger::Ledger;
 use self::operations::{OPERATIONS, Role};
 use self::player::{Failure, Performed, Player};
-pub(super) use self::world::{PASSWORD, Session, To, check, now};
+pub(super) use self::world::{PASSWORD, Session, To, check, now, persist};
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {

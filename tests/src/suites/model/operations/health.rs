@@ -111,7 +111,7 @@ fn findings(world: &World) -> Result<Vec<(i32, Value)>> {
     world.cluster.live().map(read).collect()
 }
 
-fn expect(world: &World, kinds: &[&str]) -> Result<()> {
+pub(super) fn expect(world: &World, kinds: &[&str]) -> Result<()> {
     world.note(format_args!("every report has {kinds:?}"));
     persist(|| check(world, kinds))
 }

@@ -39,6 +39,7 @@ mod lose_disk;
 mod lose_last;
 mod lose_majority;
 mod merge;
+mod missing_store;
 mod move_tier;
 mod offload;
 mod older_disks;
@@ -124,6 +125,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     power_cut::OPERATION,
     store_outage::OPERATION,
     store_lost::OPERATION,
+    missing_store::OPERATION,
     recover_bucket::OPERATION,
     damage::OPERATION,
     rot::OPERATION,

@@ -58,6 +58,8 @@ pub(crate) struct Node {
     pub(crate) id: i32,
     pub(crate) ports: Ports,
     pub(crate) dir: PathBuf,
+    /// Its next start lacks `tier.url`.
+    pub(crate) lacks_store: bool,
     process: Option<Process>,
 }
 
@@ -112,21 +114,21 @@ impl Ports {
 
 impl Node {
     pub(crate) fn new(id: i32, ports: Ports, dir: PathBuf) -> Self {
-        Self { id, ports, dir, process: None }
+        Self { id, ports, dir, lacks_store: false, process: None }
     }
 
     /// A command that works on this broker's data directory, such as `server`.
     pub(crate) fn command(&self, words: &str, store: &Path) -> Result<Cmd> {
         let Address { plain, sasl } = self.ports.address();
-        let own = [
+        let mut own = vec![
             format!("node.id={}", self.id),
             format!("data.dir={}", self.dir.display()),
-            format!("tier.url={}", store.display()),
             format!("listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl}"),
             format!("admin.listener={}", self.ports.admin()),
             // Brokers need not agree on this number.
             format!("cluster.replication.connections={}", self.id.rem_euclid(3) + 1),
         ];
+        own.extend((!self.lacks_store).then(|| format!("tier.url={}", store.display())));
         let shared = self.dir.with_file_name(SETTINGS_FILE);
         let command = match self.former_program()?.filter(|_| words == "server") {
             Some(previous) => with_words(Broker::command_of(&previous), words),

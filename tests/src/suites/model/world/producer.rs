@@ -131,6 +131,11 @@ impl Producer {
 
     /// Sends a batch once, with `acks=all`.
     pub(crate) fn send(&self, address: &Address, batch: &Batch) -> Result<i64> {
+        self.send_to(address, To::Leader(split(&batch.topic).1, batch.partition), batch)
+    }
+
+    /// The same for a broker that need not lead.
+    pub(crate) fn send_to(&self, address: &Address, to: To<'_>, batch: &Batch) -> Result<i64> {
         let (session, name) = (address.admin_of(&self.tenant)?, split(&batch.topic).1);
         if let (Some(id), Some((producer_id, epoch))) = (&self.transactional_id, self.identity) {
             let partitions = vec![batch.partition];
@@ -161,7 +166,7 @@ impl Producer {
                 ..Default::default()
             }],
         };
-        let answer = session.send(To::Leader(name, batch.partition), &request, PRODUCE_VERSION)?;
+        let answer = session.send(to, &request, PRODUCE_VERSION)?;
         let found = answer.responses.iter().flat_map(|topic| &topic.partition_responses).next();
         let found = found.context("no answer")?;
         check(found.error_code, &[]).with_context(|| {
