@@ -11,15 +11,16 @@ use object_store::ObjectStore;
 use serde_json::json;
 use strandline_admin_api::types;
 use strandline_backup::{
-    FormerSetting, Progress, Restore, Restored, RestoredTopic, Retention, point_date,
+    FormerSetting, Progress, Restore, RestoreError, Restored, RestoredTopic, Retention, point_date,
 };
-use strandline_log::JournalOptions;
+use strandline_log::{AppendError, JournalOptions, LogError};
 use strandline_node::cluster::{init_restored, joined_cluster, own_node};
 use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::NODE_ID;
 use strandline_settings::own_settings::{
-    CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, TIER_CREATE_BUCKET, TIER_URL,
+    CLUSTER_LISTENER, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE, METADATA_RESERVE, TIER_CREATE_BUCKET,
+    TIER_URL,
 };
 use strandline_tiering::transfer::{Copied, open_existing, open_new};
 use strandline_tiering::{StoreLocation, cluster_of, last_seen_ms};
@@ -135,7 +136,7 @@ pub(super) async fn finish(
 ) -> Result<ExitCode> {
     let is_former = restore.at_ms.is_some();
     settings.assign(&NODE_ID, &restore.broker_id.to_string(), "the restore");
-    let restored = Box::pin(restore.run(show)).await?;
+    let restored = Box::pin(restore.run(show)).await.map_err(with_advice)?;
     let has_peers = settings.get(&CLUSTER_LISTENER).is_some();
     if has_peers {
         // Others need certificates to join.
@@ -227,6 +228,20 @@ pub(super) fn explained(error: strandline_tiering::TierError) -> anyhow::Error {
     anyhow::Error::msg(error.explain())
 }
 
+fn with_advice(error: RestoreError) -> anyhow::Error {
+    match error {
+        RestoreError::Append(AppendError::DiskFull) | RestoreError::Log(LogError::NoSpace) => {
+            anyhow::Error::msg(
+                "the disk is too small for the restore. Besides metadata.reserve, it must hold the \
+                 records of all former brokers that were not in uploaded segments yet. Enlarge the \
+                 disk or choose another data.dir, and run `strandline cluster restore` again; after \
+                 --copy-of, resume with --from. Only this broker needs the extra space",
+            )
+        }
+        error => error.into(),
+    }
+}
+
 fn broker_id(settings: &Settings) -> i32 {
     let certified = own_node(settings).and_then(|node| i32::try_from(node).ok());
     certified.unwrap_or_else(|| settings.get(&NODE_ID))
@@ -237,6 +252,7 @@ fn journal(settings: &Settings) -> JournalOptions {
     JournalOptions {
         direct_io: settings.get(&JOURNAL_DIRECT_IO),
         file_size_bytes: file_size.unwrap_or(0),
+        metadata_reserve_bytes: settings.get(&METADATA_RESERVE).unsigned_abs(),
         ..JournalOptions::new(settings.data_dir().join("journal"))
     }
 }
