@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
-use strandline_log::{DiskLevel, Journal};
+use strandline_log::{Backfill, DiskLevel, Journal};
 use strandline_metadata::Metadata;
 use strandline_replica::tier::lacks_store;
 use strandline_replica::{Partition, Partitions};
@@ -38,6 +38,31 @@ pub struct ReplicaHealth {
 }
 
 impl ReplicaHealth {
+    fn stalled_downloads(&self, all: &[Arc<Partition>]) -> Option<HealthFinding> {
+        let is_stalled = |partition: &&Arc<Partition>| {
+            let log = partition.log();
+            let state = || self.metadata.tables().partition_state(&partition.topic_partition());
+            !Backfill::has_space(log)
+                && !partition.topic().config().drops_local()
+                && log.local_log_start_offset()
+                    > log.log_start_offset().max(state().log_start_offset)
+        };
+        let stalled: Vec<_> =
+            all.iter().filter(is_stalled).map(|it| it.topic_partition()).collect();
+        let id = self.metadata.broker_id();
+        let finding = HealthKind::Job.finding(
+            format!("cannot be downloaded, because they do not fit on the disk of broker {id}"),
+            "`strandline tier home` waits, and new records will soon fill the disk.",
+            "Enlarge the disk, and the download continues. To cancel it, unset tier.local.copy for \
+             the topic, and set remote.storage.enable=true.",
+        );
+        about_partitions(
+            finding.about(format!("downloads {id}")),
+            &self.metadata.topology(),
+            &stalled,
+        )
+    }
+
     fn failing_reads(&self) -> Option<HealthFinding> {
         let (partitions, errors): (Vec<_>, Vec<_>) =
             self.tier.as_ref()?.failing_reads().into_iter().unzip();
@@ -88,6 +113,7 @@ impl HealthSource for ReplicaHealth {
             "Choose a history: see the finding `history`.",
         );
         let mut found = Vec::from_iter(self.failing_reads());
+        found.extend(self.stalled_downloads(&all));
         found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));
         found.extend(about(behind.about(format!("history {id}")), |partition| {
             partition.leader_epoch().is_some() && partition.is_behind_store()

@@ -28,6 +28,12 @@ impl Backfill {
         log.core().store.space.file_size / 2
     }
 
+    /// Whether the disk has space for another part.
+    #[must_use]
+    pub fn has_space(log: &PartitionLog) -> bool {
+        log.core().store.space.account().can_spare_file()
+    }
+
     /// Begins a part of about `bytes` of batches; `None` if a file of that kind is being written, or there is no space. No
     /// log of the journal is compacted until this is dropped: read what is to come back after this call, so that it has
     /// nothing that a tombstone deletes which is gone here.
@@ -36,6 +42,9 @@ impl Backfill {
     ///
     /// If the journal stops.
     pub fn begin(log: &Arc<PartitionLog>, bytes: u64) -> Result<Option<Self>, LogError> {
+        if !Self::has_space(log) {
+            return Ok(None);
+        }
         let scope = log.compaction_scope(0);
         let all = usize::try_from(bytes).unwrap_or(usize::MAX);
         let begun = Rewrite::begin(log, (all, bytes), scope.generation, &[]);

@@ -38,7 +38,7 @@ pub enum DiskLevel {
     Normal,
     /// Not clients: they get a retriable error.
     ProduceRefused,
-    /// Nor replication: this follower leaves the ISR.
+    /// Nor replication: this follower leaves the ISR. A leader still ends open transactions.
     ReplicationRefused,
     /// Only copy-forward, truncation and state.
     Critical,
@@ -148,6 +148,11 @@ impl Account {
     /// Whether housekeeping is to make room, whatever it costs.
     pub(crate) fn is_short(&self) -> bool {
         self.left() < self.reserve() + SHORT_FILES * self.file_size
+    }
+
+    /// Whether another file can be taken without making space short.
+    pub(crate) fn can_spare_file(&self) -> bool {
+        self.left() >= self.reserve() + (SHORT_FILES + 1) * self.file_size
     }
 }
 

@@ -46,8 +46,8 @@ pub(super) async fn run(client: &Client, topic: &str, format: DataFormat) -> Res
             (shown, since) = (Some(left), Instant::now());
         } else if since.elapsed() >= STALL_HINT_DELAY {
             note(
-                "no progress for a while; check the object store and the disk space with \
-                 `strandline status`",
+                "no progress for a while; `strandline status` shows whether the object store fails \
+                 or the topic does not fit on a disk",
             );
             since = Instant::now();
         }
