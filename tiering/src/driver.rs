@@ -1,8 +1,8 @@
 //! Drives the tier for all partitions this broker leads: uploads, local and total retention, and
 //! the search for orphans.
 //!
-//! One loop makes the decisions ([`UploadPlan`] and [`RetentionScan`] are pure); claiming the
-//! prefix, uploads and sweeps run as separate tasks. A failure of the store never ends the loop: it is
+//! One loop makes the decisions ([`UploadPlan`] and retention are pure); claiming the prefix,
+//! uploads, confirmations and sweeps run as separate tasks. A failure of the store never ends the loop: it is
 //! logged when it begins and occasionally while it lasts, and the operation is retried after a
 //! pause. While the prefix is not ours, nothing is uploaded or deleted in the store (I20).
 //!
@@ -14,6 +14,7 @@
 //! neither an upload nor a request waits for it. Idle partitions cost nothing between two rounds.
 
 mod backfill;
+mod evictions;
 mod sweeps;
 
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -29,18 +30,17 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{ErrorKind, StoreFaultClass, TierError};
-use crate::retention::{RetentionScan, segments_to_expire};
+use crate::retention::segments_to_expire;
 use crate::schedule::Schedule;
 use crate::store::StoreJob;
 use crate::sweep::Swept;
 use crate::tier::Tier;
-use crate::upload_plan::{
-    Candidate, LedPartition, TierMode, UploadPlan, backlog_bytes, next_segment,
-};
+use crate::upload_plan::{Candidate, LedPartition, UploadPlan, backlog_bytes, next_segment};
 use crate::uploader::Uploaded;
 use crate::waker::TierWaker;
 
 use self::backfill::BackfillQueue;
+use self::evictions::{Confirmation, Evictions};
 use self::sweeps::Sweeps;
 
 const JOB: JobSpec = JobSpec {
@@ -124,10 +124,6 @@ const ROUND_STEP: usize = 16;
 /// A step ends earlier if the store has made it take this long.
 const ROUND_STEP_TIME: Duration = Duration::from_millis(50);
 
-/// Maximum number of objects that one check of a partition confirms in the store before it deletes
-/// local data.
-const CONFIRMED_MAX: usize = 16;
-
 /// Runs uploads, retention and cleanup for the partitions of a broker.
 pub struct TierDriver {
     tier: Arc<Tier>,
@@ -145,6 +141,7 @@ pub struct TierDriver {
     schedule: Schedule,
     round: Round,
     sweeps: Sweeps,
+    evictions: Evictions,
     /// Partitions whose tiered history is copied back to the local disk.
     backfills: BackfillQueue,
     /// The value of [`Tier::possible_losses`] that has already been handled.
@@ -155,7 +152,7 @@ pub struct TierDriver {
 enum TaskResult {
     Claimed(Result<(), TierError>),
     Uploaded(TopicPartition, Result<Uploaded, TierError>),
-
+    Confirmed(Confirmation),
     Backfilled(TopicPartition, Result<bool, TierError>),
     Swept(TopicPartition, Result<Swept, TierError>),
 }
@@ -219,7 +216,7 @@ impl TierDriver {
             schedule: Schedule::default(),
             round: Round::default(),
             sweeps: Sweeps::default(),
-
+            evictions: Evictions::default(),
             backfills: BackfillQueue::default(),
             possible_losses,
         }
@@ -274,6 +271,7 @@ impl TierDriver {
         while let Some(done) = self.work.try_join_next() {
             self.task_finished(done.ok());
         }
+        self.finish_evictions().await;
         self.start_claim();
         let possible_losses = self.tier.possible_losses();
         if std::mem::replace(&mut self.possible_losses, possible_losses) != possible_losses {
@@ -301,6 +299,7 @@ impl TierDriver {
         }
         self.start_sweeps();
         self.start_uploads();
+        self.start_evictions();
         self.start_backfill();
     }
 
@@ -308,6 +307,8 @@ impl TierDriver {
     pub async fn wait_for_tasks(&mut self) {
         while let Some(done) = self.work.join_next().await {
             self.task_finished(done.ok());
+            self.finish_evictions().await;
+            self.start_evictions();
             self.start_sweeps();
         }
     }
@@ -365,14 +366,8 @@ impl TierDriver {
                 self.waiting.remove(&tp);
             }
         }
-        let pause = match self.retain_local(&partition).await {
-            Ok(()) => self.tier.options().retry_pause,
-            Err(error) => {
-                self.failed(tp, &error);
-                self.tier.options().retry_pause_max
-            }
-        };
-        let mut time = self.next_check(&partition, pause);
+        self.queue_eviction(&partition);
+        let mut time = self.next_check(&partition, self.tier.options().retry_pause);
         let is_on_its_way = self.check_placement(&partition).await.unwrap_or_else(|error| {
             self.failed(tp, &error);
             true
@@ -439,6 +434,10 @@ impl TierDriver {
             // The partition may have changed since it was checked.
             let next = self.host.partition(tp).and_then(|partition| {
                 let segment = next_segment(&partition, self.tier.tiered_end_offset(tp))?;
+                debug_assert!(
+                    segment.end_offset() <= partition.high_watermark,
+                    "I7: {tp} uploads records that may be truncated"
+                );
                 Some((partition.leader_epoch, Arc::clone(segment)))
             });
             let Some((leader_epoch, segment)) = next else {
@@ -464,7 +463,7 @@ impl TierDriver {
         match done {
             Some(TaskResult::Claimed(result)) => self.claimed(result),
             Some(TaskResult::Uploaded(tp, result)) => self.uploaded(tp, result),
-
+            Some(TaskResult::Confirmed(confirmation)) => self.evictions.answered.push(confirmation),
             Some(TaskResult::Backfilled(tp, result)) => self.backfilled(tp, result),
             Some(TaskResult::Swept(tp, result)) => self.swept(tp, result),
             None => {}
@@ -526,57 +525,6 @@ impl TierDriver {
         }
     }
 
-    /// Drops local records that are tiered, and evicted or beyond `local.retention.*`. They stay
-    /// readable in the store, so an unreliable clock does not prevent it.
-    async fn retain_local(&mut self, partition: &LedPartition) -> Result<(), TierError> {
-        let tp = partition.tp;
-        let is_evicting = partition.evicts_below > partition.local_start_offset;
-        let retries_at = self.round.unreachable_at + self.tier.options().retry_pause;
-        let may_ask =
-            !self.round.unreachable || is_evicting && self.clock.monotonic() >= retries_at;
-        let possible = self.tier.may_delete() && may_ask;
-        // The leader relies on these replicas keeping their local data.
-        let stays = partition.keeps_local_copy
-            || partition.mode == TierMode::Leave
-            || self.tier.leaving_version(tp).is_some();
-        if stays || !possible {
-            return Ok(());
-        }
-        let stored_end = self.tier.tiered_end_offset(tp).min(partition.last_stable_offset);
-        let evicted = partition.evicts_below.min(stored_end);
-        let below = self.expired_locally(partition).unwrap_or(0).max(evicted);
-        if below <= partition.local_start_offset {
-            return Ok(());
-        }
-        // Records below the log start do not need an object.
-        let from =
-            partition.segments.first().map_or(partition.local_start_offset, |it| it.base_offset());
-        let from = from.max(partition.log_start_offset);
-        let held = self.tier.stored_until(tp, from, below, CONFIRMED_MAX).await?;
-        let mut ends = partition.segments.iter().map(|segment| segment.end_offset());
-        // A follower's segments need not end where the leader's do, so an eviction cuts them.
-        let end = ends.rfind(|end| *end <= held).unwrap_or(0).max(held.min(evicted));
-        if end > partition.local_start_offset {
-            self.host.delete_local_below(tp, end).await?;
-            if held < below {
-                self.waker.wake(tp);
-            }
-        }
-        Ok(())
-    }
-
-    /// The offset below which local retention lets data go once the store has confirmed it.
-    fn expired_locally(&self, partition: &LedPartition) -> Option<i64> {
-        partition.segments.first()?;
-        let (now_ms, tiered_end_offset) =
-            (self.clock.unix_millis(), self.tier.tiered_end_offset(partition.tp));
-        let segments = partition.retained_locally(now_ms);
-        let bytes = segments.iter().map(|segment| segment.size_bytes).sum();
-        let scan =
-            RetentionScan::local(&partition.retention, bytes, Some(now_ms), tiered_end_offset);
-        crate::retention::start_after_retention(scan, segments)
-    }
-
     /// Runs [`Self::retain_total`], unless it has to be skipped or postponed.
     async fn retain(&mut self, partition: &LedPartition) {
         if !partition.is_led() {
@@ -619,6 +567,10 @@ impl TierDriver {
         let mut log_start_offset = partition.log_start_offset;
         let start = self.expired(partition).await?;
         if let Some(offset) = start.filter(|offset| *offset > log_start_offset) {
+            debug_assert!(
+                offset <= partition.high_watermark,
+                "I18: retention passes the high watermark of {tp}"
+            );
             self.host.advance_log_start(tp, partition.leader_epoch, offset).await?;
             log_start_offset = offset;
         }

@@ -326,7 +326,7 @@ impl Tier {
         }
     }
 
-    /// Uploads a sealed segment that lies below the last stable offset and continues the tiered
+    /// Uploads a segment that is committed, has only decided transactions and continues the tiered
     /// range: put, read back and verify, commit. Only the leader calls it, for one segment of a
     /// partition at a time.
     ///

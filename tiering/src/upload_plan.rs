@@ -25,8 +25,13 @@ pub struct LedPartition {
     pub log_start_offset: i64,
     /// First offset that is local.
     pub local_start_offset: i64,
-    /// Nothing at or above it is uploaded.
+    /// Segments are uploaded once they are below it.
     pub last_stable_offset: i64,
+    /// Nothing at or above it is uploaded or evicted.
+    pub high_watermark: i64,
+    /// Committed records to upload although their segment is not stable, because full disks keep it
+    /// from becoming so.
+    pub urgent: Option<Arc<dyn SegmentSource>>,
     /// The open segment, for retention; `None` while it is empty.
     pub active: Option<RetainedSegment>,
     /// When the active segment grows too old to stay open, in milliseconds; `None` while it is
@@ -120,7 +125,7 @@ impl std::fmt::Debug for LedPartition {
     }
 }
 
-/// The next segment of a partition that continues its tiered range, if it is stable.
+/// The next segment of a partition that continues its tiered range, if it is stable or urgent.
 pub fn next_segment(
     partition: &LedPartition,
     tiered_end_offset: i64,
@@ -128,7 +133,8 @@ pub fn next_segment(
     if partition.mode != TierMode::Copy {
         return None;
     }
-    waiting(partition, tiered_end_offset).next()
+    let urgent = partition.urgent.as_ref().filter(|part| part.end_offset() > tiered_end_offset);
+    waiting(partition, tiered_end_offset).next().or(urgent)
 }
 
 /// Bytes of sealed, stable segments that are not tiered.

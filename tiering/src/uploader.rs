@@ -84,7 +84,9 @@ impl Uploader {
     ) -> Result<Uploaded, TierError> {
         let manifest = self.prepare(tp, leader_epoch, source.as_ref()).await?;
         let base_offset = continue_at(&manifest, source.as_ref())?;
+        let offsets = base_offset..source.end_offset();
         let entry = self.put(tp, leader_epoch, source, base_offset).await?;
+        debug_assert_eq!(entry.base_offset..entry.end_offset, offsets, "I18: an object of {tp}");
         match self.append(manifest, leader_epoch, &entry).await {
             Ok(version) => Ok(Uploaded { entry, version }),
             Err(error @ TierError::CommitUnknown { .. }) => self.find_commit(tp, entry, error),

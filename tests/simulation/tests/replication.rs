@@ -19,6 +19,12 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<(), String> {
     world.lose_last()
 }
 
+/// Why a history fails. An assertion of the product may notice a fault before the world does.
+fn failure(seed: u64, sabotage: Option<Sabotage>) -> Option<String> {
+    let outcome = std::panic::catch_unwind(|| run(seed, sabotage));
+    outcome.unwrap_or_else(|_| Err("an assertion has failed".to_owned())).err()
+}
+
 #[test]
 fn committed_records_stay() {
     check_seeds(seed_count(50, 2_000), |seed| run(seed, None));
@@ -33,7 +39,7 @@ fn broken_rules_are_noticed() {
     let mut missed = Vec::new();
     for rule in Rule::ALL {
         break_rule(Some(rule));
-        match (0..5_000).find_map(|seed| Some((seed, run(seed, None).err()?))) {
+        match (0..5_000).find_map(|seed| Some((seed, failure(seed, None)?))) {
             Some((seed, error)) => println!("{rule:?}, seed {seed}: {error}"),
             None => missed.push(rule),
         }
@@ -46,7 +52,7 @@ fn broken_rules_are_noticed() {
 fn broken_metadata_are_noticed() {
     for sabotage in Sabotage::ALL {
         // `SameSessionNumbers` needs a late frame from a former leader, which few histories have.
-        let found = (0..50_000).find(|seed| run(*seed, Some(sabotage)).is_err());
+        let found = (0..50_000).find(|seed| failure(*seed, Some(sabotage)).is_some());
         println!(
             "{sabotage:?}, seed {}",
             found.unwrap_or_else(|| panic!("{sabotage:?} was not found"))

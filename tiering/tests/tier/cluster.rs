@@ -183,6 +183,8 @@ impl TierHost for Host {
             log_start_offset,
             local_start_offset: start,
             last_stable_offset: partition.all.end_offset,
+            high_watermark: partition.all.end_offset,
+            urgent: None,
             active: partition.active(start),
             seals_at_ms: None,
             mode,

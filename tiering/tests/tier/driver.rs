@@ -35,6 +35,8 @@ struct Led {
     local_start: i64,
     log_start: i64,
     stable: i64,
+    /// The end of what is uploaded and evicted for full disks; 0 if they have space.
+    urgent_end: i64,
     retention: RetentionSettings,
     mode: TierMode,
 }
@@ -47,6 +49,7 @@ impl Host {
     ) -> Arc<Self> {
         let led = |log: TestLog| Led {
             stable: log.end_offset,
+            urgent_end: 0,
             log,
             local_start: 0,
             log_start: 0,
@@ -86,6 +89,8 @@ impl TierHost for Host {
             local_start_offset: led.local_start,
             last_stable_offset: led.stable,
             mode: led.mode,
+            urgent: (led.urgent_end > 0).then(|| led.log.segment(0, led.urgent_end)),
+            evicts_below: led.urgent_end,
             retention: led.retention,
             segments,
             ..led_partition(tp)
@@ -398,4 +403,68 @@ async fn what_failed_uploads_left_is_swept_in_the_same_leadership() {
     }
     let entries = fixture.tier.segments(tp(0), 0, 1000).await.unwrap();
     assert_eq!(segments_stored(&fixture).await, entries.len());
+}
+
+#[tokio::test]
+async fn an_urgent_part_is_uploaded_and_evicted_above_the_last_stable_offset() {
+    let fixture = Fixture::new(options());
+    let logs = logs(49, 1);
+    let end = logs[0].batches[3].base_offset;
+    let host = Host::new(fixture.log.clone(), logs.clone(), RetentionSettings::default());
+    host.logs.lock().get_mut(&tp(0)).unwrap().stable = 0;
+    host.logs.lock().get_mut(&tp(0)).unwrap().urgent_end = end;
+    let mut task = TierDriver::new(fixture.tier.clone(), host.clone(), fixture.clock.clone());
+    settle(&mut task, &fixture, 5).await;
+    assert_eq!(fixture.tier.tiered_end_offset(tp(0)), end);
+    assert_eq!(host.local_start(tp(0)), end);
+}
+
+/// Partitions of one uploaded segment each, which is to leave the disk, and one more partition whose
+/// segment is not uploaded. All are woken.
+async fn evicting(count: i32, gate: &Arc<Gate>) -> (Fixture, Arc<Host>, TierDriver) {
+    let store = FaultStore::new(Arc::new(InMemory::new()), Arc::new(|_, _, _| None));
+    let fixture = Fixture::over(Arc::new(store.with_gate(gate)), MemoryLog::new(), options());
+    let log = TestLog::random(&mut rng(50), 5, Shape { batch_bytes: 100, ..Shape::default() });
+    for at in 0..count {
+        fixture.log.set_leader_epoch(tp(at), 0);
+        fixture.upload_all(tp(at), 0, log.segments(0, 5)).await;
+    }
+    fixture.log.set_leader_epoch(tp(count), 0);
+    let retention =
+        RetentionSettings { local_retention_bytes: Some(0), ..RetentionSettings::default() };
+    let host = Host::new(fixture.log.clone(), vec![log; count as usize + 1], retention);
+    let task = TierDriver::new(fixture.tier.clone(), host.clone(), fixture.clock.clone());
+    (0..=count).for_each(|at| task.waker().wake(tp(at)));
+    (fixture, host, task)
+}
+
+#[tokio::test]
+async fn an_upload_does_not_wait_for_the_evictions_of_a_thousand_partitions() {
+    const COUNT: i32 = 1_000;
+    let gate = Gate::new(Operation::Head);
+    let (fixture, host, mut task) = evicting(COUNT, &gate).await;
+    let observe = async {
+        gate.wait_for(|held| held.len() >= 16).await;
+        while fixture.tier.tiered_end_offset(tp(COUNT)) == 0 {
+            tokio::task::yield_now().await;
+        }
+        assert!((0..COUNT).all(|at| host.local_start(tp(at)) == 0), "I21");
+        gate.open();
+    };
+    tokio::join!(settle(&mut task, &fixture, 2), observe);
+    assert_eq!(gate.peak(), 16);
+    assert!((0..=COUNT).all(|at| host.local_start(tp(at)) > 0));
+}
+
+#[tokio::test]
+async fn a_topic_that_leaves_the_tier_during_a_confirmation_keeps_its_local_records() {
+    let gate = Gate::new(Operation::Head);
+    let (_fixture, host, mut task) = evicting(2, &gate).await;
+    task.pass().await;
+    gate.wait_for(|held| held.len() == 2).await;
+    host.logs.lock().get_mut(&tp(0)).unwrap().mode = TierMode::Leave;
+    gate.open();
+    task.wait_for_tasks().await;
+    assert_eq!(host.local_start(tp(0)), 0);
+    assert!(host.local_start(tp(1)) > 0);
 }

@@ -68,7 +68,7 @@ impl FaultStore {
         Self { inner, plan, requests: Arc::new(AtomicU64::new(0)), gate: None }
     }
 
-    /// The same store, whose parts and reads of ranges go through a gate.
+    /// The same store, whose parts, reads of ranges and HEAD requests go through a gate.
     pub(crate) fn with_gate(self, gate: &Arc<Gate>) -> Self {
         Self { gate: Some(Arc::clone(gate)), ..self }
     }
@@ -186,7 +186,7 @@ impl ObjectStore for FaultStore {
         let operation = if options.head { Operation::Head } else { Operation::Get };
         let fault = self.next(operation, location);
         before(fault, location).await?;
-        if let Some(gate) = self.gate.as_ref().filter(|_| options.range.is_some()) {
+        if let Some(gate) = self.gate.as_ref().filter(|_| options.range.is_some() || options.head) {
             gate.enter(operation, location).await;
         }
         let result = self.inner.get_opts(location, options).await?;

@@ -328,6 +328,8 @@ pub(crate) fn led_partition(tp: TopicPartition) -> LedPartition {
         log_start_offset: 0,
         local_start_offset: i64::MAX,
         last_stable_offset: i64::MAX,
+        high_watermark: i64::MAX,
+        urgent: None,
         active: None,
         seals_at_ms: None,
         mode: TierMode::Copy,

@@ -57,6 +57,11 @@ impl Follower {
         self.leader_epoch
     }
 
+    /// Whether the partition has ever had an unclean election.
+    pub(crate) fn had_unclean_election(&self) -> bool {
+        self.unclean_epoch >= 0
+    }
+
     /// Nothing of a former session counts any more.
     pub fn begin_session(&mut self, session: i32) {
         self.phase = Phase::AwaitingAnswer(session);

@@ -6,6 +6,8 @@
 //!    records while it writes them, and may be ahead of it.
 //! 2. (I6) It does not move while the committed ISR has fewer than `min.insync.replicas` members,
 //!    or fewer than the minimum in the metadata, on which the eligibility of other replicas rests.
+//!    The exception is records of former epochs that all in-sync and eligible replicas have, if
+//!    those are enough: a restarted leader has forgotten its high watermark, and regains it this way.
 //! 3. (I6) It never decreases within a leader epoch.
 //! 4. (I8) An acknowledgement counts only in the follower's most recent session, because its log
 //!    may have been truncated since an earlier one.
@@ -34,6 +36,8 @@ pub struct Leadership<'a> {
     pub partition_epoch: i32,
     pub replicas: &'a [i32],
     pub isr: &'a [i32],
+    /// Replicas outside the ISR that may be elected.
+    pub eligible: &'a [i32],
     /// How many replicas there are to be; those that are being added do not count yet.
     pub replication_factor: usize,
     pub reassignment: Option<&'a Reassignment>,
@@ -63,6 +67,7 @@ impl<'a> Leadership<'a> {
             partition_epoch: registration.partition_epoch,
             replicas: &registration.replicas,
             isr: &registration.isr,
+            eligible: &registration.eligible,
             replication_factor: registration.replication_factor(),
             reassignment: registration.reassignment.as_deref(),
             successor: Some(registration.successor).filter(|successor| *successor != NO_BROKER),
@@ -169,6 +174,7 @@ pub struct Leader {
     epoch_start_offset: i64,
     replicas: Vec<i32>,
     committed: Vec<i32>,
+    eligible: Vec<i32>,
     /// Members of proposals that may still be committed.
     proposed: Vec<i32>,
     proposal_state: ProposalState,
@@ -198,6 +204,10 @@ impl Leader {
         high_watermark: i64,
         now: Duration,
     ) -> Self {
+        debug_assert!(
+            high_watermark <= end,
+            "I6: a new leader lacks records below {high_watermark}"
+        );
         let mut leader = Self {
             node_id: leadership.node_id,
             leader_epoch: leadership.leader_epoch,
@@ -205,6 +215,7 @@ impl Leader {
             epoch_start_offset: end,
             replicas: Vec::new(),
             committed: Vec::new(),
+            eligible: Vec::new(),
             proposed: Vec::new(),
             proposal_state: ProposalState::Over,
             is_undecided: false,
@@ -299,6 +310,10 @@ impl Leader {
     fn register(&mut self, leadership: Leadership<'_>) {
         (self.min_insync, self.registered_min) = (leadership.min_insync, leadership.registered_min);
         self.lag_max = leadership.lag_max;
+        // A replica can lose its eligibility within a partition epoch.
+        if leadership.partition_epoch >= self.partition_epoch {
+            self.eligible = leadership.eligible.to_vec();
+        }
         if leadership.partition_epoch <= self.partition_epoch {
             return;
         }
@@ -355,9 +370,34 @@ impl Leader {
     }
 
     fn advance(&mut self) -> Option<i64> {
-        if !self.has_min_isr() {
+        let durable = if self.has_min_isr() { self.in_sync_end() } else { self.electable_end()? };
+        if durable <= self.high_watermark {
             return None;
         }
+        debug_assert!(durable <= self.local_durable, "I6: the leader lacks {durable}: {self:?}");
+        debug_assert!(
+            self.followers().filter_map(|id| self.follower_end(id)).all(|end| end >= durable),
+            "I6: an in-sync replica lacks {durable}: {self:?}"
+        );
+        self.high_watermark = durable;
+        Some(durable)
+    }
+
+    /// The end of the records of former epochs that every possible next leader has. `None` if fewer
+    /// replicas than the minimum can be elected.
+    fn electable_end(&self) -> Option<i64> {
+        let is_eligible =
+            |p: &&Progress| self.eligible.contains(&p.replica) && !self.is_in_isr(p.replica);
+        let ends = self.others.iter().filter(is_eligible).map(|progress| progress.durable_end);
+        if self.committed.len() + ends.clone().count() < self.min_isr() {
+            return None;
+        }
+        let end = if keeps(Rule::EachEligible) { ends.min()? } else { i64::MAX };
+        Some(end.min(self.in_sync_end()).min(self.epoch_start_offset))
+    }
+
+    /// The end of the records that are durable on the committed and the proposed ISR.
+    fn in_sync_end(&self) -> i64 {
         let counts = |id: &i32| {
             let is_proposed = self.proposed.contains(id) && keeps(Rule::ProposedCount);
             let is_counted = self.committed.contains(id) && keeps(Rule::AllInSync) || is_proposed;
@@ -366,11 +406,7 @@ impl Leader {
         let ends = self.others.iter().filter(|p| counts(&p.replica)).map(|p| p.durable_end);
         let all = if keeps(Rule::EachInSync) { ends.min() } else { ends.max() };
         let own = if keeps(Rule::WaitsForLeader) { self.local_durable } else { i64::MAX };
-        let durable = all.map_or(self.local_durable, |end| end.min(own));
-        (durable > self.high_watermark).then(|| {
-            self.high_watermark = durable;
-            durable
-        })
+        all.map_or(self.local_durable, |end| end.min(own))
     }
 
     /// Whether a replica should be in sync.
@@ -476,8 +512,17 @@ impl Leader {
 
     /// Whether the committed ISR has `min.insync.replicas` members.
     pub fn has_min_isr(&self) -> bool {
+        self.committed.len() >= self.min_isr()
+    }
+
+    fn min_isr(&self) -> usize {
         let registered = self.registered_min.filter(|_| keeps(Rule::RegisteredMinimum));
-        self.committed.len() >= self.min_insync.max(registered.unwrap_or(1))
+        self.min_insync.max(registered.unwrap_or(1))
+    }
+
+    /// Whether the ISR is too small to commit records, and a follower cannot store more.
+    pub fn waits_for_space(&self) -> bool {
+        !self.has_min_isr() && self.others.iter().any(|progress| progress.stalled)
     }
 
     /// Whether another replica can lead with every acknowledged record.
@@ -548,6 +593,7 @@ mod tests {
             partition_epoch,
             replicas: &[1, 2, 3],
             isr,
+            eligible: &[],
             replication_factor: 3,
             reassignment: None,
             successor: None,
@@ -597,6 +643,34 @@ mod tests {
         assert_eq!(leader.propose(ALL_ALIVE).unwrap().min_isr, Some(1));
         assert_eq!(leader.handle(Event::Registered(with(1, 1, 1))), Some(10));
         assert!(!leader.wants_proposal());
+    }
+
+    #[test]
+    fn a_restarted_leader_regains_what_all_eligible_replicas_have() {
+        let alone = Leadership { eligible: &[2, 3], ..leadership(0, &[1], 2) };
+        let mut leader = Leader::new(alone, (10, 10), 0, Duration::ZERO);
+        assert!(leader.accept_session(2, session(1)) && leader.accept_session(3, session(1)));
+        assert_eq!(leader.handle(acknowledged(2, 1, 8)), None, "replica 3 may lead with less");
+        assert_eq!(leader.handle(acknowledged(3, 1, 7)), Some(7));
+        assert!(!leader.has_min_isr() && !leader.wants_proposal() && !leader.waits_for_space());
+        leader.handle(Event::Stalled { replica: 3, session: session(1) });
+        assert!(leader.waits_for_space());
+        assert_eq!(
+            leader.handle(Event::Registered(Leadership { eligible: &[2], ..alone })),
+            Some(8)
+        );
+        leader.handle(Event::LocalDurable(20));
+        assert_eq!(leader.handle(acknowledged(2, 1, 20)), Some(10), "new records need the ISR");
+    }
+
+    #[test]
+    fn too_few_eligible_replicas_commit_nothing() {
+        let alone = Leadership { eligible: &[2], ..leadership(0, &[1], 3) };
+        let mut leader = Leader::new(alone, (10, 10), 0, Duration::ZERO);
+        for replica in [2, 3] {
+            assert!(leader.accept_session(replica, session(1)));
+            assert_eq!(leader.handle(acknowledged(replica, 1, 8)), None);
+        }
     }
 
     #[test]

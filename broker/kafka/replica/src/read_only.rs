@@ -18,6 +18,7 @@ impl Partition {
             partition_epoch: registration.partition_epoch,
             replicas: &registration.replicas,
             isr: &registration.isr,
+            eligible: &[],
             replication_factor: 1,
             reassignment: None,
             successor: None,

@@ -137,6 +137,7 @@ impl Replica {
             self.advance();
             return false;
         }
+        debug_assert!(!self.is_truncating, "I2: an epoch begins while its log is truncated");
         let ends = (log.end, log.durable_end);
         let committed = if keeps(Rule::ToldCommitted) { self.high_watermark } else { log.end };
         self.role = Role::Leader(Box::new(Leader::new(leadership, ends, committed, now)));
@@ -183,6 +184,10 @@ impl Replica {
     pub fn handle(&mut self, event: Event<'_>) {
         if let Role::Leader(leader) = &mut self.role {
             leader.handle(event);
+            debug_assert!(
+                leader.high_watermark() >= self.high_watermark,
+                "I6: {event:?} lowers the high watermark"
+            );
             self.advance();
         }
     }
@@ -271,6 +276,11 @@ impl Replica {
     pub fn begin_truncation(&mut self, session: i32, end: i64) -> Option<Truncation> {
         let follower = self.follower().filter(|follower| follower.is_truncating(session))?;
         let end = if keeps(Rule::TruncateAtCommonEnd) { end } else { self.high_watermark };
+        debug_assert!(!self.is_truncating, "I7: two truncations overlap");
+        debug_assert!(
+            end >= self.high_watermark || follower.had_unclean_election(),
+            "I7: a truncation to {end} removes committed records: {self:?}"
+        );
         let truncation = Truncation { session, leader_epoch: follower.leader_epoch(), end };
         self.is_truncating = true;
         Some(truncation)
@@ -322,8 +332,10 @@ impl Replica {
         leader_high_watermark: i64,
         log: LogEnds,
     ) -> Option<Acknowledgement> {
+        debug_assert!(!self.is_truncating, "I7: records arrive during a truncation");
         let shown = if keeps(Rule::ShownIsThere) { log.end } else { i64::MAX };
         self.high_watermark = leader_high_watermark.min(shown).max(self.high_watermark);
+        debug_assert!(self.high_watermark <= log.end, "I18: {log:?} lacks visible records");
         // The acknowledgement comes with the flush.
         let is_early = !keeps(Rule::AcknowledgeDurable);
         self.acknowledgement(log.end).filter(|_| is_early)

@@ -49,11 +49,13 @@ pub enum Rule {
     DeleteReplaced,
     /// Nothing is committed below the minimum that the metadata has.
     RegisteredMinimum,
+    /// Below the minimum, the high watermark waits for each eligible replica.
+    EachEligible,
 }
 
 impl Rule {
     /// Every rule, for tests that break one after the other.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 24] = [
         Self::AcknowledgeDurable,
         Self::RecordsInSession,
         Self::ShownIsThere,
@@ -77,6 +79,7 @@ impl Rule {
         Self::ProposeLive,
         Self::DeleteReplaced,
         Self::RegisteredMinimum,
+        Self::EachEligible,
     ];
 }
 

@@ -38,6 +38,10 @@ impl AppendOrigin {
     fn keeps_offsets(self) -> bool {
         matches!(self, Self::Replica | Self::Linked)
     }
+
+    fn refused_from(self) -> DiskLevel {
+        if self.keeps_offsets() { DiskLevel::ReplicationRefused } else { DiskLevel::ProduceRefused }
+    }
 }
 
 /// A batch that was admitted.
@@ -87,7 +91,7 @@ impl PartitionLog {
         if origin != AppendOrigin::Replica && batch.len() > limit {
             return Err(AppendError::TooLarge(batch.len()));
         }
-        self.admit_bytes(batch.len(), !origin.keeps_offsets())?;
+        self.admit_bytes(batch.len(), origin.refused_from())?;
         let mut inner = self.inner.lock();
         if inner.closed {
             return Err(AppendError::Closed);
@@ -125,6 +129,8 @@ impl PartitionLog {
         leader_epoch: i32,
     ) -> Result<Appended, AppendError> {
         let header = BatchHeader::parse_whole(&batch).ok_or(AppendError::InvalidBatch)?;
+        debug_assert!(inner.log_end >= inner.durable_end, "I2: a durable offset is assigned again");
+        debug_assert!(inner.epochs.latest() <= Some(leader_epoch), "I2: an append in a past epoch");
         let marker = batch::marker_in(&header, &batch);
         let header = BatchHeader {
             partition_leader_epoch: leader_epoch,
@@ -160,7 +166,11 @@ impl PartitionLog {
         })
     }
 
-    pub(super) fn admit_bytes(&self, size: usize, of_client: bool) -> Result<(), AppendError> {
+    pub(super) fn admit_bytes(
+        &self,
+        size: usize,
+        refused_from: DiskLevel,
+    ) -> Result<(), AppendError> {
         let core = &self.core;
         if core.is_stopped() {
             return Err(AppendError::Stopped);
@@ -168,8 +178,6 @@ impl PartitionLog {
         if size > core.store.options.batch_bytes_max {
             return Err(AppendError::TooLarge(size));
         }
-        let refused_from =
-            if of_client { DiskLevel::ProduceRefused } else { DiskLevel::ReplicationRefused };
         // A larger file counts twice as well: the reserve grows by its size.
         let file = core.store.large_file_size(size).and_then(|file| usize::try_from(file).ok());
         if core.store.level_with(file.unwrap_or(size)) >= refused_from {

@@ -6,6 +6,7 @@ use super::append::Appended;
 use super::append::Entering;
 use super::log::{Inner, PartitionLog};
 use crate::error::AppendError;
+use crate::store::space::DiskLevel;
 
 /// The end of a producer's transaction, as its coordinator sends it to every partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,14 +47,18 @@ impl PartitionLog {
             marker.to_batch(end.producer_id, end.producer_epoch, now)
         };
         let size = batch(0).map_err(|_| AppendError::InvalidBatch)?.len();
-        self.admit_bytes(size, false)?;
+        // An open transaction keeps records from leaving the disk, so its marker may use the last
+        // space. Producers are refused by then, which limits the number of such markers.
+        let is_open = self.inner.lock().transaction_start(end.producer_id).is_some();
+        let refused_from =
+            if is_open { DiskLevel::Critical } else { DiskLevel::ReplicationRefused };
+        self.admit_bytes(size, refused_from)?;
         let inner = self.inner.lock();
         inner.check_leading(leader_epoch)?;
         if let Some(written) = inner.ended_before(end)? {
             return Ok(written);
         }
-        let state = inner.producers.as_ref().and_then(|table| table.get(end.producer_id));
-        let first_offset = state.and_then(|state| state.transaction_first_offset);
+        let first_offset = inner.transaction_start(end.producer_id);
         let batch = batch(first_offset.unwrap_or(-1)).map_err(|_| AppendError::InvalidBatch)?;
         let entering = Entering { batch, patch: true, log_append_time: None };
         self.enter(inner, entering, leader_epoch)
@@ -61,6 +66,11 @@ impl PartitionLog {
 }
 
 impl Inner {
+    /// The first offset of a producer's open transaction.
+    fn transaction_start(&self, producer_id: i64) -> Option<i64> {
+        self.producers.as_ref()?.get(producer_id)?.transaction_first_offset
+    }
+
     /// The marker that a repeat is answered with.
     fn ended_before(&self, end: &TransactionEnd) -> Result<Option<Appended>, AppendError> {
         let state = self.producers.as_ref().and_then(|table| table.get(end.producer_id));

@@ -45,6 +45,7 @@ impl JournaledLog for PartitionLog {
         }
         let mut bytes = 0;
         for run in &entries.runs {
+            debug_assert!(run.base_offset >= inner.durable_end, "I2: {run:?} was written twice");
             bytes += u64::from(run.length);
             inner.durable_end = inner.durable_end.max(run.end_offset());
             // It may have been deleted while the group was in flight.
@@ -54,6 +55,7 @@ impl JournaledLog for PartitionLog {
         }
         inner.open_file = file;
         let durable = inner.durable_end;
+        debug_assert!(durable <= inner.log_end, "I6: truncated offsets are reported as durable");
         inner.pending.encoded.retain(|(run, _)| run.end_offset() > durable);
         drop(inner);
         if !entries.batches.is_empty()

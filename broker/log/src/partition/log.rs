@@ -143,7 +143,7 @@ impl PartitionLog {
         if let Some(active) = segments.last_mut().filter(|it| it.created_ms == it.max_timestamp) {
             active.created_ms = active.created_ms.min(core.store.now_ms());
         }
-        let inner = Inner {
+        let mut inner = Inner {
             options,
             log_start: bounds.log_start_offset,
             local_start: bounds.local_log_start_offset,
@@ -173,6 +173,7 @@ impl PartitionLog {
             closed: false,
             deleted: false,
         };
+        inner.await_recovered_markers();
         Arc::new_cyclic(|this| Self {
             topic_partition,
             core,
@@ -185,7 +186,9 @@ impl PartitionLog {
 
     pub(crate) fn set_producers(&self, mut table: ProducerTable) {
         table.mark_seen(self.core.store.now_ms());
-        self.inner.lock().producers = (!table.is_empty()).then(|| Box::new(table));
+        let mut inner = self.inner.lock();
+        inner.producers = (!table.is_empty()).then(|| Box::new(table));
+        inner.await_recovered_markers();
     }
 
     pub(crate) fn core(&self) -> &Arc<JournalCore> {
@@ -372,6 +375,17 @@ impl PartitionLog {
 }
 
 impl Inner {
+    /// Recovery knows neither which markers are committed nor where their transactions began, so
+    /// nothing is stable until the high watermark has passed the last marker (I5).
+    fn await_recovered_markers(&mut self) {
+        let states = self.producers.iter().flat_map(|table| table.states());
+        let markers = states.map(|state| state.last_marker_offset);
+        let last = markers.filter(|offset| (self.local_start..self.log_end).contains(offset)).max();
+        let first_offset = self.log_start;
+        self.completed
+            .extend(last.map(|marker_offset| CompletedTransaction { first_offset, marker_offset }));
+    }
+
     /// Where the open file counts from: its first run may reach below, into what has left the log and come back.
     pub(super) fn open_start(&self) -> i64 {
         self.extents.last().map_or(self.local_start, |last| last.end_offset.max(self.local_start))

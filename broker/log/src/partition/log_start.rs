@@ -89,6 +89,10 @@ impl PartitionLog {
             if (log_start, local_start) == before {
                 return Ok(inner.pending.enqueued);
             }
+            debug_assert!(
+                log_start <= local_start,
+                "I18: the local log begins below the log start"
+            );
             inner.starts_queued = (log_start, local_start);
             self.core.note_metadata_index(metadata_index);
             let tp = &self.topic_partition;
@@ -143,6 +147,7 @@ impl PartitionLog {
         if start <= inner.local_start || inner.deleted {
             return;
         }
+        debug_assert!(start <= inner.durable_end, "I21: offsets are dropped before they exist");
         inner.local_start = start;
         inner.start_producers = producers;
         cut_extents(&self.core, inner, start, i64::MAX);

@@ -65,6 +65,7 @@ impl PartitionLog {
             self.count(&extent, -1);
             return;
         }
+        debug_assert_eq!(extent.end_offset, inner.local_start, "I18: a download leaves a gap");
         inner.local_start = extent.base_offset;
         inner.start_producers = producers;
         inner.extents.insert(0, extent);

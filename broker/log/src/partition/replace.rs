@@ -146,6 +146,7 @@ impl PartitionLog {
     ) {
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
+        debug_assert!(copy.end_offset <= inner.durable_end, "I2: compaction undoes a truncation");
         if let Some(copy) = self.replace_extents(inner, copy) {
             inner.aborted.replace(copy.base_offset, copy.end_offset, aborted);
             inner.segments = inner.segments_with(copy.end_offset, runs);

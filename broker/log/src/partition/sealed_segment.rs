@@ -42,6 +42,22 @@ impl PartitionLog {
             .map(|info| SealedSegment { log: Arc::clone(&this), info })
             .collect()
     }
+
+    /// The segment that holds `offset`, even the active one, cut off at `high_watermark` and at the
+    /// first transaction without a durable marker. `None` if that leaves nothing from `offset` on.
+    #[must_use]
+    pub fn decided_part(
+        self: &Arc<Self>,
+        offset: i64,
+        high_watermark: i64,
+    ) -> Option<SealedSegment> {
+        let inner = self.inner.lock();
+        let mut info = inner.infos().find(|segment| segment.end_offset > offset)?;
+        info.end_offset =
+            info.end_offset.min(high_watermark).min(inner.stable_at(inner.durable_end));
+        (info.end_offset > offset.max(info.base_offset))
+            .then(|| SealedSegment { log: Arc::clone(self), info })
+    }
 }
 
 /// A closed, durable range of a log: what tiering uploads as one object.

@@ -153,6 +153,8 @@ impl PartitionLog {
 
     /// Cuts runs, extents, segments and epochs. `end_offset` is a batch boundary.
     fn cut_end(&self, inner: &mut Inner, end_offset: i64) {
+        debug_assert!(end_offset >= inner.local_start, "I7: a truncation below the local start");
+        debug_assert!(inner.pending.batches.is_empty(), "I7: batches outlive a truncation");
         let file = inner.open_file;
         inner.open_runs.retain(|run| run.base_offset < end_offset);
         if let Some(last) = inner.open_runs.last_mut()

@@ -334,3 +334,59 @@ fn aborted_transactions_of_the_open_file_are_found_however_many_there_are() {
     let (found, _) = log.aborted_transactions(0, log.log_end_offset()).unwrap();
     assert_eq!(i64::try_from(found.len()).unwrap(), COUNT);
 }
+
+/// Opens a transaction of producer 100, and returns its commit.
+fn begin_transaction(log: &PartitionLog) -> TransactionEnd {
+    let first = batch(Spec { producer: (100, 0, 0), transactional: true, ..Spec::default() });
+    log.append(first, 1, ongoing(1), None).unwrap();
+    TransactionEnd {
+        producer_id: 100,
+        producer_epoch: 0,
+        committed: true,
+        coordinator_epoch: 1,
+        decision_index: Some(2),
+    }
+}
+
+#[test]
+fn a_disk_that_refuses_replication_still_ends_open_transactions() {
+    let (journal, _) = open(&SimDisk::new(4, 1 << 20), sim_options());
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    let commit = begin_transaction(&log);
+    let refused = std::iter::repeat_with(|| {
+        log.flush().unwrap();
+        let mut copied = batch(Spec { payload: 3000, ..Spec::default() }).to_vec();
+        copied[..8].copy_from_slice(&log.log_end_offset().to_be_bytes());
+        log.append(copied.into(), 1, AppendOrigin::Linked, None)
+    })
+    .find_map(Result::err);
+    assert_eq!(refused, Some(AppendError::DiskFull));
+    let empty = TransactionEnd { producer_id: 101, ..commit };
+    assert_eq!(log.end_transaction(&empty, 1), Err(AppendError::DiskFull));
+    let marker = log.end_transaction(&commit, 1).unwrap();
+    log.flush().unwrap();
+    assert_eq!(log.last_stable_offset(), marker.end_offset);
+}
+
+#[test]
+fn a_marker_above_the_high_watermark_decides_records_without_making_them_stable() {
+    let disk = SimDisk::new(5, 4 << 20);
+    let (journal, _) = open(&disk, sim_options());
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    let commit = begin_transaction(&log);
+    for _ in 0..4 {
+        log.append(batch(Spec::default()), 1, AppendOrigin::Client, None).unwrap();
+    }
+    log.flush().unwrap();
+    assert!(log.decided_part(0, 3).is_none(), "the transaction is open");
+    log.end_transaction(&commit, 1).unwrap();
+    log.flush().unwrap();
+    let (restarted, _) = open(&disk.fork(), sim_options());
+    for log in [log, restarted.log(&tp(0)).unwrap()] {
+        let part = log.decided_part(0, 3).unwrap();
+        assert_eq!(part.batches().flat_map(|slice| batches(&slice.unwrap())).count(), 3);
+        assert_eq!(part.producers().unwrap()[0].transaction_first_offset, Some(0));
+        assert!(log.decided_part(3, 3).is_none());
+        assert_eq!([3, 5, 6].map(|end| log.last_stable_offset_at(end)), [0, 0, 6]);
+    }
+}

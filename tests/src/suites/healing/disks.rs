@@ -1,6 +1,8 @@
 //! More history than disk. The brokers have the README's configuration, with files and reserves that
 //! fit a very small disk.
 
+mod full;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -50,13 +52,21 @@ const SCALED: [&str; 4] = [
 struct Disk(PathBuf);
 
 impl Disk {
-    fn mount(path: PathBuf) -> Result<Self> {
+    fn mount(path: PathBuf, bytes: u64) -> Result<Self> {
         std::fs::create_dir_all(&path)?;
         Cmd::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={DISK_BYTES}"), "tmpfs"])
+            .args(["-t", "tmpfs", "-o", &format!("size={bytes}"), "tmpfs"])
             .arg(&path)
             .output()?;
         Ok(Self(path))
+    }
+
+    fn resize(&self, bytes: u64) -> Result<()> {
+        Cmd::new("mount")
+            .args(["-o", &format!("remount,size={bytes}")])
+            .arg(&self.0)
+            .output()
+            .map(drop)
     }
 }
 
@@ -75,9 +85,9 @@ struct Server {
 }
 
 impl Server {
-    fn new(dir: PathBuf, url: impl Fn(&str) -> String) -> Result<Self> {
+    fn new(dir: PathBuf, disk_bytes: u64, url: impl Fn(&str) -> String) -> Result<Self> {
         let local = || anyhow::Ok(format!("127.0.0.1:{}", free_port()?));
-        let (address, admin, disk) = (local()?, local()?, Disk::mount(dir)?);
+        let (address, admin, disk) = (local()?, local()?, Disk::mount(dir, disk_bytes)?);
         let mut settings = vec![
             format!("data.dir={}", disk.0.display()),
             format!("cluster.listener=127.0.0.1:{}", free_pair()?),
@@ -98,11 +108,23 @@ impl Server {
     }
 
     fn start(&mut self) -> Result<()> {
+        self.spawn()?;
+        self.wait_until_ready()
+    }
+
+    fn spawn(&mut self) -> Result<()> {
         let process = Process::start("a broker", self.command("server")?)?;
         process.log_to(&self.disk.0.with_extension("log"))?;
-        self.process
-            .insert(process)
-            .wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))
+        self.process = Some(process);
+        Ok(())
+    }
+
+    fn wait_until_ready(&mut self) -> Result<()> {
+        self.process.as_mut().context("the broker is down")?.wait_for(
+            "it was ready",
+            TIMEOUT,
+            |line| line.starts_with("ready ").then_some(()),
+        )
     }
 
     fn stop(&mut self) -> Result<()> {
@@ -209,10 +231,10 @@ fn produce(
     Ok(bytes as f64 / began.elapsed().as_secs_f64())
 }
 
-fn start(dir: &Path, url: impl Fn(&str) -> String) -> Result<Vec<Server>> {
+fn start(dir: &Path, disks: [u64; 3], url: impl Fn(&str) -> String) -> Result<Vec<Server>> {
     strandline("tier setup --yes")?.arg(url("tier")).output()?;
-    let new = |number| Server::new(dir.join(format!("broker-{number}")), &url);
-    let mut servers = (1..=3).map(new).collect::<Result<Vec<_>>>()?;
+    let new = |(number, bytes)| Server::new(dir.join(format!("broker-{number}")), bytes, &url);
+    let mut servers = (1..).zip(disks).map(new).collect::<Result<Vec<_>>>()?;
     servers[0].command("cluster init")?.output()?;
     servers.iter_mut().try_for_each(Server::start)?;
     let api = Api::new(&servers[0].admin);
@@ -227,10 +249,19 @@ fn start(dir: &Path, url: impl Fn(&str) -> String) -> Result<Vec<Server>> {
 }
 
 pub(super) fn run(run: &mut Run) -> Result<()> {
+    let selected = std::env::var("STRANDLINE_TEST_PARTS").unwrap_or_default();
+    for (name, check) in full::CHECKS.iter().filter(|(name, _)| name.contains(&selected)) {
+        let outcome = check(&run.dir().join(name.replace(' ', "-")));
+        run.check(name, outcome);
+    }
+    if "twenty disks".contains(&selected) { twenty_disks(run) } else { Ok(()) }
+}
+
+fn twenty_disks(run: &mut Run) -> Result<()> {
     let mut minio = Minio::start(&run.dir().join("minio"))?;
     let address = minio.endpoint().replace("http://", "");
     let proxy = LatencyProxy::start(address.parse()?)?;
-    let mut servers = start(run.dir(), |prefix| {
+    let mut servers = start(run.dir(), [DISK_BYTES; 3], |prefix| {
         minio.tier("disks", prefix).replace(&address, &proxy.address().to_string())
     })?;
     let bootstrap = servers.iter().map(|it| it.address.as_str()).collect::<Vec<_>>().join(",");

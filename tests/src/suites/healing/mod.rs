@@ -27,9 +27,9 @@ pub(crate) const SUITE: Suite = Suite {
 
 pub(crate) const DISKS_SUITE: Suite = Suite {
     name: "disks",
-    about: "three brokers take twenty times their disks; a slow store throttles producers",
+    about: "three brokers take twenty times their disks; a slow store; full disks free themselves",
     needs: &[Need::Root, Need::Minio],
-    budget_seconds: 420,
+    budget_seconds: 720,
     run: disks::run,
     ..SUITE
 };

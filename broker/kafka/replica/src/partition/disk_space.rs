@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_log::SealedSegment;
 
 use super::Partition;
 use crate::follower::Follower;
+use crate::leader::Leader;
 use crate::throttle::Throttle;
 use crate::tier::UploadLimit;
 
@@ -37,6 +39,18 @@ impl Partition {
 
     pub(crate) fn evicts_below(&self) -> i64 {
         self.disk_space.evicts_below.load(Ordering::Relaxed)
+    }
+
+    /// What to upload from `offset` on, if the high watermark waits for full followers.
+    ///
+    /// They get space only from an upload, and a usual upload waits until they have the end of the
+    /// segment and the markers of its transactions. A marker that only the leader has is enough here,
+    /// because any other leader would write the same outcome (I15).
+    pub(crate) fn urgent_upload(&self, offset: i64) -> Option<SealedSegment> {
+        if !self.with_leader(Leader::waits_for_space) {
+            return None;
+        }
+        self.log.decided_part(offset, self.high_watermark())
     }
 
     /// Applies the limit of this broker's disk, or sends it to the leader.

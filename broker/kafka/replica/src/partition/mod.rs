@@ -565,6 +565,15 @@ impl Partition {
             return;
         };
         let durable = leader.local_durable();
+        // A read-only replica, which takes no appends, resets its log while it leads.
+        debug_assert!(
+            high_watermark <= self.log.log_end_offset() || !self.takes_appends(),
+            "I6: the high watermark {high_watermark} is beyond the log"
+        );
+        debug_assert!(
+            leader.followers().all(|id| leader.follower_end(id) <= Some(self.log.log_end_offset())),
+            "I2: a follower has records that its leader has not written: {leader:?}"
+        );
         let enough = leader.has_min_isr();
         let is_to_go = leader.successor().is_some();
         if leader.wants_proposal() && !state.isr_changes {
@@ -664,6 +673,9 @@ impl Partition {
         let mut state = self.state.lock();
         state.replica.handle(event);
         self.publish(state);
+        if matches!(event, Event::Stalled { .. }) {
+            self.wake_tier();
+        }
     }
 
     /// The in-sync replicas to propose, if they are to change; see [`Leader::propose`].

@@ -219,6 +219,8 @@ impl BrokerTier {
         let is_offloaded = Arc::strong_count(&partition.topic().offloads) > 1;
         // A follower's log adopts a new start late, and the leader uploads nothing below it.
         let log_start_offset = log.log_start_offset().max(self.committed_log_start(&tp));
+        let tiered_end_offset = self.metadata.tables().partition_state(&tp).tiered_end_offset;
+        let urgent = partition.urgent_upload(tiered_end_offset.max(log_start_offset));
         Some(LedPartition {
             tp,
             // Nothing is committed for a partition that is followed.
@@ -226,6 +228,8 @@ impl BrokerTier {
             log_start_offset,
             local_start_offset: log.queued_local_log_start_offset(),
             last_stable_offset: partition.last_stable_offset(),
+            high_watermark: partition.high_watermark(),
+            urgent: urgent.map(|part| Arc::new(part) as Arc<dyn SegmentSource>),
             seals_at_ms: log.seals_at_ms(),
             active: active
                 .filter(|segment| segment.base_offset < segment.end_offset)
@@ -386,6 +390,15 @@ impl TierHost for BrokerTier {
             return Ok(());
         };
         let index = self.metadata.applied_index();
+        debug_assert!(
+            {
+                // A deleted topic has no manifest.
+                let state = self.metadata.tables().partition_state(&tp);
+                state.manifest_version == 0
+                    || below <= state.tiered_end_offset.max(state.log_start_offset)
+            },
+            "I21: no committed entry covers {tp} below {below}"
+        );
         let dropped = tokio::task::spawn_blocking(move || log.drop_local_below(below, index)).await;
         let reason = match dropped {
             Ok(Ok(())) => return Ok(()),
