@@ -25,7 +25,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::TryStreamExt as _;
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutPayload};
+use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload};
 use strandline_bucket::Version;
 use strandline_protocol::Uuid;
 
@@ -34,12 +34,12 @@ pub use self::erasures::Erasures;
 pub(crate) use self::erasures::{ENTRY_BYTES_MAX, decode_erasure};
 pub use self::name::{BackupKind, BackupObject};
 pub use self::tail_object::TailObject;
-use crate::error::TierError;
+use crate::error::{StoreFaultClass, TierError};
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
 use crate::format::{self, OwnerRecord, RestorePoint, TailDirectory, TailRange};
 use crate::ids::Ids;
 use crate::object::{Keys, TAIL_BYTES};
-use crate::store::classify::classify;
+use crate::store::classify::{class_of, classify};
 use crate::store::copy::delete;
 use crate::store::{get_all, get_exact};
 
@@ -180,7 +180,18 @@ impl BackupStore {
         created_ms: i64,
     ) -> Result<(), TierError> {
         let payload = tail.into_payload()?;
-        self.put(&self.key(&name::tail(metadata_index, created_ms, new_id())), payload).await
+        let key = self.key(&name::tail(metadata_index, created_ms, new_id()));
+        // With the condition, an attempt that arrives late cannot undo the rewrite of an erasure.
+        let stored = match self.store.put_opts(&key, payload.clone(), PutMode::Create.into()).await
+        {
+            // Only another attempt of this call can have written the key, but other conflicts give
+            // the same error.
+            Err(error) if class_of(&error) == StoreFaultClass::Exists => {
+                self.store.head(&key).await.map(drop).map_err(|_| error)
+            }
+            put => put.map(drop),
+        };
+        stored.map_err(|error| classify("put", &key, error))
     }
 
     /// Reads the directory of a tail object: the partition and offsets of each range.

@@ -90,6 +90,7 @@ pub struct Tier {
     failed_reads: FailedReads,
     lineage: watch::Sender<Lineage>,
     writes: writes::Writes,
+    deadlines: Arc<DeadlineStore>,
     rewriting: replacing::Rewriting,
 }
 
@@ -133,8 +134,8 @@ impl Tier {
         clock: Arc<dyn Clock>,
         cache: Option<Arc<dyn ChunkCache>>,
     ) -> Arc<Self> {
-        let limited = Arc::new(DeadlineStore::new(store, options.request_timeout));
-        let counted = InstrumentedStore::new(limited, Arc::clone(&clock));
+        let deadlines = Arc::new(DeadlineStore::new(store, options.request_timeout));
+        let counted = InstrumentedStore::new(Arc::clone(&deadlines) as _, Arc::clone(&clock));
         let store_stats = counted.stats();
         let store: Arc<dyn ObjectStore> = Arc::new(counted);
         let keys = Keys::new(options.cluster_id);
@@ -189,6 +190,7 @@ impl Tier {
             options,
             clock,
             store_stats,
+            deadlines,
             ownership,
             writer,
             counters: Counters::default(),

@@ -13,6 +13,7 @@ use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 use strandline_bucket::{AzureContainer, GcsBucket, S3Bucket, Versions};
 use strandline_protocol::clock::Clock;
 
+use super::connections::Connector;
 use super::credentials::{ChainCredentials, load_config};
 use super::s3::S3Address;
 use super::{BucketLocation, Cloud, StoreLocation, StoreOptions};
@@ -102,6 +103,7 @@ fn s3_store(
         .with_conditional_put(S3ConditionalPut::ETagMatch)
         .with_virtual_hosted_style_request(!address.is_path_style())
         .with_client_options(client_options(options, &url))
+        .with_http_connector(Connector)
         .with_retry(retry_config(options))
         // A signed payload would be hashed a second time. TLS protects the bytes in transit,
         // loopback needs no protection, and every object is read back before it is committed.
@@ -128,6 +130,7 @@ fn google_store(
         .with_bucket_name(&location.bucket)
         .with_base_url(url)
         .with_client_options(client_options(options, url))
+        .with_http_connector(Connector)
         .with_retry(retry_config(options));
     Ok((builder.build().map_err(unusable(location))?, url.to_owned()))
 }
@@ -148,6 +151,7 @@ fn azure_store(
         .with_container_name(&location.bucket)
         .with_endpoint(url.clone())
         .with_client_options(client_options(options, &url))
+        .with_http_connector(Connector)
         .with_retry(retry_config(options));
     Ok((builder.build().map_err(unusable(location))?, url))
 }

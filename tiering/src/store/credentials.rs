@@ -2,8 +2,7 @@
 //!
 //! object_store reads only environment variables and instance metadata, but users also have
 //! profiles. This module therefore adapts the chain of aws-config to object_store's
-//! `CredentialProvider`. Credentials are cached until shortly before they expire, or for a minute
-//! if they have no expiry, so that a corrected `~/.aws/credentials` takes effect without a restart.
+//! `CredentialProvider`.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -14,15 +13,12 @@ use aws_config::meta::region::RegionProviderChain;
 use aws_config::profile::region::ProfileFileRegionProvider;
 use aws_config::{BehaviorVersion, Region, SdkConfig};
 use aws_credential_types::provider::ProvideCredentials;
+use futures::future::BoxFuture;
 use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
 use strandline_protocol::clock::Clock;
-use tokio::sync::Mutex;
 
-/// How long credentials without an expiry are cached.
-const KEEP_STATIC: Duration = Duration::from_secs(60);
-/// How long before their expiry temporary credentials are refreshed.
-const REFRESH_BEFORE: Duration = Duration::from_secs(300);
+use super::credential_cache::{CredentialCache, Fetched};
 
 /// Loads the shared AWS configuration: region, endpoint and credentials chain. Without `region`, it
 /// comes from the environment or the profile. The instance metadata service is not queried, because
@@ -46,12 +42,7 @@ pub struct ChainCredentials {
     profile: Option<String>,
     region: Option<String>,
     clock: Arc<dyn Clock>,
-    kept: Mutex<Option<Kept>>,
-}
-
-struct Kept {
-    credential: Arc<AwsCredential>,
-    until: Duration,
+    cache: Arc<CredentialCache>,
 }
 
 impl std::fmt::Debug for ChainCredentials {
@@ -63,36 +54,26 @@ impl std::fmt::Debug for ChainCredentials {
 impl ChainCredentials {
     /// Without a `profile` or a `region`, they come from the environment.
     pub fn new(profile: Option<String>, region: Option<String>, clock: Arc<dyn Clock>) -> Self {
-        Self { profile, region, clock, kept: Mutex::new(None) }
+        Self { profile, region, clock, cache: Arc::default() }
     }
 
-    async fn resolve(&self) -> object_store::Result<Kept> {
-        let config = load_config(self.profile.as_deref(), self.region.as_deref()).await;
-        let missing = |source: Box<dyn std::error::Error + Send + Sync>| {
-            object_store::Error::Unauthenticated { path: "credentials".to_owned(), source }
-        };
-        let provider = config
-            .credentials_provider()
-            .ok_or_else(|| missing("no credentials were found".into()))?;
-        let found = provider.provide_credentials().await.map_err(|error| {
-            missing(
-                format!("no credentials were found: {}", super::classify::chain_text(&error))
-                    .into(),
-            )
-        })?;
-        let keep = match found.expiry() {
-            Some(expiry) => {
-                time_left(expiry, self.clock.unix_millis()).saturating_sub(REFRESH_BEFORE)
-            }
-            None => KEEP_STATIC,
-        };
-        Ok(Kept {
-            credential: Arc::new(AwsCredential {
-                key_id: found.access_key_id().to_owned(),
-                secret_key: found.secret_access_key().to_owned(),
-                token: found.session_token().map(str::to_owned),
-            }),
-            until: self.clock.monotonic() + keep,
+    fn fetch(&self) -> BoxFuture<'static, Result<Fetched, String>> {
+        let profile = self.profile.clone();
+        let region = self.region.clone();
+        let clock = Arc::clone(&self.clock);
+        Box::pin(async move {
+            let config = load_config(profile.as_deref(), region.as_deref()).await;
+            let provider = config.credentials_provider().ok_or("no source is configured")?;
+            let found = provider.provide_credentials().await;
+            let found = found.map_err(|error| super::classify::chain_text(&error))?;
+            Ok(Fetched {
+                credential: Arc::new(AwsCredential {
+                    key_id: found.access_key_id().to_owned(),
+                    secret_key: found.secret_access_key().to_owned(),
+                    token: found.session_token().map(str::to_owned),
+                }),
+                valid_for: found.expiry().map(|expiry| time_left(expiry, clock.unix_millis())),
+            })
         })
     }
 }
@@ -107,13 +88,11 @@ impl CredentialProvider for ChainCredentials {
     type Credential = AwsCredential;
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
-        let mut kept = self.kept.lock().await;
-        if let Some(kept) = kept.as_ref().filter(|kept| self.clock.monotonic() < kept.until) {
-            return Ok(Arc::clone(&kept.credential));
-        }
-        let fresh = self.resolve().await?;
-        let credential = Arc::clone(&fresh.credential);
-        *kept = Some(fresh);
-        Ok(credential)
+        self.cache.get(|| self.fetch()).await.map_err(|reason| {
+            object_store::Error::Unauthenticated {
+                path: "credentials".to_owned(),
+                source: format!("no credentials were found: {reason}").into(),
+            }
+        })
     }
 }

@@ -2,23 +2,33 @@
 //! otherwise block an upload slot, or a chunk that many readers wait for, forever.
 //!
 //! Reads time out when the next piece does not come. The progress of a write is not visible, so
-//! writes get time in proportion to their size.
+//! writes get time in proportion to their size. Long before that, requests that can safely arrive
+//! twice are repeated.
 
+use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryFutureExt};
 use object_store::path::Path;
 use object_store::{
     CopyOptions, Error, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload,
-    ObjectMeta, ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
-    UploadPart,
+    ObjectMeta, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult,
+    Result, UploadPart,
 };
+use parking_lot::Mutex;
+use strandline_protocol::Uuid;
+use tokio::time::Instant;
+
+use super::instrument::topic_of;
+use super::repeats::{Kind, Repeats};
 
 /// The slowest rate at which an upload still succeeds: 64 KiB/s.
 const WRITE_RATE_MIN: u32 = 64 * 1024;
@@ -32,12 +42,62 @@ const COMPLETE_TIMEOUT_MIN: Duration = Duration::from_secs(600);
 pub struct DeadlineStore {
     inner: Arc<dyn ObjectStore>,
     limit: Duration,
+    repeats: Arc<Repeats>,
+    /// By topic, when the repeated uploads of its segments would have timed out.
+    abandoned: Mutex<HashMap<Uuid, Instant>>,
 }
 
 impl DeadlineStore {
     /// Puts a limit around a store.
     pub fn new(inner: Arc<dyn ObjectStore>, limit: Duration) -> Self {
-        Self { inner, limit }
+        Self { inner, limit, repeats: Arc::default(), abandoned: Mutex::default() }
+    }
+
+    /// Until when an abandoned attempt may create a segment of the selected topics again.
+    pub(crate) fn abandoned_until(&self, selects: impl Fn(&Uuid) -> bool) -> Option<Instant> {
+        self.abandoned.lock().iter().filter(|(id, _)| selects(id)).map(|(_, until)| *until).max()
+    }
+
+    fn note_repeat(&self, key: &Path, bytes: usize) {
+        if let Some(topic_id) = topic_of(key).filter(|_| key.extension() == Some("segment")) {
+            let now = Instant::now();
+            let mut abandoned = self.abandoned.lock();
+            abandoned.retain(|_, until| *until > now);
+            let until = abandoned.entry(topic_id).or_insert(now);
+            *until = (now + for_write(self.limit, bytes)).max(*until);
+        }
+    }
+
+    /// Only the request for the first page is repeated.
+    fn listing(
+        &self,
+        list: impl Fn(&dyn ObjectStore) -> Listing + Send + Sync + 'static,
+    ) -> Listing {
+        let inner = Arc::clone(&self.inner);
+        let repeats = Arc::clone(&self.repeats);
+        let begun =
+            async move { repeats.send(Kind::List, || first_page(list(inner.as_ref()))).await };
+        paced(self.limit, begun.try_flatten_stream().boxed())
+    }
+}
+
+type Listing = BoxStream<'static, Result<ObjectMeta>>;
+
+/// Returns the whole listing when its first page has arrived.
+fn first_page(listing: Listing) -> BoxFuture<'static, Result<Listing>> {
+    Box::pin(listing.fuse().into_future().map(|(first, rest)| match first {
+        Some(Err(error)) => Err(error),
+        first => Ok(futures::stream::iter(first).chain(rest).boxed()),
+    }))
+}
+
+/// Whether an attempt that arrives late cannot replace newer content.
+fn is_repeatable(key: &Path, mode: &PutMode) -> bool {
+    match key.extension() {
+        Some("segment" | "page" | "trash" | "point" | "life" | "erasure") => true,
+        // An erasure rewrites a tail under its key.
+        Some("tail") => *mode == PutMode::Create,
+        _ => false,
     }
 }
 
@@ -88,8 +148,21 @@ impl ObjectStore for DeadlineStore {
         payload: PutPayload,
         opts: PutOptions,
     ) -> Result<PutResult> {
-        let limit = for_write(self.limit, payload.content_length());
-        within(limit, self.inner.put_opts(location, payload, opts)).await
+        let bytes = payload.content_length();
+        if !is_repeatable(location, &opts.mode) {
+            let put = self.inner.put_opts(location, payload, opts);
+            return within(for_write(self.limit, bytes), put).await;
+        }
+        let is_repeat = AtomicBool::new(false);
+        let attempt = || {
+            if is_repeat.swap(true, Ordering::Relaxed) {
+                self.note_repeat(location, bytes);
+            }
+            self.inner.put_opts(location, payload.clone(), opts.clone())
+        };
+        // Two attempts may share a narrow link.
+        let limit = for_write(self.limit, 2 * bytes);
+        within(limit, self.repeats.send(Kind::write(bytes), attempt)).await
     }
 
     async fn put_multipart_opts(
@@ -102,7 +175,12 @@ impl ObjectStore for DeadlineStore {
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
-        let mut result = within(self.limit, self.inner.get_opts(location, options)).await?;
+        let attempt = || self.inner.get_opts(location, options.clone());
+        let mut result = match options.range {
+            // `get_exact` resumes these by itself.
+            Some(_) => within(self.limit, attempt()).await?,
+            None => within(self.limit, self.repeats.send(Kind::Read, attempt)).await?,
+        };
         result.payload = match result.payload {
             GetResultPayload::Stream(stream) => GetResultPayload::Stream(paced(self.limit, stream)),
             file @ GetResultPayload::File(..) => file,
@@ -122,7 +200,8 @@ impl ObjectStore for DeadlineStore {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        paced(self.limit, self.inner.list(prefix))
+        let prefix = prefix.cloned();
+        self.listing(move |store| store.list(prefix.as_ref()))
     }
 
     fn list_with_offset(
@@ -130,11 +209,14 @@ impl ObjectStore for DeadlineStore {
         prefix: Option<&Path>,
         offset: &Path,
     ) -> BoxStream<'static, Result<ObjectMeta>> {
-        paced(self.limit, self.inner.list_with_offset(prefix, offset))
+        let prefix = prefix.cloned();
+        let offset = offset.clone();
+        self.listing(move |store| store.list_with_offset(prefix.as_ref(), &offset))
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
-        within(self.limit, self.inner.list_with_delimiter(prefix)).await
+        let attempt = || self.inner.list_with_delimiter(prefix);
+        within(self.limit, self.repeats.send(Kind::List, attempt)).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {

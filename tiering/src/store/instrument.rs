@@ -1,7 +1,7 @@
 //! Sends each request to the store when the scheduler allows it, and counts it by operation and job.
 //!
 //! These numbers determine the cost, because PUT and GET are billed per request. They count the
-//! driver's requests; retries inside the S3 client are not visible here.
+//! driver's requests; repeats of slow ones and retries inside the S3 client are not visible here.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -204,7 +204,7 @@ impl StoreStats {
 }
 
 /// The topic of a key or prefix that begins with `CLUSTER/TOPIC`.
-fn topic_of(key: &Path) -> Option<Uuid> {
+pub(super) fn topic_of(key: &Path) -> Option<Uuid> {
     key.as_ref().split('/').nth(1)?.parse().ok()
 }
 

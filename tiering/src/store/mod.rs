@@ -3,7 +3,7 @@
 //! ```text
 //! uploader, readers ──> dyn ObjectStore (object_store)
 //!                          InstrumentedStore   the scheduler; counts by operation and job
-//!                          DeadlineStore       a timeout on every request
+//!                          DeadlineStore       a timeout on every request; repeats slow ones
 //!                          MovingStore         the location that the metadata names; two during a move
 //!                          S3 | Google | Azure | LocalFileSystem (fsync) | InMemory
 //! ```
@@ -16,7 +16,9 @@ mod bucket_location;
 mod check;
 pub mod classify;
 mod clients;
+mod connections;
 pub(crate) mod copy;
+mod credential_cache;
 mod credentials;
 mod current_bucket;
 pub mod deadline;
@@ -31,6 +33,7 @@ pub mod owner;
 mod owner_challenge;
 pub mod preflight;
 mod read_only;
+mod repeats;
 mod s3;
 mod scheduler;
 

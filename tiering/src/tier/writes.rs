@@ -36,5 +36,8 @@ impl Tier {
         let mut running = self.writes.0.subscribe();
         // It fails only without a sender, and `self` has one.
         let _ = running.wait_for(|running| !running.keys().any(&is_deleted)).await.map(drop);
+        if let Some(until) = self.deadlines.abandoned_until(&is_deleted) {
+            tokio::time::sleep_until(until).await;
+        }
     }
 }

@@ -60,12 +60,30 @@ pub(crate) struct FaultStore {
     plan: Arc<FaultPlan>,
     requests: Arc<AtomicU64>,
     gate: Option<Arc<Gate>>,
+    hung_puts: parking_lot::Mutex<Vec<(Path, PutPayload, PutOptions)>>,
 }
 
 impl FaultStore {
     /// Puts a plan around a store.
     pub(crate) fn new(inner: Arc<dyn ObjectStore>, plan: Arc<FaultPlan>) -> Self {
-        Self { inner, plan, requests: Arc::new(AtomicU64::new(0)), gate: None }
+        Self {
+            inner,
+            plan,
+            requests: Arc::new(AtomicU64::new(0)),
+            gate: None,
+            hung_puts: Default::default(),
+        }
+    }
+
+    /// Lets the PUTs that have hung reach the store after all, and returns their number.
+    pub(crate) async fn deliver_hung_puts(&self) -> usize {
+        let hung = std::mem::take(&mut *self.hung_puts.lock());
+        let count = hung.len();
+        for (key, payload, options) in hung {
+            // Nobody waits for the response.
+            let _ = self.inner.put_opts(&key, payload, options).await;
+        }
+        count
     }
 
     /// The same store, whose parts, reads of ranges and HEAD requests go through a gate.
@@ -161,6 +179,9 @@ impl ObjectStore for FaultStore {
         opts: PutOptions,
     ) -> Result<PutResult> {
         let fault = self.next(Operation::Put, location);
+        if fault == Some(Fault::Hang) {
+            self.hung_puts.lock().push((location.clone(), payload.clone(), opts.clone()));
+        }
         before(fault, location).await?;
         let result = self.inner.put_opts(location, damaged(payload, fault), opts).await?;
         if fault == Some(Fault::ErrorAfterSuccess) { Err(lost_answer()) } else { Ok(result) }
@@ -240,6 +261,7 @@ impl ObjectStore for FaultStore {
         let key = prefix.cloned().unwrap_or_default();
         match self.next(Operation::List, &key) {
             None => self.inner.list(prefix),
+            Some(Fault::Hang) => stream::pending().boxed(),
             Some(_) => stream::once(futures::future::ready(Err(unavailable()))).boxed(),
         }
     }

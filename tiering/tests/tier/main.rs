@@ -28,3 +28,4 @@ mod parallel;
 mod repair;
 mod retention;
 mod support;
+mod unanswered;
