@@ -1,6 +1,6 @@
 //! Creates restore points, each a consistent cut through the whole cluster.
 //!
-//! The metadata snapshot is taken first. Every broker then applies the last entry of the snapshot
+//! The metadata snapshot is taken first. Every leader then applies the last entry of the snapshot
 //! and uploads its newest records. The point is written only after the objects with these records
 //! have been found in the store, and it names them.
 
@@ -245,7 +245,7 @@ impl RestorePoints {
         let (bytes, snapshot, objects) = loop {
             let (bytes, snapshot) = self.snapshot().await?;
             request.metadata_index = i64::try_from(snapshot.index()).unwrap_or(i64::MAX);
-            let ends = self.service.ask_all(&request).await?;
+            let ends = self.service.ask_leaders(&request).await?;
             metadata.catch_up().await;
             let mut listed = newest_tails(&backup, previous.as_ref()).await?;
             listed.retain(|tail| !self.avoids(&tail.key));

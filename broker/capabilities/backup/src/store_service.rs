@@ -1,12 +1,13 @@
 //! What each broker does for a restore point and for the collector, and how they ask all brokers.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt as _;
 use futures::future::{join_all, try_join_all};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures::{FutureExt as _, TryFutureExt as _};
 use strandline_metadata::Metadata;
 use strandline_protocol::codec::{StrBytes, decode_versioned, encode_versioned};
 use strandline_protocol::{TopicPartition, Uuid};
@@ -111,11 +112,25 @@ impl StoreService {
         StoreRequest { metadata_index, ..StoreRequest::default() }
     }
 
-    /// Returns the ends of all partitions that have a leader.
-    pub(crate) async fn ask_all(
+    /// Returns the ends of all partitions that have a leader. A broker that leads none has nothing
+    /// that a restore point needs, so its faults must not prevent one.
+    pub(crate) async fn ask_leaders(
         &self,
         request: &StoreRequest,
     ) -> Result<Vec<StoredEnd>, RestorePointError> {
+        let topology = self.metadata.topology();
+        let location = topology.tier_location();
+        // A move relies on its points to show that every broker has followed its last step.
+        if !location.target.is_empty() || !location.leaving.is_empty() {
+            return self.ask_all(request).await;
+        }
+        let leaders: HashSet<i32> = topology.partitions().map(|(_, it)| it.leader).collect();
+        let live = topology.live_brokers().map(|broker| broker.broker_id);
+        let asked = live.filter(|id| leaders.contains(id)).map(|id| self.ask(id, request));
+        Ok(try_join_all(asked.collect::<Vec<_>>()).await?.concat())
+    }
+
+    async fn ask_all(&self, request: &StoreRequest) -> Result<Vec<StoredEnd>, RestorePointError> {
         let topology = self.metadata.topology();
         let asked = topology.live_brokers().map(|broker| self.ask(broker.broker_id, request));
         Ok(try_join_all(asked.collect::<Vec<_>>()).await?.concat())
@@ -131,7 +146,9 @@ impl StoreService {
             return Ok(self.handle(asked).boxed().await?);
         }
         let frame = encode_versioned(asked);
-        let asked = request(self.link.as_ref(), broker, Lane::Bulk, STORE_SERVICE, frame);
+        let send = |lane| request(self.link.as_ref(), broker, lane, STORE_SERVICE, frame.clone());
+        // A broker whose second port is blocked stays live, and may lead partitions.
+        let asked = send(Lane::Bulk).or_else(|_| send(Lane::Control)).boxed();
         let asked = tokio::time::timeout(STORE_TIMEOUT, asked).await;
         let answer = asked.map_err(|_| failed("the request timed out".to_owned()))?;
         let answer: Result<StoreAnswer, LinkError> =
@@ -153,7 +170,7 @@ impl StoreService {
         }
         // Otherwise a partition that is new on this broker would be missing from the point.
         self.uploads.host.roles_applied().await;
-        // No point is made before every broker has compared its logs with the store.
+        // No point is made before every leader has compared its logs with the store.
         self.tier.claim().await?;
         if !self.metadata.topology().tier_location().target.is_empty() {
             // A move must not complete if a broker cannot use the new store, even if that broker

@@ -8,6 +8,7 @@ use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::cluster::NODES;
 use strandline_harness::ports::free_port;
 use strandline_harness::wait::wait_until;
+use strandline_harness::wire::Wire;
 
 use super::{Site, TIMEOUT};
 use crate::suites::admin::Api;
@@ -36,8 +37,11 @@ pub(super) fn produce(bootstrap: &str, topic: &str, lines: &str) -> Result<()> {
 
 pub(super) fn one_broker_loses_the_bucket(site: &mut Site) -> Result<()> {
     let first = site.api(1)?;
-    let topic = json!({ "name": "orders", "partitions": 3, "replication_factor": 3 });
-    first.expect(201, "POST /v1/topics", &topic)?;
+    Wire::connect(site.cluster.bootstrap())?.create_topic_at(
+        "orders",
+        &[[1, 2, 3], [2, 1, 3]],
+        &[],
+    )?;
     produce(site.cluster.bootstrap(), "orders", "old\n")?;
     first.command("tier snapshot")?.output()?;
     wait_for(&first, <[Value]>::is_empty)?;
@@ -48,6 +52,9 @@ pub(super) fn one_broker_loses_the_bucket(site: &mut Site) -> Result<()> {
     ensure!(closed != url);
     restart_third(site, &closed)?;
     produce(&site.cluster.address(1)?, "orders", "new\n")?;
+    // A point needs the broker only once it leads a partition.
+    first.command("tier snapshot")?.output()?;
+    Wire::connect(&site.cluster.address(1)?)?.create_topic_at("third", &[[3]], &[])?;
     let names_third = |it: &Value| {
         it["subject"] == "segment_uploads" && it["kind"] == "uploads" && it["brokers"] == json!([3])
     };
