@@ -128,7 +128,8 @@ impl Goal {
             "a replica lags behind"
         } else if partition.last_stable_offset() < self.end_offset {
             "a transaction is open in it"
-        } else if !tier.may_delete() {
+        } else if tier.is_claimed() && !tier.may_delete() {
+            // The first claim is no obstacle: it ends by itself, or becomes a problem of the tier.
             "the broker is still checking that the store is its own, as it does after a reboot"
         } else {
             return None;
