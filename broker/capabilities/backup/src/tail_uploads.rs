@@ -143,19 +143,17 @@ impl TailUploads {
 
     async fn upload_within(&self, scope: Scope) -> Result<Vec<StoredEnd>, TierError> {
         let mut has_uploaded = self.uploading.lock().await;
-        let (began, led) = (self.clock.unix_millis(), self.host.led_partitions());
+        let led = self.host.led_partitions();
         self.resume(&led, *has_uploaded).await?;
         let (mut all, ends): (Vec<_>, _) = led.iter().filter_map(|led| self.inspect(led)).unzip();
-        let is_small = |Unstored { log, offsets, .. }: &mut Unstored| {
+        let is_small = |Unstored { log, offsets, .. }: &Unstored| {
             scope.bytes_min > 0
                 && !offsets.is_empty()
                 && log.bytes_between(offsets.start, offsets.end) < scope.bytes_min
         };
-        let left_out = all.extract_if(.., is_small).count();
+        all.retain(|unstored| !is_small(unstored));
         self.put_all(all, scope.compression).await?;
-        if left_out == 0 {
-            self.host.tails_stored(began);
-        }
+        self.host.forget_former_tails();
         *has_uploaded = true;
         Ok(ends)
     }

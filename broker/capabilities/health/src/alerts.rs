@@ -43,16 +43,15 @@ struct Reading {
 pub struct AlertWatch(Mutex<Vec<HealthFinding>>);
 
 impl AlertWatch {
-    /// Adds its findings and the recovery point to `monitor`. The times of the last starts are kept
-    /// in `data_dir`.
+    /// Adds its findings to `monitor`. The times of the last starts are kept in `data_dir`.
     pub fn start(
         monitor: &HealthMonitor,
         metrics: Arc<Metrics>,
         (broker, data_dir, now_ms): (i32, &Path, i64),
         supervisor: &Supervisor,
     ) {
-        let (watch, monitor, file) =
-            (Arc::<Self>::default(), monitor.clone(), data_dir.join("last-starts"));
+        let watch = Arc::<Self>::default();
+        let file = data_dir.join("last-starts");
         monitor.add(Arc::clone(&watch) as _);
         supervisor.spawn_job(JOB, |job| async move {
             let (starts, started) = (record_start(&file, now_ms).await, Instant::now());
@@ -72,9 +71,6 @@ impl AlertWatch {
                 let up_ms = i64::try_from((now - started).as_millis()).unwrap_or(i64::MAX);
                 reading.starts =
                     starts.iter().filter(|at| now_ms - **at < STARTS_WINDOW_MS - up_ms).count();
-                monitor.note_recovery_point(
-                    reading.sum("tier_recovery_point_seconds").map(|it| (it * 1e3) as u64),
-                );
                 *watch.0.lock() = reading.findings(broker);
                 job.succeeded();
                 tokio::time::sleep((now.elapsed() * 1_000).clamp(INTERVAL_MIN, INTERVAL_MAX)).await;
@@ -119,8 +115,12 @@ impl Reading {
             );
             finding.about(format!("throttled {broker}"))
         });
-        let behind =
-            self.sum("tier_recovery_point_seconds").filter(|age| *age > 3.0 * HOUR).map(|_| {
+        // An estimate can come from the timestamps of records, which may be years old in a new copy.
+        let is_known = self.sum("tier_recovery_point_unknown") != Some(1.0);
+        let behind = self
+            .sum("tier_recovery_point_seconds")
+            .filter(|age| is_known && *age > 3.0 * HOUR)
+            .map(|_| {
                 let finding = HealthKind::Uploads.finding(
                     "records that are more than three hours old are not in the object store",
                     "A restore would lack them.",
@@ -208,6 +208,13 @@ mod tests {
 
     fn subjects(reading: &Reading) -> Vec<(String, bool)> {
         reading.findings(1).into_iter().map(|it| (it.subject, it.is_notice)).collect()
+    }
+
+    #[test]
+    fn an_estimated_recovery_point_gives_no_finding() {
+        let values = [("tier_recovery_point_seconds", DAY), ("tier_recovery_point_unknown", 1.0)];
+        let values = values.map(|(name, value)| (name, [(String::new(), value)].into())).into();
+        assert_eq!(subjects(&Reading { values, ..Reading::default() }), []);
     }
 
     #[test]

@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_metadata::{Metadata, NO_BROKER, level};
 use strandline_metrics::{MetricsSource, Sample};
+use strandline_protocol::Uuid;
 use strandline_replica::request;
+use strandline_replica::tier::RecoveryPointMeter;
 use strandline_settings::Settings;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_transport::{Lane, Link, LinkError, Service, answer};
@@ -70,7 +72,7 @@ struct Inner {
     sources: Mutex<Vec<Arc<dyn HealthSource>>>,
     /// The newest complete restore point that this broker has made or read.
     restore_point_ms: Mutex<Option<i64>>,
-    recovery_point_ms: Mutex<Option<u64>>,
+    meter: Mutex<Option<Arc<RecoveryPointMeter>>>,
     last: Mutex<Arc<Report>>,
 }
 
@@ -78,9 +80,8 @@ impl HealthMonitor {
     /// Answers other brokers, and renews the report until the broker stops.
     #[must_use]
     pub fn start(options: HealthOptions) -> Self {
-        let (sources, restore_point_ms, recovery_point_ms, last) = Default::default();
-        let monitor =
-            Self(Arc::new(Inner { options, sources, restore_point_ms, recovery_point_ms, last }));
+        let (sources, restore_point_ms, meter, last) = Default::default();
+        let monitor = Self(Arc::new(Inner { options, sources, restore_point_ms, meter, last }));
         let HealthOptions { supervisor, link, .. } = &monitor.0.options;
         if let Some(link) = link.clone() {
             let this = monitor.clone();
@@ -109,9 +110,9 @@ impl HealthMonitor {
         *newest = Some(created_ms).max(*newest);
     }
 
-    /// Records the age of the oldest record of this broker's partitions that the store lacks.
-    pub fn note_recovery_point(&self, age_ms: Option<u64>) {
-        *self.0.recovery_point_ms.lock() = age_ms;
+    /// Includes the recovery point of this broker from now on.
+    pub fn set_recovery_point_meter(&self, meter: Arc<RecoveryPointMeter>) {
+        *self.0.meter.lock() = Some(meter);
     }
 
     /// The controller's report, or this broker's own if there is no controller that answers.
@@ -157,8 +158,15 @@ impl HealthMonitor {
         );
         let reachable =
             async { if has_leader { BTreeSet::new() } else { metadata.reachable_members().await } };
+        let asked = tokio::time::Instant::now();
         let (answers, members, reachable) = tokio::join!(answers, metadata.members(), reachable);
         let (mut report, topology) = (self.local(), metadata.topology());
+        // Without a controller, this broker may not know the current leaders.
+        let leaders =
+            topology.partitions().map(|(_, it)| if has_leader { it.leader } else { NO_BROKER });
+        if topology.tier_store_id != Uuid::ZERO || self.0.meter.lock().is_some() {
+            report.join_recovery_points(answers.iter().flatten(), leaders, asked.elapsed());
+        }
         let fenced =
             topology.brokers.values().filter(|it| it.is_fenced).map(|it| Err(it.broker_id));
         for answer in answers.into_iter().chain(fenced) {
@@ -166,7 +174,6 @@ impl HealthMonitor {
                 Ok(part) => {
                     report.findings.extend(part.findings);
                     report.restore_point_ms = report.restore_point_ms.max(part.restore_point_ms);
-                    report.recovery_point_ms = report.recovery_point_ms.max(part.recovery_point_ms);
                 }
                 Err(id) => {
                     let is_live =
@@ -206,13 +213,14 @@ impl HealthMonitor {
         let findings = findings.chain(jobs).chain(cluster::own_clock(metadata));
         let findings = findings.map(|finding| HealthFinding { brokers: vec![broker], ..finding });
         let restore_point_ms = *self.0.restore_point_ms.lock();
-        let recovery_point_ms = *self.0.recovery_point_ms.lock();
+        let point = self.0.meter.lock().as_ref().map(|meter| meter.measure());
         Report {
             broker,
             time_ms,
             findings: findings.collect(),
             restore_point_ms,
-            recovery_point_ms,
+            recovery_point_ms: point.filter(|it| !it.is_unknown).map(|it| it.age_ms),
+            is_recovery_point_unknown: point.is_some_and(|it| it.is_unknown),
         }
     }
 

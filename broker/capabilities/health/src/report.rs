@@ -1,6 +1,7 @@
 //! Joins findings into a report. No I/O.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::HealthFinding;
@@ -25,6 +26,9 @@ pub struct Report {
     /// The age of the oldest acknowledged record that is not in the object store.
     #[serde(default)]
     pub recovery_point_ms: Option<u64>,
+    /// There is an object store, but that age is not known.
+    #[serde(default)]
+    pub is_recovery_point_unknown: bool,
 }
 
 /// What makes two findings the same one, on different brokers or at different times.
@@ -33,6 +37,24 @@ fn identity(finding: &HealthFinding) -> (u8, Option<String>, String) {
 }
 
 impl Report {
+    /// Turns the recovery point of this broker into that of the cluster, which is known only if the
+    /// `leaders` of all partitions know theirs. The `others` are at most `delay` old.
+    pub(crate) fn join_recovery_points<'a>(
+        &mut self,
+        others: impl Iterator<Item = &'a Self>,
+        mut leaders: impl Iterator<Item = i32>,
+        delay: Duration,
+    ) {
+        let delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+        let aged = |ms: u64| if ms == 0 { 0 } else { ms.saturating_add(delay_ms) };
+        let mut ages: BTreeMap<_, _> =
+            others.map(|it| (it.broker, it.recovery_point_ms.map(aged))).collect();
+        ages.insert(self.broker, self.recovery_point_ms);
+        let is_known = leaders.all(|id| ages.get(&id).is_some_and(Option::is_some));
+        self.recovery_point_ms = ages.into_values().flatten().max().filter(|_| is_known);
+        self.is_recovery_point_unknown = self.recovery_point_ms.is_none();
+    }
+
     /// Merges equal findings and sorts them. Those that `previous` has keep their start, so that it
     /// survives a change of the controller.
     #[must_use]
@@ -84,6 +106,29 @@ mod tests {
 
     fn report(time_ms: i64, findings: Vec<HealthFinding>) -> Report {
         Report { time_ms, findings, ..Report::default() }
+    }
+
+    #[test]
+    fn the_recovery_point_is_known_only_if_every_leader_knows_its_own() {
+        let part =
+            |broker, recovery_point_ms| Report { broker, recovery_point_ms, ..Report::default() };
+        let joined = |second, leaders: &[i32]| {
+            let mut report = part(1, Some(0));
+            let others = [part(2, second)];
+            report.join_recovery_points(
+                others.iter(),
+                leaders.iter().copied(),
+                Duration::from_secs(3),
+            );
+            assert_eq!(report.is_recovery_point_unknown, report.recovery_point_ms.is_none());
+            report.recovery_point_ms
+        };
+        assert_eq!(joined(Some(0), &[1, 2]), Some(0));
+        assert_eq!(joined(Some(500), &[1, 2]), Some(3_500));
+        assert_eq!(joined(None, &[1]), Some(0));
+        assert_eq!(joined(None, &[1, 2]), None);
+        assert_eq!(joined(Some(0), &[1, 3]), None, "broker 3 has not answered");
+        assert_eq!(joined(Some(0), &[1, strandline_metadata::NO_BROKER]), None);
     }
 
     #[test]

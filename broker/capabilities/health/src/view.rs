@@ -43,6 +43,7 @@ impl Viewer<'_> {
                 .recovery_point_ms
                 .filter(|_| self.tenant.is_empty())
                 .map(|ms| ms.div_ceil(1_000)),
+            is_recovery_point_unknown: report.is_recovery_point_unknown && self.tenant.is_empty(),
         }
     }
 
@@ -122,6 +123,7 @@ mod tests {
         Report {
             findings,
             recovery_point_ms: None,
+            is_recovery_point_unknown: false,
             restore_point_ms: Some(1_000),
             time_ms: 8_000,
             broker: 1,

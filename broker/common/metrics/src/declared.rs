@@ -302,6 +302,11 @@ pub const DECLARED: &[Declared] = &[
         "",
         "Age of the oldest acknowledged record of a tiered topic that is not in the object store",
     ),
+    gauge(
+        "tier_recovery_point_unknown",
+        "",
+        "1 while the recovery point is only an estimate, as after a restart or an election",
+    ),
     counter("cache_hits", "cache", "Cache hits"),
     counter("cache_misses", "cache", "Cache misses"),
     gauge("process_resident_bytes", "", "Resident memory of the process"),

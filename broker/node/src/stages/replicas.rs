@@ -9,7 +9,8 @@ use strandline_log::LogError;
 use strandline_metering::Counters;
 use strandline_replica::compaction::Compactor;
 use strandline_replica::tier::{
-    BrokerTier, DeletedTopics, DiskCache, TierInventory, TierMetrics, UntieredRetention,
+    BrokerTier, DeletedTopics, DiskCache, RecoveryPointMeter, TierInventory, TierMetrics,
+    UntieredRetention,
 };
 use strandline_replica::{Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication};
 use strandline_resources::{PoolName, limit_tail_cache};
@@ -86,7 +87,11 @@ impl Replicas {
         let host = BrokerTier::new(all(), metadata(), journal(), Arc::clone(clock));
         if let Some(tier) = &tier {
             metrics.add_source(Box::new(TierMemoryReport::new(Arc::clone(tier), &process.memory)));
-            metrics.add_source(Box::new(TierMetrics::new(Arc::clone(tier), host.clone())));
+            let meter =
+                RecoveryPointMeter::new(all(), host.clone(), Arc::clone(tier), Arc::clone(clock));
+            let meter = Arc::new(meter);
+            joined.health.set_recovery_point_meter(Arc::clone(&meter));
+            metrics.add_source(Box::new(TierMetrics::new(Arc::clone(tier), host.clone(), meter)));
         }
         let health = ReplicaHealth {
             metadata: metadata(),

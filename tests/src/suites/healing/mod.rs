@@ -1,6 +1,7 @@
 //! `healing` and `disks`: a cluster repairs damage, and keeps its disks free, without an operator.
 
 mod advice;
+mod backup;
 mod damage;
 mod disks;
 mod site;
@@ -43,6 +44,10 @@ const CHECKS: &[(&str, Check)] = &[
     ("clone", damage::clone),
     ("discard", damage::discard),
     ("blocked port", advice::blocked_port),
+    ("point with a blocked port", backup::point_with_a_blocked_port),
+    ("offload on a new cluster", backup::offload_on_a_new_cluster),
+    ("recovery point without a leader", backup::recovery_point_without_a_leader),
+    ("recovery point after a restart", backup::recovery_point_after_a_restart),
     ("crowded zone", advice::crowded_zone),
     ("traffic between zones", advice::zone_traffic),
     ("groups after a recovery", advice::groups_after_a_recovery),

@@ -127,6 +127,8 @@ fn brokers(cx: &Context<'_>, status: &Cluster, usage: &BTreeMap<i32, Usage>) -> 
         let metric = |metric: &str| {
             usage.filter(|of| of.metrics.contains_key(metric)).map(|of| of.metric(metric))
         };
+        let recovery_point = metric("tier_recovery_point_seconds")
+            .filter(|_| metric("tier_recovery_point_unknown") != Some(1.0));
         let written =
             cx.console.history.record(("in", broker.id), usage.map(|of| of.traffic.0 as f64));
         html! {
@@ -136,7 +138,7 @@ fn brokers(cx: &Context<'_>, status: &Cluster, usage: &BTreeMap<i32, Usage>) -> 
             td.n { (or_unknown(metric("journal_live_bytes"), size)) }
             td.n { (or_unknown(metric("disk_free_bytes"), size)) }
             td.n { (or_unknown(metric("tier_upload_debt_bytes"), size)) }
-            td.n { (or_unknown(metric("tier_recovery_point_seconds"), duration)) }
+            td.n { (or_unknown(recovery_point, duration)) }
             td.n { (or_unknown(metric("process_resident_bytes"), size)) }
         }
     });

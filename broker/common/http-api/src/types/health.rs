@@ -92,8 +92,11 @@ objects! {
         /// cluster in which nothing changes makes no new ones.
         restore_point_age_seconds: Option<u64>,
         /// The age of the oldest acknowledged record that is not in the object store yet; null
-        /// without a store, and for tenants.
+        /// without a store, while it is unknown, and for tenants.
         recovery_point_seconds: Option<u64> = default,
+        /// Whether that age is unknown: a partition has no leader that answers, or its leader has
+        /// not confirmed yet what the store has.
+        is_recovery_point_unknown: bool = default,
     }
 
     /// Something that is wrong.

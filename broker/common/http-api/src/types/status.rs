@@ -41,6 +41,8 @@ objects! {
         tier_backlog_bytes: Option<u64>,
         /// The age of the oldest record that is not uploaded; null without an object store.
         tier_recovery_point_seconds: Option<f64>,
+        /// Whether that age is only an estimate, as after a restart or an election.
+        is_recovery_point_unknown: bool = default,
         /// Why it cannot upload.
         tier_problem: Option<String>,
         /// What its last check has found wrong with the configuration of the bucket.

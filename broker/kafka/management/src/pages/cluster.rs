@@ -151,6 +151,10 @@ impl fmt::Display for ClusterStatus {
                         "recovery    the object store has all records of tiered topics but those of the last {age}"
                     )?;
                 }
+                None if health.is_recovery_point_unknown => writeln!(
+                    f,
+                    "recovery    unknown: not every partition has a leader that has confirmed what the object store has"
+                )?,
                 None => {}
             }
             health::write(f, health)?;

@@ -135,6 +135,7 @@ fn json(status: &BrokerStatus) -> Value {
         "journal_space_level": number(status.journal_space_level),
         "tier_upload_debt_bytes": number(status.tier_backlog_bytes),
         "tier_recovery_point_seconds": status.tier_recovery_point_seconds,
+        "is_recovery_point_unknown": status.is_recovery_point_unknown,
         "connections": number(status.connections),
         "process_resident_bytes": number(status.resident_bytes),
         "memory_used_bytes": number(status.memory_used_bytes),
@@ -173,10 +174,13 @@ fn tier(status: &BrokerStatus) -> String {
     let Some(recovery_point) = status.tier_recovery_point_seconds else {
         return "off".to_owned();
     };
+    let age = match status.is_recovery_point_unknown {
+        true => "unknown".to_owned(),
+        false => format!("{} old", duration(recovery_point)),
+    };
     format!(
-        "{} in sealed segments to upload; oldest record that is not uploaded: {} old",
+        "{} in sealed segments to upload; oldest record that is not uploaded: {age}",
         bytes(status.tier_backlog_bytes),
-        duration(recovery_point),
     )
 }
 
@@ -217,6 +221,8 @@ mod tests {
         assert_eq!(tier(&status), "off");
         status.tier_recovery_point_seconds = Some(7.0);
         assert!(tier(&status).ends_with("not uploaded: 7 s old"));
+        status.is_recovery_point_unknown = true;
+        assert!(tier(&status).ends_with("not uploaded: unknown"));
     }
 
     #[test]

@@ -125,12 +125,12 @@ impl BrokerTier {
         }
     }
 
-    /// Everything that was acknowledged before `since_ms` is stored.
-    pub fn tails_stored(&self, since_ms: i64) {
+    /// Forgets the tails of partitions that this broker no longer leads.
+    pub fn forget_former_tails(&self) {
         let is_led = |tp: &TopicPartition| {
             self.partitions.get(tp).is_some_and(|partition| partition.leader_epoch().is_some())
         };
-        self.tails.complete(since_ms, is_led);
+        self.tails.retain(is_led);
     }
 
     /// All led partitions.
@@ -247,20 +247,6 @@ impl BrokerTier {
                 .map(|segment| Arc::new(segment) as Arc<dyn SegmentSource>)
                 .collect(),
         })
-    }
-
-    /// Age in milliseconds of the oldest acknowledged record that is to be in the store and is not
-    /// there yet; 0 if there is none.
-    pub fn recovery_point_ms(&self) -> i64 {
-        let oldest = self.led().filter_map(|partition| {
-            let from = self.next_unstored(&partition)?;
-            if partition.high_watermark() <= from {
-                return None;
-            }
-            let mut segments = partition.log().segments().into_iter();
-            segments.find(|segment| segment.end_offset > from).map(|segment| segment.created_ms)
-        });
-        oldest.min().map_or(0, |oldest| self.tails.age_ms(oldest, self.clock.unix_millis()))
     }
 
     /// The time by which data may be deleted, `None` while no clock can be trusted.

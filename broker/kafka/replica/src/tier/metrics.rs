@@ -6,17 +6,19 @@ use strandline_metrics::{MetricsSource, Sample};
 use strandline_tiering::Tier;
 
 use super::host::BrokerTier;
+use super::recovery_point::RecoveryPointMeter;
 
 #[derive(Debug)]
 pub struct TierMetrics {
     tier: Arc<Tier>,
     host: BrokerTier,
+    recovery_point: Arc<RecoveryPointMeter>,
 }
 
 impl TierMetrics {
     #[must_use]
-    pub fn new(tier: Arc<Tier>, host: BrokerTier) -> Self {
-        Self { tier, host }
+    pub fn new(tier: Arc<Tier>, host: BrokerTier, recovery_point: Arc<RecoveryPointMeter>) -> Self {
+        Self { tier, host, recovery_point }
     }
 }
 
@@ -24,10 +26,9 @@ impl MetricsSource for TierMetrics {
     #[expect(clippy::cast_precision_loss, reason = "precise enough for a chart")]
     fn read(&self, samples: &mut Vec<Sample>) {
         let stats = self.tier.stats();
-        samples.push(Sample::plain(
-            "tier_recovery_point_seconds",
-            self.host.recovery_point_ms() as f64 / 1_000.0,
-        ));
+        let point = self.recovery_point.measure();
+        samples.push(Sample::plain("tier_recovery_point_seconds", point.age_ms as f64 / 1_000.0));
+        samples.push(Sample::plain("tier_recovery_point_unknown", f64::from(point.is_unknown)));
         samples.push(Sample::plain("tier_upload_debt_bytes", stats.upload_debt_bytes as f64));
         samples.push(Sample::plain("tier_unknown_segments", stats.unknown_segments as f64));
         samples.push(Sample::plain("tier_damaged_objects", stats.damaged_objects as f64));

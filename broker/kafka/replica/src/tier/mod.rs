@@ -4,6 +4,7 @@
 //!
 //! The entry points are [`open`], [`DiskCache`] and [`UntieredRetention`].
 
+mod arrivals;
 mod deleted;
 mod disk_cache;
 mod eviction;
@@ -16,6 +17,7 @@ mod metrics;
 mod missing_store;
 mod offload;
 mod open;
+mod recovery_point;
 mod stored_tails;
 mod untiered_retention;
 
@@ -30,4 +32,5 @@ pub use metrics::TierMetrics;
 pub use missing_store::{NO_STORE, lacks_store};
 pub use offload::{OffloadError, offload};
 pub use open::{TierOpenError, directory_id, open};
+pub use recovery_point::{RecoveryPoint, RecoveryPointMeter};
 pub use untiered_retention::{UntieredRetention, retention_interval};

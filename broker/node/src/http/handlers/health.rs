@@ -25,14 +25,7 @@ pub(super) async fn read(cx: &Session, freshness: Freshness) -> Health {
             let mut finding = starting(broker).caused_by(waiting.detail);
             let uptime = cx.process.clock.monotonic().saturating_sub(cx.process.started);
             finding.since_ms = time_ms - i64::try_from(uptime.as_millis()).unwrap_or(0);
-            Report {
-                broker,
-                time_ms,
-                findings: vec![finding],
-                restore_point_ms: None,
-                recovery_point_ms: None,
-            }
-            .into()
+            Report { broker, time_ms, findings: vec![finding], ..Report::default() }.into()
         }
     };
     let (tenant, sees) = (cx.visitor.tenant().name(), &|topic: &str| cx.visitor.sees(topic));

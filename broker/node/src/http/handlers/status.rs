@@ -48,6 +48,7 @@ pub(super) async fn get(cx: &Session, request: GetStatus) -> Result<BrokerStatus
         largest_topics: topics.take(LARGEST).collect(),
         tier_backlog_bytes: whole("tier_upload_debt_bytes"),
         tier_recovery_point_seconds: number("tier_recovery_point_seconds"),
+        is_recovery_point_unknown: whole("tier_recovery_point_unknown") == Some(1),
         tier_problem: cx.inventory().ok().and_then(TierInventory::problem),
         bucket_problems: cx.store().map(|store| store.bucket.problems()).unwrap_or_default(),
         clock_problems: cx.metadata().map(clock_problems).unwrap_or_default(),
