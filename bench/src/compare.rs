@@ -10,8 +10,8 @@ use crate::machine::Prepared;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
     headline, history, idle, latency, link, partitions, perf_test, produce, production, rebalance,
-    recovery, replay, replication, schemas, soak, start, tables, tails, tenants, tls, transactions,
-    upsert,
+    recovery, recovery_point, replay, replication, schemas, soak, start, tables, tails, tenants,
+    tls, transactions, upsert,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -137,6 +137,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("crowd", crowd::rows),
     ("ceilings", production::ceiling_rows),
     ("tails", tails::rows),
+    ("recovery-point", recovery_point::rows),
     ("cloud", cloud::rows),
     ("counts", counts::rows),
     ("latency", latency::rows),
@@ -191,7 +192,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         dir: options.dir.clone(),
         quick: options.quick,
     };
-    let _prepared = Prepared::new()?;
+    // The recovery point does not depend on the speed of loopback, so the machine can stay as it is.
+    let _prepared = (options.only != ["recovery-point"]).then(Prepared::new).transpose()?;
     let (mut rows, mut failed) = (Vec::new(), Vec::new());
     for (name, metric) in METRICS.iter().filter(|(name, _)| options.selects(name)) {
         eprintln!("{name}");

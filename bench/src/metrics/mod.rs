@@ -21,6 +21,7 @@ pub(crate) mod produce;
 pub(crate) mod production;
 pub(crate) mod rebalance;
 pub(crate) mod recovery;
+pub(crate) mod recovery_point;
 pub(crate) mod replay;
 pub(crate) mod replication;
 pub(crate) mod schemas;

@@ -6,12 +6,14 @@
 mod bucket;
 mod http;
 
+use std::collections::HashMap;
 use std::io::BufReader;
 use std::net::TcpStream;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use object_store::aws::{AmazonS3, AmazonS3Builder};
 
 use self::bucket::Bucket;
 use self::http::Request;
@@ -39,6 +41,27 @@ struct State {
     table_traffic: Traffic,
     /// The longest chain of GETs for segments in which each began after the one before had ended.
     gets_in_a_row: u32,
+    losses: Option<Losses>,
+}
+
+/// Every hundredth PUT of each kind of object is lost.
+#[derive(Debug, Default)]
+struct Losses {
+    first: usize,
+    /// By the extension of the key.
+    puts: HashMap<String, usize>,
+    lost: usize,
+}
+
+impl Losses {
+    fn loses(&mut self, key: &str) -> bool {
+        let extension = key.rsplit_once('.').map_or("", |(_, extension)| extension);
+        let puts = self.puts.entry(extension.to_owned()).or_default();
+        let is_lost = *puts % 100 == self.first;
+        *puts += 1;
+        self.lost += usize::from(is_lost);
+        is_lost
+    }
 }
 
 /// The bytes in the bodies of requests and of responses.
@@ -71,6 +94,29 @@ impl Store {
 
     pub(crate) fn endpoint(&self) -> String {
         format!("http://{}", self.server.address)
+    }
+
+    /// A client for the whole bucket.
+    pub(crate) fn client(&self) -> Result<AmazonS3> {
+        let builder = AmazonS3Builder::new()
+            .with_endpoint(self.endpoint())
+            .with_allow_http(true)
+            .with_region("us-east-1")
+            .with_bucket_name("bench")
+            .with_access_key_id("any")
+            .with_secret_access_key("any");
+        Ok(builder.build()?)
+    }
+
+    /// Neither stores nor answers every hundredth PUT of each kind of object, from number `first`
+    /// on. A broker sends so few that a random choice would spare most runs.
+    pub(crate) fn lose_puts(&self, first: usize) {
+        lock(&self.state).losses = Some(Losses { first, ..Losses::default() });
+    }
+
+    /// The numbers of lost PUTs and of all PUTs since [`Self::lose_puts`].
+    pub(crate) fn lost_puts(&self) -> (usize, usize) {
+        lock(&self.state).losses.as_ref().map_or((0, 0), |it| (it.lost, it.puts.values().sum()))
     }
 
     /// Without latency, years of history are written in minutes.
@@ -114,6 +160,11 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
     let mut reader = BufReader::new(stream);
     while let Some(request) = Request::read(&mut reader)? {
+        if request.method == "PUT"
+            && lock(state).losses.as_mut().is_some_and(|it| it.loses(&request.key))
+        {
+            continue;
+        }
         let gets_before = lock(state).gets_in_a_row;
         if !lock(state).answers_at_once {
             std::thread::sleep(FIRST_BYTE);
@@ -141,28 +192,15 @@ fn serve(stream: &TcpStream, state: &Mutex<State>) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use futures::TryStreamExt as _;
-    use object_store::aws::{AmazonS3, AmazonS3Builder};
     use object_store::path::Path;
     use object_store::{Error, ObjectStore as _, ObjectStoreExt as _, PutMode};
 
     use super::*;
 
-    fn client(store: &Store) -> AmazonS3 {
-        AmazonS3Builder::new()
-            .with_endpoint(store.endpoint())
-            .with_allow_http(true)
-            .with_region("us-east-1")
-            .with_bucket_name("bench")
-            .with_access_key_id("any")
-            .with_secret_access_key("any")
-            .build()
-            .unwrap()
-    }
-
     #[tokio::test]
     async fn object_in_parts_is_read_by_range_and_counted() {
         let store = Store::start().unwrap();
-        let (client, key) = (client(&store), Path::from("a b/0.segment"));
+        let (client, key) = (store.client().unwrap(), Path::from("a b/0.segment"));
         let mut upload = client.put_multipart(&key).await.unwrap();
         let (first, second) = (upload.put_part("hello ".into()), upload.put_part("world".into()));
         second.await.unwrap();
@@ -178,7 +216,7 @@ mod tests {
     #[tokio::test]
     async fn objects_are_created_once_listed_and_deleted() {
         let store = Store::start().unwrap();
-        let (client, key, prefix) = (client(&store), Path::from("a/b/c"), Path::from("a"));
+        let (client, key, prefix) = (store.client().unwrap(), Path::from("a/b/c"), Path::from("a"));
         let create = || client.put_opts(&key, "x".into(), PutMode::Create.into());
         create().await.unwrap();
         assert!(matches!(create().await, Err(Error::AlreadyExists { .. })));

@@ -1,0 +1,153 @@
+//! The recovery point with default intervals, while the store never answers 1% of the PUTs.
+//!
+//! The true one follows from the times at which the producer got its acknowledgements, and at which
+//! the store got the tails with those records. The reported one is that of the health report.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use object_store::prefix::PrefixStore;
+use rand::rngs::SmallRng;
+use rand::{RngCore as _, SeedableRng as _};
+use serde_json::Value;
+use strandline_harness::http::get_ok;
+use strandline_protocol::Uuid;
+use strandline_protocol::clock::{Clock as _, SystemClock};
+use strandline_protocol::compression::Codec;
+use strandline_protocol::record_batch::RecordBatchBuilder;
+use strandline_tiering::{BackupStore, TailRange, cluster_of};
+
+use super::TOPIC;
+use crate::cloud::Store;
+use crate::compare::Run;
+use crate::connection::Connection;
+use crate::load::{check, create_topic, frame};
+use crate::row::{Row, Target};
+use crate::system::{admin_address, single_settings};
+
+/// Each partition gets one record per step. The first fills tail objects, and the second has to
+/// wait for the end of each interval. Neither fills a segment.
+const RECORD_BYTES: [usize; 2] = [250_000, 100];
+const STEP: Duration = Duration::from_millis(250);
+
+/// A record in each partition, whose offset is the number of the step, and then a health report.
+struct Step {
+    acknowledged_ms: [i64; 2],
+    answered_ms: i64,
+    reported_seconds: i64,
+}
+
+struct Measured {
+    highest_true_ms: i64,
+    highest_reported_seconds: i64,
+    understatements: usize,
+}
+
+pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
+    let round =
+        |round| run.on_empty_directory(&run.strandline, &mut |_, dir| measure(run, dir, round));
+    let rounds = (0..run.rounds()).map(round).collect::<Result<Vec<_>>>()?;
+    let worst = |name: &str, unit, limit, figure: fn(&Measured) -> f64| {
+        let worst = rounds.iter().map(figure).fold(0.0, f64::max);
+        Row::new(format!("unanswered PUTs: {name}"), unit, &[worst], &[], Target::AtMost(limit))
+    };
+    Ok(vec![
+        worst("highest true recovery point", "s", 60.0, |it| it.highest_true_ms as f64 / 1e3),
+        worst("highest reported recovery point", "s", 60.0, |it| {
+            it.highest_reported_seconds as f64
+        }),
+        worst("reports better than the truth", "reports", 0.0, |it| it.understatements as f64),
+    ])
+}
+
+fn measure(run: &Run, dir: &Path, round: usize) -> Result<Measured> {
+    let store = Store::start()?;
+    let (bootstrap, mut settings) = single_settings(dir, None)?;
+    settings.push(format!("tier.url={}", store.url()));
+    let mut broker = run.strandline.spawn_with(dir, bootstrap, &settings)?;
+    broker.wait_until_listening()?;
+    create_topic(&broker.bootstrap, TOPIC, 2)?;
+    run.strandline.administer(dir, &["tier", "snapshot"])?;
+    store.lose_puts(round);
+    let duration = Duration::from_secs(if run.quick { 150 } else { 900 });
+    let steps = write(&broker.bootstrap, &admin_address(dir)?, duration)?;
+    broker.kill()?;
+    let end_ms = SystemClock::default().unix_millis();
+    let (lost, puts) = store.lost_puts();
+    eprintln!("    {lost} of {puts} PUTs were not answered; {} reports", steps.len());
+    ensure!(lost > 0, "every PUT was answered");
+    let tails = tokio::runtime::Runtime::new()?.block_on(stored_ranges(&store))?;
+
+    // For each record, the time during which a restore would have lacked it.
+    let mut waits = Vec::new();
+    for (at, partition) in (0..RECORD_BYTES.len()).zip(0..) {
+        let mut stored_ms = 0;
+        for (step, offset) in steps.iter().zip(0..) {
+            let copies = tails.iter().filter(|(range, _)| {
+                range.partition == partition
+                    && (range.start_offset..range.end_offset).contains(&offset)
+            });
+            // A record after a gap cannot be restored.
+            stored_ms = copies.map(|(_, ms)| *ms).min().unwrap_or(end_ms).max(stored_ms);
+            waits.push(step.acknowledged_ms[at]..stored_ms);
+        }
+    }
+    let understates = |step: &&Step| {
+        let claimed_ms = step.acknowledged_ms[1] - step.reported_seconds * 1_000;
+        waits.iter().any(|wait| wait.start < claimed_ms && wait.end > step.answered_ms)
+    };
+    Ok(Measured {
+        highest_true_ms: waits.iter().map(|wait| wait.end - wait.start).max().unwrap_or(0),
+        highest_reported_seconds: steps.iter().map(|it| it.reported_seconds).max().unwrap_or(0),
+        understatements: steps.iter().filter(understates).count(),
+    })
+}
+
+fn write(bootstrap: &str, admin: &str, duration: Duration) -> Result<Vec<Step>> {
+    let clock = SystemClock::default();
+    let mut connection = Connection::open(bootstrap)?;
+    let mut steps = Vec::new();
+    let started = Instant::now();
+    while started.elapsed() < duration {
+        let mut acknowledged_ms = [0; 2];
+        for ((bytes, time), partition) in
+            RECORD_BYTES.into_iter().zip(&mut acknowledged_ms).zip(0..)
+        {
+            let mut frame = frame(TOPIC, partition, &random_record(bytes)?)?;
+            let id = connection.send(&mut frame)?;
+            check(&mut connection, id, &frame)?;
+            *time = clock.unix_millis();
+        }
+        let health: Value = serde_json::from_str(&get_ok(admin, "/v1/health")?)?;
+        let reported_seconds =
+            health["recovery_point_seconds"].as_i64().context("no recovery point")?;
+        steps.push(Step { acknowledged_ms, answered_ms: clock.unix_millis(), reported_seconds });
+        std::thread::sleep(STEP);
+    }
+    Ok(steps)
+}
+
+/// Equal records would be compressed to almost nothing.
+fn random_record(bytes: usize) -> Result<Bytes> {
+    let mut value = vec![0_u8; bytes];
+    SmallRng::from_os_rng().fill_bytes(&mut value);
+    let mut builder = RecordBatchBuilder::new(Codec::None);
+    builder.append(SystemClock::default().unix_millis(), None, Some(&value), &[])?;
+    Ok(builder.build()?)
+}
+
+/// The ranges of all tails, each with the time at which the store got it.
+async fn stored_ranges(store: &Store) -> Result<Vec<(TailRange, i64)>> {
+    let objects = PrefixStore::new(store.client()?, "tier");
+    let cluster_id = cluster_of(&objects).await?;
+    let backup = BackupStore::new(Arc::new(objects), cluster_id, Uuid::ZERO);
+    let mut ranges = Vec::new();
+    for tail in backup.tails(backup.owner().await?, 0).await? {
+        ranges
+            .extend(backup.tail_ranges(&tail).await?.into_iter().map(|it| (it, tail.modified_ms)));
+    }
+    Ok(ranges)
+}
