@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! page:    the cache │ an old version │ the footers of its objects               `pages`
-//! object:  an old version │ its own intact batches, block by block               `salvage`
+//! object:  an old version │ its own batches, in the blocks that are intact       `salvage`
 //!          └─ what is missing then: `Copies`, such as replicas and `Spares`      `walk`
 //! ```
 //!
@@ -86,6 +86,17 @@ pub enum Found {
 pub trait Copies: Send + Sync {
     /// Searches them for the start of a range.
     async fn find(&self, missing: &Missing) -> Found;
+
+    /// As [`Self::find`], but a gap is neither reported nor filled, because the damaged object has
+    /// batches there.
+    async fn peek(&self, missing: &Missing) -> Found {
+        self.find(missing).await
+    }
+
+    /// Whether a person has decided to do without a copy of the start of a range.
+    async fn is_given_up(&self, _missing: &Missing) -> bool {
+        false
+    }
 
     /// The producers at an offset, if a copy knows them.
     async fn producers(&self, end_offset: i64) -> Option<ProducersAtEnd>;

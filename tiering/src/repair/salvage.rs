@@ -3,6 +3,9 @@
 //! The checksum of a batch does not cover its offset and leader epoch, and a record may hold bytes
 //! that look like a batch. So where a block does not match its checksum, a batch counts only if it
 //! continues the one before it, or if it leads exactly to an entry of the footer's index.
+//!
+//! Nor does a batch name its partition. Only the manifest proves that, through the checksum of the
+//! footer and the footer's checksum of the block with the batch's header.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,6 +20,8 @@ use super::unless_damaged;
 use crate::checksum::crc32c;
 use crate::error::TierError;
 use crate::format::SegmentEntry;
+use crate::format::envelope::{self, HEAD_BYTES, Kind};
+use crate::inspect::read_footer;
 use crate::object::Footer;
 use crate::options::BLOCK_BYTES;
 use crate::segment_source::ProducersAtEnd;
@@ -48,9 +53,20 @@ impl StoredObject {
         let mut size = bytes.unsigned_abs();
         if version.is_none() && size > 0 {
             let head = store.head(&key).await.map_err(|error| classify("head", &key, error));
-            size = unless_damaged(head)?.map_or(0, |object| object.size.min(size));
+            size = unless_damaged(head)?.map_or(0, |object| object.size);
         }
         Ok(Self { store: Arc::clone(store), key, version, size, ahead: (0, Bytes::new()) })
+    }
+
+    /// Whether it ends like another object than that of `entry`, as after a copy to the wrong key.
+    async fn is_foreign(&mut self, entry: &SegmentEntry) -> Result<bool, TierError> {
+        if self.version.is_some() || self.size < HEAD_BYTES as u64 {
+            return Ok(false);
+        }
+        let head = self.read(self.size - HEAD_BYTES as u64..self.size).await?;
+        let footer = unless_damaged(read_footer(self.store.as_ref(), &self.key).await)?;
+        Ok(footer.is_some_and(|footer| footer.object_id != entry.object_id)
+            || envelope::read_head(Kind::Tail, &self.key, &head).is_ok())
     }
 
     /// The result is shorter than `range` if the object is.
@@ -80,6 +96,8 @@ impl StoredObject {
 /// The next part of an object.
 pub(super) enum Salvaged {
     Batches(Vec<RecordBatch>),
+    /// Intact batches that fit their place, but that no checksum ties to the manifest.
+    Unproven(Vec<RecordBatch>),
     /// Nothing can be read below this offset.
     Unreadable(i64),
     End,
@@ -108,6 +126,9 @@ impl Salvage {
         let end = entry.footer_position.unsigned_abs()..entry.object_bytes.unsigned_abs();
         let end = stored.read(end).await?;
         let footer = unless_damaged(Footer::open(&stored.key, &entry, &end))?;
+        if footer.is_none() && stored.is_foreign(&entry).await? {
+            stored.size = 0;
+        }
         // The first batch may begin below the object.
         let first = footer.as_ref().and_then(|footer| footer.record().index.first());
         let next_offset = first.map_or(entry.base_offset, |first| first.offset);
@@ -149,22 +170,60 @@ impl Salvage {
         loop {
             match self.next().await? {
                 Salvaged::Batches(_) => {}
-                Salvaged::Unreadable(_) => return Ok(false),
+                Salvaged::Unproven(_) | Salvaged::Unreadable(_) => return Ok(false),
                 Salvaged::End => return Ok(true),
             }
         }
     }
 
+    /// Reads everything, and returns whether only the footer is damaged: the object and its batches
+    /// have exactly the lengths, offsets, leader epochs and largest timestamp of the manifest's entry.
+    pub(super) async fn matches_entry(&mut self) -> Result<bool, TierError> {
+        if self.stored.size != self.entry.object_bytes.unsigned_abs() {
+            return Ok(false);
+        }
+        let mut max_timestamp = -1;
+        loop {
+            match self.next().await? {
+                Salvaged::Batches(batches) | Salvaged::Unproven(batches) => {
+                    let timestamps = batches.iter().map(RecordBatch::max_timestamp);
+                    max_timestamp = timestamps.fold(max_timestamp, i64::max);
+                }
+                Salvaged::Unreadable(_) => return Ok(false),
+                Salvaged::End => break,
+            }
+        }
+        Ok(self.next_offset == self.entry.end_offset && max_timestamp == self.entry.max_timestamp)
+    }
+
+    /// The first offset from `offset` on at which a batch of the original is known to end.
+    pub(super) fn border_from(&self, offset: i64) -> i64 {
+        let index = self.footer.iter().flat_map(|footer| &footer.record().index);
+        index.map(|it| it.offset).find(|border| *border >= offset).unwrap_or(self.entry.end_offset)
+    }
+
+    /// Whether the header at the current position is in a block that no checksum has confirmed.
+    async fn is_doubtful(&mut self) -> Result<bool, TierError> {
+        self.load(self.position + HEADER_LEN as u64).await?;
+        Ok(self.position < self.doubtful_end)
+    }
+
     pub(super) async fn next(&mut self) -> Result<Salvaged, TierError> {
         let (mut batches, start) = (Vec::new(), self.position);
         let data_bytes = self.entry.data_bytes.unsigned_abs();
+        let is_doubtful = self.is_doubtful().await?;
         while self.position < data_bytes.min(start + READ_BYTES)
-            && let Some(batch) = self.batch().await?
+            && self.is_doubtful().await? == is_doubtful
+            && let Some(batch) = self.batch(is_doubtful).await?
         {
             batches.push(batch);
         }
         if !batches.is_empty() {
-            return Ok(Salvaged::Batches(batches));
+            return Ok(if is_doubtful {
+                Salvaged::Unproven(batches)
+            } else {
+                Salvaged::Batches(batches)
+            });
         } else if self.position >= data_bytes && self.entry.object_bytes > 0 {
             return Ok(Salvaged::End);
         }
@@ -191,20 +250,19 @@ impl Salvage {
     }
 
     /// Takes the batch at the current position, if it is intact.
-    async fn batch(&mut self) -> Result<Option<RecordBatch>, TierError> {
-        self.load(self.position + HEADER_LEN as u64).await?;
+    async fn batch(&mut self, is_doubtful: bool) -> Result<Option<RecordBatch>, TierError> {
         let (room, end_offset) = self.next_indexed();
         let room = (room - self.position).min(BATCH_BYTES_MAX as u64);
         let header = BatchHeader::parse(&self.buffer).ok();
         let Some(header) = header.filter(|header| header.total_len() as u64 <= room) else {
             return Ok(None);
         };
-        let is_doubtful = self.position < self.doubtful_end;
         self.load(self.position + header.total_len() as u64).await?;
         let epochs = self.entry.leader_epochs.iter();
         let epoch = epochs.take_while(|it| it.start_offset <= header.last_offset()).last();
         let is_in_place = header.base_offset == self.next_offset
             && header.end_offset() <= end_offset
+            && header.max_timestamp <= self.entry.max_timestamp
             && epoch.is_none_or(|it| it.leader_epoch == header.partition_leader_epoch);
         if is_doubtful && !is_in_place || !header.matches_crc(&self.buffer[..header.total_len()]) {
             return Ok(None);

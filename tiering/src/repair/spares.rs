@@ -85,6 +85,7 @@ impl Spares {
                             break;
                         }
                     }
+                    Salvaged::Unproven(_) => {}
                     Salvaged::Unreadable(end) if end <= offset => {}
                     Salvaged::Unreadable(_) | Salvaged::End => break,
                 }

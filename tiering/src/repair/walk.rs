@@ -1,8 +1,9 @@
-//! Goes through the offsets of a damaged object. Its own intact batches come first, and other copies
-//! supply the rest.
+//! Goes through the offsets of a damaged object. The batches that are proven to be its own come
+//! first, and other copies supply the rest. Its unproven batches are the last resort.
 
 use std::collections::BTreeMap;
 
+use strandline_log::compaction::batch_from;
 use strandline_log::is_in_transaction;
 use strandline_protocol::Uuid;
 use strandline_protocol::record_batch::RecordBatch;
@@ -35,6 +36,10 @@ pub(super) struct Walk<'a> {
     next: i64,
     /// The object has nothing from `next` up to here.
     unreadable_end: i64,
+    /// What the object has from `next` on, if that may be of another partition.
+    unproven: Vec<RecordBatch>,
+    /// Whether only the footer is damaged, once that is known.
+    matches_entry: Option<bool>,
     /// The first offsets of the open transactions, by producer.
     open: BTreeMap<i64, i64>,
     copied_offsets: u64,
@@ -69,6 +74,8 @@ impl<'a> Walk<'a> {
             clean_end,
             next,
             unreadable_end: 0,
+            unproven: Vec::new(),
+            matches_entry: None,
             open,
             copied_offsets: 0,
         })
@@ -137,26 +144,33 @@ impl<'a> Walk<'a> {
 
     /// The next batches, which may be none. `None` if it has passed a gap.
     async fn step(&mut self, end: i64) -> Result<Option<Vec<RecordBatch>>, TierError> {
-        let mut batches = Vec::new();
-        if self.next < self.unreadable_end {
-            let missing = self.missing(end);
-            match self.repair.copies.find(&missing).await {
-                Found::Batches(found) => batches = found,
-                Found::Gap(gap_end) => {
-                    self.next = gap_end.clamp(self.next + 1, missing.offsets.end);
-                    return Ok(None);
-                }
-            }
-            let copied_end = batches.last().map_or(self.next, |last| last.header().end_offset());
-            self.copied_offsets += copied_end.abs_diff(self.next);
+        self.unproven.retain(|batch| batch.header().end_offset() > self.next);
+        let found = if self.next < self.unreadable_end {
+            self.copy(self.unreadable_end.min(end)).await
+        } else if let Some(last) = self.unproven.last() {
+            let border = self.salvage.border_from(last.header().end_offset());
+            Box::pin(self.copy_or_keep(border.min(end))).await?
         } else {
+            let mut batches = Vec::new();
             match self.salvage.next().await? {
                 Salvaged::Batches(own) => batches = own,
+                Salvaged::Unproven(unproven) => self.unproven = unproven,
                 Salvaged::Unreadable(end) => self.unreadable_end = end,
+                // Foreign batches may fill the bytes of the object, but not its offsets.
+                Salvaged::End if self.salvage.footer().is_none() => self.unreadable_end = end,
                 Salvaged::End => self.next = end,
             }
-        }
+            Some(batches)
+        };
+        let Some(mut batches) = found else { return Ok(None) };
         batches.retain(|batch| batch.header().end_offset() > self.next);
+        // A compacted copy can end within a batch of the object.
+        if let Some(first) = batches.first_mut().filter(|_| self.copied_offsets > 0) {
+            let rest = batch_from(first, self.next).and_then(|rest| RecordBatch::parse(&rest));
+            let base_offset = self.next;
+            *first =
+                rest.map_err(|error| TierError::Source { base_offset, reason: error.to_string() })?;
+        }
         for header in batches.iter().map(RecordBatch::header) {
             self.next = header.end_offset();
             if is_in_transaction(header) {
@@ -168,8 +182,44 @@ impl<'a> Walk<'a> {
         Ok(Some(batches))
     }
 
+    /// The next batches below `end` from another copy; `None` if it has passed a gap.
+    async fn copy(&mut self, end: i64) -> Option<Vec<RecordBatch>> {
+        match self.repair.copies.find(&self.missing(end)).await {
+            Found::Batches(found) => Some(self.count(found)),
+            Found::Gap(gap_end) => {
+                self.next = gap_end.clamp(self.next + 1, end);
+                None
+            }
+        }
+    }
+
+    fn count(&mut self, copied: Vec<RecordBatch>) -> Vec<RecordBatch> {
+        let copied_end = copied.last().map_or(self.next, |last| last.header().end_offset());
+        self.copied_offsets += copied_end.abs_diff(self.next);
+        copied
+    }
+
+    /// As [`Self::copy`], where the object has unproven batches. They fill a gap if the manifest
+    /// describes the whole object, or if a person would otherwise discard them.
+    async fn copy_or_keep(&mut self, end: i64) -> Result<Option<Vec<RecordBatch>>, TierError> {
+        let missing = self.missing(end);
+        let gap_end = match self.repair.copies.peek(&missing).await {
+            Found::Batches(found) => return Ok(Some(self.count(found))),
+            Found::Gap(gap_end) => gap_end,
+        };
+        if self.matches_entry.is_none() && self.salvage.footer().is_none() {
+            let mut whole = self.repair.salvage(self.entry, None).await?;
+            self.matches_entry = Some(whole.matches_entry().await?);
+        }
+        if self.matches_entry != Some(true) && !self.repair.copies.is_given_up(&missing).await {
+            return Ok(self.copy(end).await);
+        }
+        let count = self.unproven.partition_point(|batch| batch.header().base_offset < gap_end);
+        Ok(Some(self.unproven.drain(..count.max(1)).collect()))
+    }
+
     fn missing(&self, end: i64) -> Missing {
-        let offsets = self.next..self.unreadable_end.min(end);
+        let offsets = self.next..end;
         let cut = |producer_id, first_offset, abort_offset| CutTransaction {
             producer_id,
             first_offset,

@@ -172,3 +172,112 @@ async fn records_below_the_log_start_need_no_copy() {
     let read = read_from(&fixture.tier, tp(0), start, log.end_offset, 1 << 20).await.unwrap();
     assert!(read == log.expected(start, log.end_offset));
 }
+
+async fn only_object(fixture: &Fixture) -> (Path, Vec<u8>) {
+    let key = keys(fixture, ".segment").await.remove(0);
+    let bytes = fixture.store.get(&key).await.unwrap().bytes().await.unwrap();
+    (key, bytes.to_vec())
+}
+
+/// A log with the same offsets, sizes and timestamps, and with other records.
+fn twin(log: &TestLog) -> TestLog {
+    let mut twin = log.clone();
+    for batch in &mut twin.batches {
+        let mut bytes = batch.bytes.to_vec();
+        let in_value = bytes.len() - 2;
+        bytes[in_value] ^= 1;
+        let checksum = strandline_checksum::crc32c(&bytes[21..]);
+        bytes[17..21].copy_from_slice(&checksum.to_be_bytes());
+        batch.bytes = bytes.into();
+    }
+    twin
+}
+
+/// One object without compression, so that it can be cut between its batches.
+async fn uncompressed(log: &TestLog, partition: u8) -> Fixture {
+    let seed = Some(100 + u64::from(partition));
+    let fixture = Fixture::new(TierOptions { seed, compresses: false, ..paged() });
+    fixture.upload_all(tp(partition.into()), 0, log.segments(0, log.batches.len())).await;
+    fixture
+}
+
+async fn foreign_object(log: &TestLog) -> Vec<u8> {
+    only_object(&uncompressed(log, 1).await).await.1
+}
+
+#[tokio::test]
+async fn the_batches_of_another_partition_are_not_taken() {
+    let log = TestLog::random(&mut rng(6), 20, WITHOUT_GAPS);
+    let intact = uncompressed(&log, 0).await;
+    let (key, own) = only_object(&intact).await;
+    let alike = foreign_object(&twin(&log)).await;
+    let shorter = foreign_object(&TestLog::random(&mut rng(7), 10, WITHOUT_GAPS)).await;
+    let longer = foreign_object(&TestLog::random(&mut rng(8), 40, WITHOUT_GAPS)).await;
+    let half: usize = log.batches[..10].iter().map(|batch| batch.bytes.len()).sum();
+    for (case, bytes) in [
+        ("truncated", shorter[..shorter.len() / 2].to_vec()),
+        ("without its footer", alike[..alike.len() - 40].to_vec()),
+        ("half overwritten", [&alike[..half], &own[half..]].concat()),
+        ("alike", alike),
+        ("shorter", shorter),
+        ("longer", longer),
+    ] {
+        let fixture = restarted(&intact).await;
+        fixture.store.put(&key, bytes.into()).await.unwrap();
+        assert_eq!(repair(&fixture, &log, 0..0).await.left, 1, "{case}");
+        assert_eq!(repair(&fixture, &log, 0..log.end_offset).await.left, 0, "{case}");
+        assert_whole(&fixture, &log).await;
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_footer_needs_no_copy_but_prefers_one() {
+    let log = TestLog::random(&mut rng(9), 20, WITHOUT_GAPS);
+    let intact = uploaded(&log, 20).await;
+    for held in [0..0, log.batches[10].base_offset..log.end_offset] {
+        let fixture = restarted(&intact).await;
+        flip(&fixture, &only_object(&fixture).await.0, |length| length - 60).await;
+        let offsets = held.end.abs_diff(held.start);
+        assert_eq!(repair(&fixture, &log, held).await, Repaired { objects: 1, offsets, left: 0 });
+        assert_whole(&fixture, &log).await;
+    }
+}
+
+/// No copy exists, and a person has given up all offsets. The log stands in for the empty batches.
+struct Discard<'a>(&'a TestLog);
+
+#[async_trait]
+impl Copies for Discard<'_> {
+    async fn find(&self, missing: &Missing) -> Found {
+        Replica(self.0, missing.offsets.clone()).find(missing).await
+    }
+
+    async fn peek(&self, missing: &Missing) -> Found {
+        Found::Gap(missing.offsets.end)
+    }
+
+    async fn is_given_up(&self, _: &Missing) -> bool {
+        true
+    }
+
+    async fn producers(&self, _: i64) -> Option<ProducersAtEnd> {
+        None
+    }
+}
+
+#[tokio::test]
+async fn a_discard_keeps_the_batches_of_a_truncated_object_but_not_those_of_another() {
+    let log = TestLog::random(&mut rng(10), 20, WITHOUT_GAPS);
+    let intact = uncompressed(&log, 0).await;
+    let (key, own) = only_object(&intact).await;
+    let half: usize = log.batches[..10].iter().map(|batch| batch.bytes.len()).sum();
+    let foreign = foreign_object(&twin(&log)).await;
+    for (bytes, kept_end) in [(own[..half].to_vec(), log.batches[10].base_offset), (foreign, 0)] {
+        let fixture = restarted(&intact).await;
+        fixture.store.put(&key, bytes.into()).await.unwrap();
+        assert_eq!(repair(&fixture, &log, 0..0).await.left, 1);
+        let repaired = fixture.tier.repair(tp(0), 0, &Discard(&log), None).await.unwrap();
+        assert_eq!(repaired.offsets, log.end_offset.abs_diff(kept_end));
+        assert_whole(&fixture, &log).await;
+    }
+}

@@ -311,6 +311,19 @@ impl Copies for Search<'_> {
         }
     }
 
+    async fn peek(&self, missing: &Missing) -> Found {
+        match Box::pin(self.find_copy(missing, Some(Source::Objects))).await {
+            Ok(copied) => Found::Batches(copied.batches),
+            Err(gap) => Found::Gap(gap.offsets.end),
+        }
+    }
+
+    async fn is_given_up(&self, missing: &Missing) -> bool {
+        let Some(discard) = self.discard else { return false };
+        let found = Box::pin(self.find_copy(missing, Some(Source::Objects))).await;
+        found.is_err_and(|mut gap| discard.covers(&mut gap))
+    }
+
     async fn producers(&self, end_offset: i64) -> Option<ProducersAtEnd> {
         let log = Arc::clone(self.partition.log());
         let checkpoint =

@@ -39,7 +39,7 @@ pub(super) async fn run(
     let is_blocked = !found.obstacles.is_empty() && !force;
     if !is_blocked {
         let lost: i64 = found.damaged.iter().map(|range| range.end - range.start).sum();
-        changed(format, format!("discarding {lost} offsets; all other offsets are kept"))?;
+        changed(format, format!("discarding at most {lost} offsets; all other offsets are kept"))?;
         for obstacle in &found.obstacles {
             changed(
                 format,
