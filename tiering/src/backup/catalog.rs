@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use object_store::path::Path;
 use strandline_protocol::Uuid;
 
-use super::{BackupKind, BackupObject};
+use super::{BackupKind, BackupObject, name};
 
 /// All points of the last hour are kept. Older ones are thinned until they are an hour apart.
 const HOUR_MS: i64 = 3_600_000;
@@ -90,6 +90,17 @@ impl Catalog {
         self.lives.iter().find(|life| life.store_id == store_id)
     }
 
+    /// Whether the last restore of a point's life went back to an earlier point.
+    #[must_use]
+    pub fn is_abandoned(&self, point: &BackupObject) -> bool {
+        let children = self.lives.iter().filter(|life| name::continues(life, point.store_id));
+        let Some(child) = children.max_by_key(|life| number(life)) else { return false };
+        // Points share an index if only records were written between them.
+        let mut earlier = self.points_of(point.store_id).take_while(|other| *other != point);
+        point.metadata_index > child.metadata_index
+            || earlier.any(|other| other.metadata_index == child.metadata_index)
+    }
+
     /// The tail objects that a life wrote before level 4.
     pub fn unindexed_tails(&self, store_id: Uuid) -> impl Iterator<Item = &BackupObject> {
         self.unindexed_tails.iter().filter(move |tail| tail.store_id == store_id)
@@ -98,10 +109,6 @@ impl Catalog {
     /// The number for a new life whose metadata has leader epochs of life `parent`.
     #[must_use]
     pub fn next_life(&self, parent: i32) -> i32 {
-        let number = |life: &BackupObject| match life.kind {
-            BackupKind::Life { number } => number,
-            _ => 0,
-        };
         // Each life without a record may have taken the next range of leader epochs.
         let unnumbered = self.store_ids.iter().filter(|id| self.life(**id).is_none()).count();
         let unnumbered = i32::try_from(unnumbered).unwrap_or(i32::MAX).max(1);
@@ -173,6 +180,13 @@ impl Catalog {
     }
 }
 
+fn number(life: &BackupObject) -> i32 {
+    match life.kind {
+        BackupKind::Life { number } => number,
+        _ => 0,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -203,6 +217,25 @@ mod tests {
         let catalog = Catalog::new(vec![Uuid([1; 16]), Uuid([2; 16])], objects);
         assert_eq!(indexes(catalog.candidates(None, NOW)), [6, 9, 5]);
         assert_eq!(catalog.next_life(0), 2);
+    }
+
+    #[test]
+    fn the_points_after_the_last_restored_one_are_abandoned() {
+        let abandoned = |restored: &[i64]| {
+            let mut objects =
+                vec![point(1, 5, 10), point(1, 5, 20), point(1, 9, 30), point(2, 12, 40)];
+            objects.extend((1..).zip(restored).map(|(number, index)| BackupObject {
+                key: name::life(0, number, *index, Uuid([1; 16])).into(),
+                kind: BackupKind::Life { number },
+                ..point(2, *index, 0)
+            }));
+            let catalog = Catalog::new(Vec::new(), objects);
+            let points = catalog.points().iter().filter(|point| catalog.is_abandoned(point));
+            points.map(|point| point.created_ms).collect::<Vec<_>>()
+        };
+        assert_eq!(abandoned(&[]), [0; 0]);
+        assert_eq!(abandoned(&[5]), [20, 30]);
+        assert_eq!(abandoned(&[5, 9]), [0; 0]);
     }
 
     #[test]

@@ -66,6 +66,11 @@ pub(super) fn life(created_ms: i64, number: i32, metadata_index: i64, parent: Uu
     format!("{created_ms:020}-{number:020}-{metadata_index:020}-{parent}.life")
 }
 
+/// Whether the record of a life names `parent`.
+pub(super) fn continues(life: &BackupObject, parent: Uuid) -> bool {
+    life.key.as_ref().ends_with(&format!("-{parent}.life"))
+}
+
 /// The kind, time and metadata index in a name; `None` for anything that we did not name.
 pub(super) fn parse(name: &str) -> Option<(BackupKind, i64, i64)> {
     let (stem, extension) = name.rsplit_once('.')?;

@@ -1,7 +1,7 @@
 //! `strandline tier verify`: reads every segment, tail object and restore point, and verifies their
 //! checksums. The scrub of tail objects is a part of that.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use strandline_tiering::{
 use tokio::time::Instant;
 
 use crate::error::is_damage;
-use crate::point_reader::{Point, qualified_name};
+use crate::point_reader::{Point, point_date, qualified_name};
 use crate::restore_points::{Effort, RestorePoints, newest_tails};
 use crate::verification_cursor::Cursor;
 
@@ -52,7 +52,7 @@ struct Verification {
 }
 
 /// Reads every object of `topic`, or of all topics, and tells `observer` about each. It
-/// continues where one that this broker did not finish has stopped.
+/// continues where one that this broker did not finish has stopped. Returns notes for the operator.
 ///
 /// # Errors
 /// If the store fails. Damage is no error.
@@ -60,7 +60,7 @@ pub async fn verify(
     points: Arc<RestorePoints>,
     topic: Option<String>,
     observer: Observer,
-) -> Result<(), TierError> {
+) -> Result<Vec<String>, TierError> {
     let metadata = points.service.metadata.clone();
     let (file, now_ms) = (Cursor::file(&points.settings.data_dir()), metadata.cluster_now_ms());
     let cursor = Cursor::read(&file, topic.as_deref().unwrap_or_default(), now_ms).await;
@@ -68,7 +68,7 @@ pub async fn verify(
     let time_ms = StoreJob::Scrub.run(run.segments(&file, cursor, now_ms).boxed()).await?;
     // The next restore point does without a damaged tail or point, so those leave no finding.
     let has_passed = run.damaged == 0;
-    StoreJob::Scrub.run(run.backup().boxed()).await?;
+    let notes = StoreJob::Scrub.run(run.backup().boxed()).await?;
     let _ = tokio::fs::remove_file(&file).await;
     // So every broker's health report has the result, also after a restart.
     if !has_passed || run.topic.is_none() {
@@ -78,7 +78,7 @@ pub async fn verify(
             tracing::warn!("cannot record the result of the verification in the metadata");
         }
     }
-    Ok(())
+    Ok(notes)
 }
 
 /// Has the controller verify the tails that the newest state needs. The records of a damaged one are
@@ -245,20 +245,21 @@ impl Verification {
         checked.map_err(|error| error.explain())
     }
 
-    async fn backup(&mut self) -> Result<(), TierError> {
+    /// Returns a note for each abandoned point that lacks a tail.
+    async fn backup(&mut self) -> Result<Vec<String>, TierError> {
         let service = Arc::clone(&self.points.service);
         let (backup, damaged_before) = (service.tier.backup(), self.damaged);
         let catalog = backup.catalog().await?;
         let topology = service.metadata.topology();
         let mut topics: HashMap<_, _> = topology.topics().map(|t| (t.id, Arc::clone(t))).collect();
-        let mut named = HashMap::new();
+        let mut named = HashMap::<_, Vec<_>>::new();
         for object in catalog.points() {
             let damage = match Point::read(&backup, object).await {
                 Ok(point) => {
                     let former = point.metadata.topology().topics();
                     topics.extend(former.map(|topic| (topic.id, Arc::clone(topic))));
                     let tails = point.tails.into_iter().flatten();
-                    named.extend(tails.map(|tail| (tail.key, object)));
+                    tails.for_each(|tail| named.entry(tail.key).or_default().push(object));
                     Vec::new()
                 }
                 Err(error) if is_damage(&error) => self.unless_deleted(object, &error).await?,
@@ -276,9 +277,18 @@ impl Verification {
                 self.tail(&backup, tail, &topics).await?;
             }
         }
-        for (key, point) in named.iter().filter(|(key, _)| !listed.contains(*key)) {
+        let mut incomplete = BTreeSet::new();
+        for (key, points) in named.into_iter().filter(|(key, _)| !listed.contains(key)) {
+            // In a replica of a bucket, the tails of the newest points may never have arrived.
+            let (abandoned, needed): (Vec<&BackupObject>, Vec<_>) =
+                points.into_iter().partition(|point| {
+                    point.store_id != backup.store_id() && catalog.is_abandoned(point)
+                });
+            incomplete.extend(abandoned.iter().map(|point| point.created_ms));
             // The collector deletes a point before its tails.
-            if service.tier.is_stored(point.key.as_ref()).await? {
+            if let Some(point) = needed.last()
+                && service.tier.is_stored(point.key.as_ref()).await?
+            {
                 self.report(0, vec![Damage::nowhere(format!("tail object `{key}` is missing"))]);
             }
         }
@@ -288,7 +298,14 @@ impl Verification {
                 tracing::warn!("cannot create a restore point: {error}");
             }
         }
-        Ok(())
+        let note = |time| {
+            format!(
+                "The restore point of {} lacks a tail object, and cannot be restored completely. \
+                 The cluster was restored to an earlier point, and does not need it.",
+                point_date(time)
+            )
+        };
+        Ok(incomplete.into_iter().map(note).collect())
     }
 
     async fn tail(

@@ -26,6 +26,7 @@ pub(super) fn replicated(run: &Run) -> Result<()> {
     let admin =
         |words: &[&str]| strandline(&broker, words)?.args(["--admin", broker.admin()]).output();
     let (mut arrivals, mut begun, mut random) = (Vec::new(), Vec::new(), run.rng(4));
+    let mut ended = Vec::new();
     for round in 0..ROUNDS {
         let lines: Vec<_> =
             (0..RECORDS).map(|number| format!("{number}:{}", round * RECORDS + number)).collect();
@@ -37,6 +38,7 @@ pub(super) fn replicated(run: &Run) -> Result<()> {
         }
         begun.push(now());
         admin(&["tier", "snapshot"])?;
+        ended.push(now());
         // An object is late by up to two rounds.
         let mut new = files(&original)?;
         new.retain(|file| !arrivals.contains(file));
@@ -68,6 +70,18 @@ pub(super) fn replicated(run: &Run) -> Result<()> {
         has_skipped && restored >= begun.last().copied(),
         "the last point was that of {restored:?}"
     );
+    abandoned_point(&dir.join("abandoned"), &copy, ended[ROUNDS - 2])
+}
+
+/// The newest point has arrived without its tail, so the cluster is restored to the one before `at`.
+fn abandoned_point(dir: &Path, copy: &Path, at: i64) -> Result<()> {
+    let tails =
+        files(copy)?.into_iter().filter(|file| file.extension().is_some_and(|it| it == "tail"));
+    std::fs::remove_file(tails.max().context("no tail")?)?;
+    let broker = restore(dir, copy, at, (ROUNDS - 1) * RECORDS)?;
+    let verify = strandline(&broker, &["tier", "verify", "--admin", broker.admin()])?;
+    let said = verify.finish()?.succeeded()?.all();
+    ensure!(said.contains("lacks a tail"), "the incomplete point is not named: {said}");
     Ok(())
 }
 
@@ -82,7 +96,7 @@ fn contents(dir: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>> {
 }
 
 /// A restore takes its store over, so it gets a copy of the copy.
-fn restore(dir: &Path, copy: &Path, at: i64, records: usize) -> Result<()> {
+fn restore(dir: &Path, copy: &Path, at: i64, records: usize) -> Result<Broker> {
     let (store, data) = (dir.join("store"), dir.join("data"));
     files(copy)?.iter().try_for_each(|file| copy_file(file, copy, &store))?;
     let restore =
@@ -100,5 +114,5 @@ fn restore(dir: &Path, copy: &Path, at: i64, records: usize) -> Result<()> {
         "{found:?}: {}",
         read.stderr
     );
-    Ok(())
+    Ok(broker)
 }

@@ -89,10 +89,11 @@ pub(super) async fn verify(cx: &Session, request: VerifyTier) -> Result<Operatio
                 found.damage.extend(damage.into_iter().take(room).map(&shown));
             });
         };
+        let reporter = entry.reporter.clone();
         Work::new(async move {
-            strandline_backup::verify(points, request.topic, Box::new(observe))
-                .await
-                .map_err(unavailable)
+            let verified = strandline_backup::verify(points, request.topic, Box::new(observe));
+            verified.await.map_err(unavailable)?.into_iter().for_each(|note| reporter.note(note));
+            Ok(())
         })
     };
     cx.operate(start, work).await
