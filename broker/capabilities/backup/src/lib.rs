@@ -48,6 +48,8 @@ mod segments_alone;
 mod store_eraser;
 mod store_service;
 mod stored_topics;
+mod table_check;
+mod table_states;
 mod tail_copies;
 mod tail_index;
 mod tail_packer;
@@ -82,6 +84,8 @@ pub use stored_topics::{
     StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName, undo_period,
 };
 use strandline_metadata::EPOCHS_PER_LIFE;
+pub use table_check::table_warnings;
+pub use table_states::TableStates;
 pub use tail_copies::TailCopies;
 pub use tail_uploads::TailUploads;
 pub use tenant_restore::{TenantRestoration, TenantRestoreError};

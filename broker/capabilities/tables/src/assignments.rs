@@ -72,6 +72,8 @@ impl Tables {
             snapshot_retention,
             rebuilds_exactly: rebuild != TableRebuild::Lossy,
             keeps_unchanged: level::allows(topology.level, level::SIXTH),
+            copies_states: level::allows(topology.level, level::SEVENTH)
+                && self.external_catalog().is_some(),
             definition,
         })
     }

@@ -83,6 +83,17 @@ impl Tables {
             Call::Schema { topic_id, selector } => json!(self.schema(&topic_id, &selector).await?),
 
             Call::Load(assignment) => json!(self.load(&assignment).await?),
+            Call::NamedCommits(assignment) => {
+                let topic_id = self.assigned(&self.parts.metadata.topology(), &assignment)?.id;
+                let commits = self.parts.states.commits(topic_id).await;
+                json!(
+                    commits
+                        .inspect_err(|error| tracing::debug!(
+                            "no files of a table are deleted now: {error}"
+                        ))
+                        .ok()
+                )
+            }
             Call::Report(assignment, report) => json!(self.report(&assignment, &report).await?),
         };
         Ok((value, Bytes::new()))
@@ -127,7 +138,6 @@ impl Tables {
         let source = table.source_topic().map(|topic_id| Source {
             name: last_name(topic_id).unwrap_or_else(|| assignment.name.clone()),
             topic_id: topic_id.to_owned(),
-            metadata: progress.rows.metadata.to_string(),
             ends: progress.restored_ends.clone(),
         });
         let is_current = progress.store_id == topology.tier_store_id && source.is_none();
@@ -142,6 +152,7 @@ impl Tables {
         Ok(Stored {
             commit: progress.commit,
             ends: progress.ends.clone(),
+            metadata: progress.rows.metadata.to_string(),
             start,
             location,
             catalog,

@@ -59,7 +59,7 @@ impl Tables {
         }
         for folder in &folders {
             let Some(Ok(topic_id)) = folder.filename().map(str::parse::<Uuid>) else { continue };
-            if self.is_in_use(topic_id) {
+            if self.is_in_use(topic_id) || self.may_be_restored(topic_id).await {
                 continue;
             }
             let mut files: Vec<ObjectMeta> = store.list(Some(folder)).try_collect().await?;
@@ -71,6 +71,11 @@ impl Tables {
             store.delete_stream(keys.boxed()).try_for_each(async |_| Ok(())).await?;
         }
         Ok(!folders.is_empty())
+    }
+
+    /// The oldest restore point can be older than `tier.trash.retention`.
+    async fn may_be_restored(&self, topic_id: Uuid) -> bool {
+        !self.parts.states.commits(topic_id).await.is_ok_and(|commits| commits.is_empty())
     }
 
     fn is_in_use(&self, topic_id: Uuid) -> bool {

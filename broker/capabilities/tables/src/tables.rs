@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use strandline_backup::TableStates;
 use strandline_client::Forwarder;
 use strandline_metadata::{Metadata, Topic, Topology};
 use strandline_registry::Registry;
@@ -27,6 +28,7 @@ pub struct TablesOptions {
     pub settings: Arc<Settings>,
     pub metadata: Metadata,
     pub tier: Arc<Tier>,
+    pub states: TableStates,
     pub locator: Box<dyn Locator>,
     pub registry: Registry,
     pub authorizer: Arc<dyn Authorizer>,

@@ -253,7 +253,8 @@ impl Wiring<'_> {
             authorizer: Arc::clone(&self.joined.access.authorizer),
             settings: Arc::clone(&process.settings),
             metadata: metadata.clone(),
-            tier: self.store.and_then(|_| self.replicas.tier.clone())?,
+            tier: self.replicas.tier.clone()?,
+            states: strandline_backup::TableStates::new(Arc::clone(&self.store?.service)),
             locator: Box::new(StoreLocator::new(
                 metadata.clone(),
                 process.settings.get(&TIER_URL)?,

@@ -71,6 +71,10 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
     if arguments.copy_of.is_none() {
         warn_if_alive(opened.as_ref(), clock.unix_millis()).await;
     }
+    let tables =
+        strandline_backup::table_warnings(Arc::clone(&opened), arguments.at, clock.unix_millis());
+    // If the point cannot be read, the restore says so.
+    Box::pin(tables).await.into_iter().flatten().for_each(note);
     if !arguments.yes && !confirm("Restore it?") {
         note("nothing was changed; add --yes to skip the confirmation");
         return Ok(ExitCode::FAILURE);

@@ -64,7 +64,10 @@ pub(super) fn apache(setting: Setting<'_>, pin: &str) -> Result<()> {
     site.has_values("visits", &["personal", "later"])?;
     // Retention continues while a table is off.
     site.set("visits", "table.mode=none table.retention.ms=1000")?;
-    wait_until("the other engine's file is deleted", TIMEOUT, || Ok(foreign().is_empty()))?;
+    wait_until("the other engine's file is deleted", TIMEOUT, || {
+        // The former points keep the file until a newer one replaces them.
+        site.run("tier snapshot").map(|_| foreign().is_empty())
+    })?;
     broker.stop()
 }
 

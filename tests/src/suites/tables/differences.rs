@@ -9,11 +9,12 @@ use super::ambiguity::{longs, set_key};
 use super::site::{Site, TIMEOUT, options};
 use crate::suites::admin::Api;
 
-const UNCHANGED: &str = "__debezium_unavailable_value";
-const MIRROR: &str = "table.mode=schema table.envelope=debezium cleanup.policy=compact,delete";
+pub(super) const UNCHANGED: &str = "__debezium_unavailable_value";
+pub(super) const MIRROR: &str =
+    "table.mode=schema table.envelope=debezium cleanup.policy=compact,delete";
 
 /// The rows have a number, a date and these columns of text.
-fn register(site: &Site, texts: &[&str]) -> Result<()> {
+pub(super) fn register(site: &Site, texts: &[&str]) -> Result<()> {
     let day = json!({"type": "int", "connect.name": "io.debezium.time.Date"});
     let mut fields =
         vec![json!({"name": "n", "type": "long"}), json!({"name": "day", "type": day})];
@@ -30,7 +31,7 @@ fn register(site: &Site, texts: &[&str]) -> Result<()> {
 
 /// Writes events for one commit. A row's `day` is `infinity` unless it is given, and the date in
 /// `before` is out of range.
-fn write(site: &Site, events: &[(i64, Value)]) -> Result<()> {
+pub(super) fn write(site: &Site, events: &[(i64, Value)]) -> Result<()> {
     let line = |(id, row): &(i64, Value)| {
         let (mut before, mut after) = (row.clone(), row.clone());
         (before["day"], after["day"]) =
@@ -43,7 +44,7 @@ fn write(site: &Site, events: &[(i64, Value)]) -> Result<()> {
     site.produce_json("items", " --key-schema items-key --key-separator |", &lines)
 }
 
-fn has_rows(site: &Site, expected: &[(i64, &str)]) -> Result<()> {
+pub(super) fn has_rows(site: &Site, expected: &[(i64, &str)]) -> Result<()> {
     let rows = site.rows("pyiceberg", "items")?;
     let mut found: Vec<_> =
         rows.iter().filter_map(|row| row["n"].as_i64().zip(row["body"].as_str())).collect();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use strandline_harness::broker::Broker;
+use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::tools::table_program;
 use strandline_harness::wait::wait_until;
@@ -39,7 +39,7 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
     site.set("off", "table.mode=raw")?;
     site.produce("off", "a:lost")?;
     site.caught_up("off")?;
-    wait_until("files that the restore point's table needs are deleted", TIMEOUT, || {
+    wait_until("files from before the restore point are deleted", TIMEOUT, || {
         site.produce("events", "d:lost")?;
         Ok(pointed_at.iter().any(|file| !file.exists()))
     })?;
@@ -74,12 +74,37 @@ fn restore_into(store: &Path, point: i64, data: &Path) -> Result<()> {
 
 /// Replaces the broker with one that is restored to `point`.
 pub(super) fn go_back(setting: Setting<'_>, broker: &mut Broker, point: i64) -> Result<Site> {
+    go_back_with(setting, broker, point, options(setting.dir).allow_warnings())
+}
+
+/// The same for a point that lacks its tables, so that the newest ones are rewound.
+pub(super) fn rewind(setting: Setting<'_>, broker: &mut Broker, point: i64) -> Result<Site> {
+    broker.kill()?;
+    forget_states(&setting.dir.join("store"))?;
+    go_back(setting, broker, point)
+}
+
+/// Leaves only the newest metadata file of each table. Versions before level 7 kept just a few.
+pub(super) fn forget_states(store: &Path) -> Result<()> {
+    let mut states = files(store, "/rows/metadata/");
+    states.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
+    states.sort();
+    let mut replaced = states.windows(2).filter(|pair| pair[0].parent() == pair[1].parent());
+    Ok(replaced.try_for_each(|pair| std::fs::remove_file(&pair[0]))?)
+}
+
+pub(super) fn go_back_with(
+    setting: Setting<'_>,
+    broker: &mut Broker,
+    point: i64,
+    options: BrokerOptions,
+) -> Result<Site> {
     broker.kill()?;
     let data = setting.dir.join("restored");
     restore_into(&setting.dir.join("store"), point, &data)?;
     std::fs::remove_dir_all(setting.dir.join("data"))?;
     std::fs::rename(data, setting.dir.join("data"))?;
-    *broker = options(setting.dir).allow_warnings().start()?;
+    *broker = options.start()?;
     Ok(Site::of(broker))
 }
 
@@ -100,6 +125,10 @@ pub(super) fn back_and_forth(setting: Setting<'_>) -> Result<()> {
     let late = snapshot(&site)?;
     write(&go_back(setting, &mut broker, early)?, "a:abandoned")?;
     let site = go_back(setting, &mut broker, late)?;
+    write(&site, "a:new")?;
+    site.has_values("events", &["common", "one", "two", "new"])?;
+    write(&go_back(setting, &mut broker, early)?, "a:abandoned")?;
+    let site = rewind(setting, &mut broker, late)?;
     write(&site, "a:new")?;
     site.has_values("events", &["common", "new"])?;
     let table = site.table("events")?;
@@ -133,7 +162,7 @@ pub(super) fn rehearsal(setting: Setting<'_>) -> Result<()> {
     site.command("tier snapshot")?.finish()?;
     site.run("tier adopt --execute")?;
     write(&site, "a:new")?;
-    site.has_values("events", &["common", "new"])?;
+    site.has_values("events", &["common", "expired", "new"])?;
     cluster.stop()
 }
 
@@ -241,6 +270,8 @@ pub(super) fn tier_move(setting: Setting<'_>) -> Result<()> {
     site.has_values("off", &["before"])?;
     let before = files(&target, "/tables/").len();
     site.run("table drop off --yes")?;
+    // The former points keep the table until a newer one replaces them.
+    site.run("tier snapshot")?;
     wait_until("the dropped table's files are deleted", TIMEOUT, || {
         Ok(files(&target, "/rows/data/").len() == 2)
     })?;

@@ -33,7 +33,7 @@ fn record(field: &str, of_type: &str, aliases: &[&str]) -> String {
 }
 
 pub(super) fn run(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).start()?;
+    let mut broker = options(setting.dir).set("tier.trash.retention", 3_000).start()?;
     let site = Site::of(&broker);
     for (topic, configs) in TOPICS {
         site.create(topic, 2, &format!("{UPSERT} {configs}"))?;
@@ -91,7 +91,10 @@ fn move_and_merge(setting: Setting<'_>, site: &Site, expected: &Expected) -> Res
     let has_deletes = || !files(&moved, "-deletes").is_empty();
     ensure!(has_deletes(), "the table has no delete file");
     site.set("deletes", "table.upsert.deletes=false")?;
-    wait_until("the delete files are merged", TIMEOUT, || Ok(!has_deletes()))?;
+    wait_until("the delete files are merged", TIMEOUT, || {
+        // The former points keep the files until a newer one replaces them.
+        site.run("tier snapshot").map(|_| !has_deletes())
+    })?;
     compare(site, "pyiceberg", "deletes", expected)?;
     site.set("deletes", "table.upsert.deletes=true")
 }

@@ -13,6 +13,7 @@ mod keys;
 mod kills;
 mod manual;
 mod mirror;
+mod points;
 mod rebuilds;
 mod rights;
 mod site;
@@ -57,7 +58,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 40] = [
+const CHECKS: [(&str, Check); 44] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -82,6 +83,10 @@ const CHECKS: [(&str, Check); 40] = [
     ("a mock of the catalog Polaris", catalogs::polaris),
     ("an unclean election loses markers", election::run),
     ("an external catalog", external::run),
+    ("a restore finds the tables of its point", points::built_in),
+    ("a restore finds the tables of its point in an external catalog", points::external),
+    ("a restore finds the table of its point within a transaction", points::transactions),
+    ("a restore warns of a missing table, and a table expires with its point", points::expiry),
     ("a restore to before the table's end", history::restore),
     ("a restore to an earlier point, and then to a later one", history::back_and_forth),
     ("a restore beside the running cluster, and the way back", history::rehearsal),
@@ -100,7 +105,8 @@ const CHECKS: [(&str, Check); 40] = [
     ("the manual", manual::run),
 ];
 
-const FULL_CHECKS: [(&str, Check); 6] = [
+const FULL_CHECKS: [(&str, Check); 7] = [
+    ("a restore finds the tables of its point in Apache's catalog", points::apache),
     ("a mirror of PostgreSQL through Debezium", mirror::whole_rows),
     ("a mirror of PostgreSQL with the default replica identity", mirror::default_identity),
     ("Apache Iceberg's REST catalog", |setting| catalogs::apache(setting, "iceberg")),

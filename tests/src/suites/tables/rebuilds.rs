@@ -1,4 +1,5 @@
 //! No drop, clone or restore silently changes rows that depend on records which the topic has lost.
+//! The restore points here lack their tables.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -7,7 +8,7 @@ use strandline_harness::wait::wait_until;
 
 use super::Setting;
 use super::ambiguity::{has_rows, longs, set_key};
-use super::history::go_back;
+use super::history::rewind;
 use super::site::{Site, TIMEOUT, options};
 use crate::suites::model::now;
 
@@ -83,12 +84,12 @@ pub(super) fn timestamps(setting: Setting<'_>) -> Result<()> {
     site.run("table drop state --yes")?;
     site.has_values("state", &["in order"])?;
     // Neither the table nor the topic has the row of that time.
-    let site = go_back(setting, &mut broker, at_risk)?;
+    let site = rewind(setting, &mut broker, at_risk)?;
     site.wait_until_blocked("state", LOSSY)?;
-    let site = go_back(setting, &mut broker, early)?;
+    let site = rewind(setting, &mut broker, early)?;
     site.set("state", LOSSY)?;
     site.has_values("state", &[])?;
-    go_back(setting, &mut broker, at_risk)?.wait_until_blocked("state", LOSSY)?;
+    rewind(setting, &mut broker, at_risk)?.wait_until_blocked("state", LOSSY)?;
     broker.stop()
 }
 
@@ -110,8 +111,8 @@ pub(super) fn forward(setting: Setting<'_>) -> Result<()> {
     site.set("off", LOSSY)?;
     compact(&site, "off", "filler", 1)?;
     let late = snapshot(&site)?;
-    go_back(setting, &mut broker, early)?.has_values("state", &["deleted", "kept"])?;
-    go_back(setting, &mut broker, late)?.has_values("state", &["kept"])?;
+    rewind(setting, &mut broker, early)?.has_values("state", &["deleted", "kept"])?;
+    rewind(setting, &mut broker, late)?.has_values("state", &["kept"])?;
     broker.stop()
 }
 
@@ -150,11 +151,11 @@ pub(super) fn rejected(setting: Setting<'_>) -> Result<()> {
     }
     let point = snapshot(&site)?;
     topics.iter().try_for_each(|topic| set(&site, topic, "other", 2))?;
-    let site = go_back(setting, &mut broker, point)?;
+    let site = rewind(setting, &mut broker, point)?;
     topics.iter().try_for_each(|topic| has_rows(&site, topic, &[1]))?;
     let point = snapshot(&site)?;
     topics.iter().try_for_each(|topic| set(&site, topic, "k", 3))?;
-    let site = go_back(setting, &mut broker, point)?;
+    let site = rewind(setting, &mut broker, point)?;
     for topic in topics {
         site.wait_until_blocked(topic, LOSSY)?;
     }
@@ -184,7 +185,7 @@ pub(super) fn schemas(setting: Setting<'_>) -> Result<()> {
     site.set("off", "table.mode=schema")?;
     has_rows(&site, "off", &[])?;
 
-    let site = go_back(setting, &mut broker, point)?;
+    let site = rewind(setting, &mut broker, point)?;
     has_rows(&site, "healed", &[1])?;
     site.wait_until_blocked("deleted", LOSSY)?;
     site.set("deleted", LOSSY)?;
@@ -225,7 +226,7 @@ pub(super) fn mirror(setting: Setting<'_>) -> Result<()> {
     event(&site, (1, 14), 4, "c", 7)?;
     has_rows(&site, "items", &[2, 3, 7])?;
 
-    let site = go_back(setting, &mut broker, point)?;
+    let site = rewind(setting, &mut broker, point)?;
     has_rows(&site, "items", &[2, 3, 5])?;
     for (id, lsn) in [(1, 8), (2, 9)] {
         refuses_drop(&site, "items")?;
@@ -259,7 +260,7 @@ pub(super) fn deleted_records(setting: Setting<'_>) -> Result<()> {
     for (topic, _) in topics {
         write(&site, topic, &[(0, now(), "d", None), (0, now(), "e", Some("lost"))])?;
     }
-    let site = go_back(setting, &mut broker, point)?;
+    let site = rewind(setting, &mut broker, point)?;
     for (topic, _) in topics {
         site.wait_until_blocked(topic, LOSSY)?;
         site.set(topic, LOSSY)?;

@@ -12,7 +12,7 @@ const COMMITS: usize = 20;
 const DAY_MS: i64 = 86_400_000;
 
 pub(super) fn small_files(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).start()?;
+    let mut broker = options(setting.dir).set("tier.trash.retention", 1_000).start()?;
     let (site, store) = (Site::of(&broker), setting.dir.join("store"));
     site.create(
         "quiet",
@@ -34,6 +34,8 @@ pub(super) fn small_files(setting: Setting<'_>) -> Result<()> {
         }
     }
     wait_until("only the files of the table are left", TIMEOUT, || {
+        // The former points keep their files until a newer one replaces them.
+        site.run("tier snapshot")?;
         Ok(site.table("quiet")?["files"] == files(&store, "/rows/data/").len())
     })?;
     let left = files(&store, "/rows/metadata/");

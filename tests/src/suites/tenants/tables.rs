@@ -33,6 +33,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
         "tables: they survive a restore and its undo, in the tenant's folder",
         restored(&site),
     );
+    run.check("tables: a restore finds rows whose snapshot has expired", replaced_rows(&site));
     run.check("tables: the built-in plans allow them", built_in(&site));
     site.check_logs(&[])
 }
@@ -186,6 +187,44 @@ fn blocked(site: &Site) -> Result<()> {
             Ok(())
         })?;
     }
+    Ok(())
+}
+
+fn replaced_rows(site: &Site) -> Result<()> {
+    const USER: &str = "epsilon/admin";
+    site.create_tenant("epsilon", None)?;
+    let configs = json!({
+        "cleanup.policy": "compact,delete", "table.mode": "raw", "table.upsert": "true",
+        "table.commit.interval": "1s", "table.snapshot.retention.ms": "1000",
+    });
+    let topic = json!({ "name": "t", "partitions": 1, "configs": configs });
+    site.api(USER).expect(201, "POST /v1/topics", &topic)?;
+    let caught_up = || {
+        let printed = site.admin(USER, "table describe t --wait --output json")?.output()?;
+        anyhow::Ok(serde_json::from_str::<Value>(&printed)?)
+    };
+    let write = |lines: &str| {
+        site.client(USER, "produce t --key-separator :")?.input(lines).output()?;
+        caught_up()
+    };
+    write("a:old\nb:old")?;
+    site.client(USER, "topic empty t")?.output()?;
+    let at = site.admin(OPERATOR, "tier snapshot")?.output().map(|_| now())?;
+    let stored = || files(&site.dir.join("store"), "/tables/epsilon.0/");
+    let before = stored();
+    let mut later = Vec::new();
+    eventually(|| {
+        write("a:new\nc:new")?;
+        later.extend(stored().into_iter().filter(|file| {
+            !before.contains(file) && file.extension().is_some_and(|it| it == "parquet")
+        }));
+        later.iter().position(|file| !file.exists()).context("no later snapshot has expired")
+    })?;
+    for words in ["suspend epsilon", &format!("restore epsilon --at {at}"), "resume epsilon"] {
+        site.admin(OPERATOR, &format!("tenant {words}"))?.output()?;
+    }
+    let restored = eventually(caught_up)?;
+    ensure!(restored["table"]["rows"] == 2, "{restored}");
     Ok(())
 }
 

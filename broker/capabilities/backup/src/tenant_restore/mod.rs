@@ -40,6 +40,7 @@ use crate::error::{RestoreError, RestorePointError};
 use crate::point_reader::{Point, point_date};
 use crate::restore_points::{Effort, Taken};
 use crate::stored_topics::{StoredTopicError, StoredTopics, Target, WrittenTopic, is_erased};
+use crate::table_check;
 use crate::transactions::RestoredTransactions;
 
 /// How long the members of groups may take to time out after the suspension.
@@ -124,6 +125,7 @@ impl TenantRestoration<'_> {
         };
         let _running = points.service.operations.begin();
         let (point, catalog) = self.find_point().boxed().await?;
+        self.warn_about_tables(&point).boxed().await;
         if self.request.dry_run {
             return self.plan(&point, &self.newest_point().boxed().await?, &[]).map(drop);
         }
@@ -150,6 +152,14 @@ impl TenantRestoration<'_> {
             |reason| TenantRestoreError::Incomplete { reason, at_ms: *at_ms, undo_at_ms };
         self.replace(&point, &plan, &written).boxed().await.map_err(incomplete)?;
         self.mark_finished(unfinished).await.map_err(incomplete)
+    }
+
+    async fn warn_about_tables(&self, point: &Point) {
+        let mut topics = topics_of(point.metadata.topology(), &self.request.tenant);
+        topics.retain(|topic| !self.request.keep.iter().any(|kept| **kept == *topic.name));
+        for warning in table_check::warnings(&self.topics.tier.backup(), &topics).await {
+            self.reporter.note(warning);
+        }
     }
 
     /// An interrupted restore may have deleted topics already, which the plan of this one lacks.

@@ -12,3 +12,11 @@ pub fn file_name(commit: i64, rest: &str) -> String {
 pub fn commit_of_file(name: &str) -> Option<i64> {
     name.split_once('-').filter(|(number, _)| number.len() == DIGITS)?.0.parse().ok()
 }
+
+/// The folder with the copies of an external catalog's metadata files.
+pub const STATES_FOLDER: &str = "states";
+
+/// The URL of the copy for a commit, given that of the directory of a table's rows.
+pub fn state_copy(directory: &str, commit: i64) -> String {
+    format!("{directory}/{STATES_FOLDER}/{}", file_name(commit, "rows.metadata.json"))
+}

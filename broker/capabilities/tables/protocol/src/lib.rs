@@ -10,6 +10,6 @@ mod file_name;
 mod frame;
 mod messages;
 
-pub use file_name::{commit_of_file, file_name};
+pub use file_name::{STATES_FOLDER, commit_of_file, file_name, state_copy};
 pub use frame::Frame;
 pub use messages::*;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// Raise it with every change of this file.
-pub const PROTOCOL: u32 = 6;
+pub const PROTOCOL: u32 = 7;
 
 /// Follows each refusal of a rebuild that may change the rows.
 pub const LOSSY_REMEDY: &str = "To accept missing, outdated or revived rows, set \
@@ -30,6 +30,8 @@ pub enum Call {
     Schema { topic_id: String, selector: Selector },
     /// Returns [`Stored`].
     Load(Box<Assignment>),
+    /// Returns the numbers of the commits that restore points name, or null if they are not known now.
+    NamedCommits(Box<Assignment>),
     /// Returns nothing. It fails if the assignment is outdated.
     Report(Box<Assignment>, Box<Report>),
 }
@@ -94,6 +96,9 @@ pub struct Assignment {
     /// Whether a mirror may keep the values that an event leaves out. Older writers would not know
     /// that a rebuild loses them.
     pub keeps_unchanged: bool,
+    /// Whether each commit leaves copies of its metadata files for restores, because an external
+    /// catalog deletes its own.
+    pub copies_states: bool,
     /// `None` for a table that is off. It is found again after a restore or a move, and its
     /// retention continues.
     pub definition: Option<Definition>,
@@ -159,6 +164,8 @@ pub struct Stored {
     /// The number of the last commit.
     pub commit: i64,
     pub ends: Vec<i64>,
+    /// The URL of its metadata file; empty if there is no table.
+    pub metadata: String,
     pub start: Start,
     /// The URL of the directory in which it was made.
     pub location: String,
@@ -179,8 +186,6 @@ pub struct Source {
     pub topic_id: String,
     /// Its last name in an external catalog.
     pub name: String,
-    /// The URL of its metadata file at the restore point.
-    pub metadata: String,
     /// By partition, the end of the offsets that both topics share.
     pub ends: Vec<i64>,
 }

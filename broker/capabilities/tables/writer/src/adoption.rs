@@ -25,7 +25,7 @@ const CONCURRENT_COPIES: usize = 2;
 impl Opening<'_> {
     /// `None` if there is nothing to take over.
     pub(crate) async fn adopt(&self) -> Result<Option<Opened>> {
-        let Some(Opened { mut rows, mut rejected, mut checkpoint, last_commit }) =
+        let Some(Opened { mut rows, mut rejected, checkpoint, last_commit }) =
             self.find_former().boxed().await?
         else {
             return Ok(None);
@@ -36,6 +36,15 @@ impl Opening<'_> {
             rows = copy(rows, keys, &self.rows).boxed().await?;
             rejected = copy(rejected, Vec::new(), &self.rejected).boxed().await?;
         }
+        self.put_in_catalog(Opened { rows, rejected, checkpoint, last_commit })
+            .boxed()
+            .await
+            .map(Some)
+    }
+
+    /// Replaces the tables in an external catalog. In the built-in one, the next commit does that.
+    pub(crate) async fn put_in_catalog(&self, former: Opened) -> Result<Opened> {
+        let Opened { mut rows, mut rejected, mut checkpoint, last_commit } = former;
         if let Some(external) = self.catalog.external {
             self.free_name(external, &self.rows, &rows.name).await?;
             self.free_name(external, &self.rejected, &rejected.name).await?;
@@ -44,7 +53,7 @@ impl Opening<'_> {
             rows = self.register(rows).boxed().await?;
             checkpoint.rejected = rejected.url.clone().unwrap_or_default();
         }
-        Ok(Some(Opened { rows, rejected, checkpoint, last_commit }))
+        Ok(Opened { rows, rejected, checkpoint, last_commit })
     }
 
     /// The tables as they were at the restore point if their files are still there, or else the newest.
@@ -57,12 +66,10 @@ impl Opening<'_> {
             return Ok(None);
         };
         let former = Opening { rows, rejected, ..*self };
-        if let Some(source) = source {
-            match former.newest_complete(&[(0, source.metadata.clone())]).await {
-                Ok(None) => {}
-                Err(error) if error.is::<Blocked>() => {}
-                exact => return exact,
-            }
+        if source.is_some()
+            && let Some(state) = former.point_state().boxed().await?
+        {
+            return Ok(Some(state));
         }
         let newest = match (self.catalog.external, source) {
             (Some(external), _) => former.left_by(external, topic_id).await?,

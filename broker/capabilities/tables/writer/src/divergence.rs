@@ -19,13 +19,15 @@ struct Log<'a> {
 }
 
 /// The offset up to which the table's rows of a partition are right, which is `position.end` if all
-/// are, and the offsets of the log. `known` is the latest commit that the metadata has.
+/// are, and the offsets of the log. `known` is the latest commit that the metadata has. The
+/// transactions below `decided_end` are known to have kept their outcomes.
 pub(crate) async fn common_end(
     (client, limits): (&Client, &Limits),
     topic: &str,
     partition: i32,
     position: &Position,
     known: i64,
+    decided_end: Option<i64>,
 ) -> Result<(i64, Range<i64>)> {
     let log = Log { client, topic, partition };
     let (log_start, log_end) = (log.offset(EARLIEST).await?, log.offset(LATEST).await?);
@@ -50,7 +52,7 @@ pub(crate) async fn common_end(
         }
         probe = low + (high - low) / 2;
     }
-    if high <= log_start {
+    if high <= log_start || (Some(high) == decided_end && high < log_end) {
         return Ok((high, log_start..log_end));
     }
     // A transaction whose marker was lost may be decided the other way.

@@ -48,6 +48,7 @@ mod manifests;
 mod marks;
 mod opening;
 mod partitioning;
+mod point_state;
 mod position;
 mod probe;
 mod reader;

@@ -1,6 +1,6 @@
 //! After each round: deletes old rows, merges small files, and lets snapshots expire.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -18,7 +18,6 @@ use crate::manifests::LiveFile;
 use crate::rewrite::rewrite;
 use crate::session::Session;
 use crate::sink::{FILE_BYTES, FULL};
-use crate::sweep::sweep;
 use crate::table::{Change, Table};
 
 /// Files are merged when a partition has so many of a similar size. Each row is thus rewritten only a
@@ -77,18 +76,8 @@ impl Session<'_> {
                 >= if next == Some(self.next_commit) { IDLE_SWEEP_INTERVAL } else { interval }
         });
         if is_due && let Some(now_ms) = time.deletion_ms {
-            // In the built-in catalog, one commit decides about both tables.
-            let rejected_commit =
-                if self.shared.catalog.is_some() { self.rejected.commit } else { self.rows.commit };
-            let retention = self.shared.trash_retention;
-            let deleted_keys =
-                self.checkpoint.deleted_keys.iter().map(|file| file.url(&self.rows.directory));
-            let has_trash =
-                sweep((&self.rows, deleted_keys.collect()), self.rows.commit, now_ms, retention)
-                    .await?
-                    | sweep((&self.rejected, HashSet::new()), rejected_commit, now_ms, retention)
-                        .await?;
-            self.swept = Some((Instant::now(), (!has_trash).then_some(self.next_commit)));
+            let has_more = self.sweep(now_ms).boxed().await?;
+            self.swept = Some((Instant::now(), (!has_more).then_some(self.next_commit)));
         }
         Ok(())
     }

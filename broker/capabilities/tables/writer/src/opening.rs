@@ -76,7 +76,11 @@ pub(crate) async fn open(
     } else {
         opening.metadata_files().await?
     };
-    let found = opening.find(&files, has_existed).await?;
+    let mut found = opening.find(&files, has_existed).await;
+    if matches!(stored.start, Start::Search { has_existed: true }) && stored.source.is_none() {
+        found = Box::pin(opening.go_back(shared, found)).await;
+    }
+    let found = found?;
     let commits = found.iter().flat_map(|found| [found.rows.commit, found.rejected.commit]);
     let last_commit =
         commits.chain(files.last().map(|(commit, _)| *commit)).fold(stored.commit, i64::max);
@@ -195,7 +199,7 @@ impl Opening<'_> {
 
     /// Keeps the tables of the built-in catalog that new ones replace. `url` is a metadata file of
     /// their rows.
-    async fn keep_replaced(&self, url: &str, commit: i64) -> Result<()> {
+    pub(crate) async fn keep_replaced(&self, url: &str, commit: i64) -> Result<()> {
         let Opened { rows, rejected, .. } = match self.read(url).await {
             Err(error) if error.is::<Blocked>() => {
                 // A table that is altered or has lost files may still have the only copy of some rows.
@@ -254,8 +258,8 @@ impl Opening<'_> {
         first_error.filter(|_| !is_leftover).map_or(Ok(None), Err)
     }
 
-    /// The tables of the built-in catalog whose rows have the metadata file `url`.
-    async fn read(&self, url: &str) -> Result<Opened> {
+    /// The tables whose rows have the metadata file `url`.
+    pub(crate) async fn read(&self, url: &str) -> Result<Opened> {
         let load = async |directory: &Directory, name: &str, url: &str| {
             let metadata: TableMetadata = serde_json::from_slice(&directory.get(url).await?)
                 .map_err(|error| {

@@ -15,8 +15,9 @@ use crate::risks::is_below;
 use crate::session::{Session, urls};
 use crate::table::Change;
 use crate::task::{Blocked, Lasting};
+use crate::trash;
 
-const CONCURRENT_COMPARISONS: usize = 8;
+pub(crate) const CONCURRENT_COMPARISONS: usize = 8;
 
 const CAUSE: &str = "the topic was restored or had an unclean election";
 
@@ -82,7 +83,7 @@ impl Session<'_> {
             without_offsets(shared, &self.rejected, &self.checkpoint.ends(), commit).await?;
         self.keep_in_trash(&self.rejected, &rejected).await?;
         if let Some(url) = self.keep_in_trash(&self.rows, &rows).await? {
-            self.checkpoint.note(format!("for tier.trash.retention, the former rows are in {url}"));
+            self.checkpoint.note(trash::note(&url));
         }
         self.checkpoint.positions.truncate(self.assignment.partitions);
         self.checkpoint.renames.abandon_after(known);
@@ -108,10 +109,18 @@ impl Session<'_> {
             position.rewind(*end);
         }
         let (source, topic) = ((&*self.client, &self.shared.limits), &*self.assignment.topic);
+        // A restore point has the decision of every transaction that its table had read. Only an
+        // unclean election can lose the marker of one.
+        let is_clean = elections(&self.checkpoint.history) == elections(&self.assignment.history)
+            && matches!(stored.start, Start::Search { .. });
+        let decided_end =
+            |at: i32| stored.ends.get(at.unsigned_abs() as usize).copied().filter(|_| is_clean);
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
             .zip(positions)
-            .map(|(at, position)| common_end(source, topic, at, position, known).boxed())
+            .map(|(at, position)| {
+                common_end(source, topic, at, position, known, decided_end(at)).boxed()
+            })
             .collect();
         let common: Vec<_> =
             futures::stream::iter(searches).buffered(CONCURRENT_COMPARISONS).try_collect().await?;
@@ -168,4 +177,9 @@ impl Session<'_> {
 /// back from a restored one has the same store id as that.
 fn life(history: &str) -> impl Iterator<Item = &str> {
     history.split('/').take(2)
+}
+
+/// The part of an assignment's history that changes with an unclean election.
+fn elections(history: &str) -> Option<&str> {
+    history.rsplit('/').next()
 }

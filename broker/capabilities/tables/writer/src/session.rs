@@ -8,7 +8,8 @@ use futures::FutureExt as _;
 use iceberg::spec::Schema;
 use strandline_client::Client;
 use strandline_table_protocol::{
-    Assignment, Call, Commit, Definition, Problem, Report, Start, Stored, Time,
+    Assignment, Call, Commit, Definition, Problem, Report, STATES_FOLDER, Start, Stored, Time,
+    state_copy,
 };
 use tokio::time::Instant;
 
@@ -17,6 +18,7 @@ use crate::checkpoint::{CHECKPOINT, Checkpoint, property};
 use crate::columns::Columns;
 use crate::dead_rows::DeadRows;
 use crate::differences::Differences;
+use crate::directory::METADATA_SUFFIX;
 use crate::opening::{Opened, open};
 use crate::partitioning::wanted_spec;
 use crate::position::Position;
@@ -104,6 +106,7 @@ impl<'a> Session<'a> {
             && session.rows.commit == base
             && shared.catalog.as_ref().is_none_or(|of| of.options.url == stored.catalog)
             && !has_grown
+            && !session.lacks_copy()
             && (stored.has_keys_at_risk || !session.checkpoint.has_keys_at_risk())
             && !session.rows.has_moved();
         // In an external catalog, the rejected records of a round are committed before its rows.
@@ -220,8 +223,17 @@ impl<'a> Session<'a> {
             self.rejected.commit(rejected.unwrap_or_default(), ends, options).boxed().await?;
             self.checkpoint.rejected = self.rejected.url.clone().unwrap_or_default();
         }
+        if self.lacks_copy() {
+            let url =
+                self.rejected.directory.new_file(STATES_FOLDER, self.next_commit, METADATA_SUFFIX);
+            self.rejected.copy_state(&url).await?;
+            self.checkpoint.rejected = url;
+        }
         let differed_commit = self.checkpoint.differences().seal(self.next_commit);
         self.rows.commit(rows, serde_json::to_string(&self.checkpoint)?, options).boxed().await?;
+        if self.assignment.copies_states {
+            self.rows.copy_state(&state_copy(self.rows.directory.url(), self.next_commit)).await?;
+        }
         let (name, rejected) = (&self.assignment.rejected_name, self.rejected.contents());
         let commit = Commit {
             base: self.base,
@@ -242,6 +254,12 @@ impl<'a> Session<'a> {
         self.shared.report(self.assignment, report).await?;
         (self.base, self.next_commit) = (self.next_commit, self.next_commit + 1);
         Ok(())
+    }
+
+    /// Whether the checkpoint names a metadata file that an external catalog may delete.
+    fn lacks_copy(&self) -> bool {
+        self.assignment.copies_states
+            && self.checkpoint.rejected.rsplit('/').nth(1) != Some(STATES_FOLDER)
     }
 
     fn notes(&self) -> Result<Vec<String>> {

@@ -41,6 +41,8 @@ pub(crate) struct Table {
     pub(crate) manifests: Vec<Listed>,
     /// The rows of its data files that its delete files list.
     dead_rows: u64,
+    /// Whether the manifests are those of a former state, which the next commit brings back.
+    is_reverted: bool,
 }
 
 /// What the writer has left a table as. Others may reorganize its files, but nothing else.
@@ -123,6 +125,7 @@ impl Table {
             commit: seal.as_ref().map_or(0, |of| of.number),
             manifests,
             dead_rows: seal.as_ref().map_or(0, |of| of.dead_rows),
+            is_reverted: false,
         };
         let sequence =
             table.metadata.current_snapshot().map_or(0, |snapshot| snapshot.sequence_number());
@@ -180,12 +183,38 @@ impl Table {
         }
     }
 
-    /// Whether its metadata has the URLs of a former place of the store, or of another topic.
+    /// Whether the files of `former` mean the same in this table.
+    pub(crate) fn can_revert_to(&self, former: &Self) -> bool {
+        let own = &self.metadata;
+        let former = &former.metadata;
+        own.uuid() == former.uuid()
+            && own.last_sequence_number() >= former.last_sequence_number()
+            && own.current_schema().as_struct() == former.current_schema().as_struct()
+            && former
+                .partition_specs_iter()
+                .all(|spec| own.partition_spec_by_id(spec.spec_id()) == Some(spec))
+    }
+
+    pub(crate) fn revert_to(&mut self, former: Self) {
+        self.manifests = former.manifests;
+        self.dead_rows = former.dead_rows;
+        self.is_reverted = true;
+    }
+
+    /// Writes a copy of its metadata file.
+    pub(crate) async fn copy_state(&self, url: &str) -> Result<()> {
+        self.directory.put(url, serde_json::to_vec(&self.metadata)?.into()).await
+    }
+
+    /// Whether its metadata has the URLs of a former place of the store, of another topic, or of
+    /// an abandoned history. The next snapshot then replaces all others.
     pub(crate) fn has_moved(&self) -> bool {
         let list = self.metadata.current_snapshot().map(|snapshot| snapshot.manifest_list());
-        list.into_iter()
-            .chain([self.metadata.location()])
-            .any(|url| !url.starts_with(self.directory.url()))
+        self.is_reverted
+            || list
+                .into_iter()
+                .chain([self.metadata.location()])
+                .any(|url| !url.starts_with(self.directory.url()))
     }
 
     /// The snapshots that were replaced longer ago than `retention`, or that are too many, and
@@ -261,6 +290,7 @@ impl Table {
         let parent = self.metadata.current_snapshot_id().filter(|_| !has_moved);
         let list = target.write_list(parent, &manifests).await?;
         self.manifests = manifests;
+        self.is_reverted = false;
         self.dead_rows = change.dead_rows.unwrap_or(self.dead_rows);
         summary.additional_properties.extend(self.totals());
         let sequence = self.metadata.next_sequence_number();
@@ -378,6 +408,7 @@ fn summary(change: &Change, table: &Table) -> Summary {
     let removed = count(&mut table.files().filter(is_removed).map(|file| file.rows));
     let removed_deletes = count(&mut table.delete_files().filter(is_removed).map(|file| file.rows));
     let operation = match (change.removed.is_empty() && added_deletes.0 == 0, added.0) {
+        _ if table.is_reverted => Operation::Overwrite,
         (true, _) => Operation::Append,
         _ if change.is_merge => Operation::Replace,
         (false, 0) => Operation::Delete,

@@ -27,6 +27,11 @@ pub(crate) async fn keep(
     Ok(url)
 }
 
+/// Tells the owner of a table about a state.
+pub(crate) fn note(url: &str) -> String {
+    format!("for tier.trash.retention, the former rows are in {url}")
+}
+
 /// The keys of the states, oldest first.
 pub(crate) async fn states(directory: &Directory) -> Result<Vec<Path>> {
     let mut keys = directory.list(FOLDER).await?;
@@ -45,7 +50,8 @@ pub(crate) fn is_kept(key: &Path, now_ms: i64, retention: Duration) -> bool {
         .is_some_and(|ms| u128::try_from(now_ms - ms).unwrap_or(0) <= retention.as_millis())
 }
 
-fn stored_ms(key: &Path) -> Option<i64> {
+/// `None` for a file that is no state.
+pub(crate) fn stored_ms(key: &Path) -> Option<i64> {
     let mut parts = key.as_ref().rsplit('/');
     let name = parts.next().filter(|_| parts.next() == Some(FOLDER))?;
     name.strip_suffix(METADATA_SUFFIX)?.rsplit('-').next()?.parse().ok()
