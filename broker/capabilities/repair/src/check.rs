@@ -66,25 +66,23 @@ impl Repairer {
         let (tp, deadline, end) =
             (partition.topic_partition(), Instant::now() + CHECK_TIME, partition.high_watermark());
         let mut skipped = Vec::new();
-        let stored_end = match &self.options.tier {
-            Some(tier) => match Box::pin(check_store(tier, partition, offset, deadline)).await {
-                Ok(stored_end) => stored_end,
-                Err(error) if is_forced => {
-                    skipped.push(error.explain());
-                    offset
-                }
-                Err(error) => {
-                    return Err(format!(
-                        "{}; to check only the disks, force the repair (--force)",
-                        error.explain()
-                    ));
-                }
-            },
-            None => {
-                if lacks_store(&self.options.metadata, partition) {
-                    skipped.push(NO_STORE.to_owned());
-                }
+        let checked = match &self.options.tier {
+            Some(tier) => Box::pin(check_store(tier, partition, offset, deadline))
+                .await
+                .map_err(|error| error.explain()),
+            None if lacks_store(&self.options.metadata, partition) => Err(NO_STORE.to_owned()),
+            None => Ok(offset),
+        };
+        let stored_end = match checked {
+            Ok(stored_end) => stored_end,
+            Err(cause) if is_forced => {
+                skipped.push(cause);
                 offset
+            }
+            Err(cause) => {
+                return Err(format!(
+                    "{cause}; to check only the disks, force the repair (--force)"
+                ));
             }
         };
         // All copies are checked up to the same offset.

@@ -414,6 +414,10 @@ impl Applier {
         let removed = self.partitions.remove_topic(id);
         for partition in &removed {
             partition.resign();
+            let event = PartitionEvent::Deleted { reason: "the topic was deleted".to_owned() };
+            let last = self.last.partition(id, partition.topic_partition().partition);
+            let offsets = partition.log().log_start_offset()..partition.log().log_end_offset();
+            partition.report(event, last.map_or(-1, |it| it.leader_epoch), offsets);
         }
         // From the journal: logs that were not served have no partition.
         let logs = self.journal.logs();

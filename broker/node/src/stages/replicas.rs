@@ -10,7 +10,7 @@ use strandline_metering::Counters;
 use strandline_replica::compaction::Compactor;
 use strandline_replica::tier::{
     BrokerTier, DeletedTopics, DiskCache, RecoveryPointMeter, TierInventory, TierMetrics,
-    UntieredRetention,
+    UntieredRetention, lacks_store,
 };
 use strandline_replica::{Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication};
 use strandline_resources::{PoolName, limit_tail_cache};
@@ -118,6 +118,11 @@ impl Replicas {
     pub(super) fn maintain(&self, process: &Process, joined: &Joined, audit: Option<AuditLines>) {
         let Process { settings, supervisor, node_id, .. } = process;
         let metadata = || joined.metadata.clone();
+        if self.partitions.all().iter().any(|partition| lacks_store(&joined.metadata, partition)) {
+            tracing::error!(
+                "topics are tiered, but tier.url is not set: set it to the cluster's store"
+            );
+        }
         if let Some((name, lines)) = settings.get(&AUDIT_TOPIC).zip(audit) {
             let (partitions, clock) = (Arc::clone(&self.partitions), Arc::clone(&process.clock));
             AuditTopic { name, metadata: metadata(), partitions, clock }.start(lines, supervisor);

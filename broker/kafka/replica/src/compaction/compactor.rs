@@ -232,7 +232,9 @@ impl Compactor {
                         let event =
                             crate::PartitionEvent::Compacted { is_in_store: place == Place::Store };
                         let offsets = partition.log().log_start_offset()..compacted.end_offset;
-                        partition.report(event, partition.log().latest_leader_epoch(), offsets);
+                        let topology = self.metadata.topology();
+                        let current = topology.partition(&tp.topic_id, tp.partition);
+                        partition.report(event, current.map_or(-1, |it| it.leader_epoch), offsets);
                     }
                     if let Some(offset) = compacted.lost_offset {
                         let topic = &*partition.topic().label();

@@ -74,12 +74,6 @@ pub async fn open(
     followed: Option<Arc<dyn ManifestLog>>,
 ) -> Result<Option<Arc<Tier>>, TierOpenError> {
     let Some(url) = settings.get(&TIER_URL) else {
-        if metadata.tables().has_tiered_partitions() {
-            tracing::error!(
-                "topics have history in an object store, but tier.url is not set, so consumers \
-                 cannot read it. Set tier.url to the store that this broker used before"
-            );
-        }
         return Ok(None);
     };
     let locator = StoreLocator::new(metadata.clone(), url);
