@@ -3,22 +3,21 @@
 //! The true one follows from the times at which the producer got its acknowledgements, and at which
 //! the store got the tails with those records. The reported one is that of the health report.
 
+use std::collections::HashMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
-use object_store::prefix::PrefixStore;
+use futures::TryStreamExt as _;
+use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use rand::rngs::SmallRng;
 use rand::{RngCore as _, SeedableRng as _};
 use serde_json::Value;
 use strandline_harness::http::get_ok;
-use strandline_protocol::Uuid;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 use strandline_protocol::compression::Codec;
-use strandline_protocol::record_batch::RecordBatchBuilder;
-use strandline_tiering::{BackupStore, TailRange, cluster_of};
+use strandline_protocol::record_batch::{RecordBatchBuilder, batch_headers};
 
 use super::TOPIC;
 use crate::cloud::Store;
@@ -67,6 +66,8 @@ fn measure(run: &Run, dir: &Path, round: usize) -> Result<Measured> {
     let store = Store::start()?;
     let (bootstrap, mut settings) = single_settings(dir, None)?;
     settings.push(format!("tier.url={}", store.url()));
+    // So that `arrivals` can read the tails. Random records would not shrink anyway.
+    settings.push("tier.compression=none".to_owned());
     let mut broker = run.strandline.spawn_with(dir, bootstrap, &settings)?;
     broker.wait_until_listening()?;
     create_topic(&broker.bootstrap, TOPIC, 2)?;
@@ -79,20 +80,17 @@ fn measure(run: &Run, dir: &Path, round: usize) -> Result<Measured> {
     let (lost, puts) = store.lost_puts();
     eprintln!("    {lost} of {puts} PUTs were not answered; {} reports", steps.len());
     ensure!(lost > 0, "every PUT was answered");
-    let tails = tokio::runtime::Runtime::new()?.block_on(stored_ranges(&store))?;
+    let arrivals = tokio::runtime::Runtime::new()?.block_on(arrivals(&store))?;
 
     // For each record, the time during which a restore would have lacked it.
     let mut waits = Vec::new();
-    for (at, partition) in (0..RECORD_BYTES.len()).zip(0..) {
+    for partition in 0..RECORD_BYTES.len() {
         let mut stored_ms = 0;
         for (step, offset) in steps.iter().zip(0..) {
-            let copies = tails.iter().filter(|(range, _)| {
-                range.partition == partition
-                    && (range.start_offset..range.end_offset).contains(&offset)
-            });
             // A record after a gap cannot be restored.
-            stored_ms = copies.map(|(_, ms)| *ms).min().unwrap_or(end_ms).max(stored_ms);
-            waits.push(step.acknowledged_ms[at]..stored_ms);
+            stored_ms =
+                arrivals.get(&(partition, offset)).copied().unwrap_or(end_ms).max(stored_ms);
+            waits.push(step.acknowledged_ms[partition]..stored_ms);
         }
     }
     let understates = |step: &&Step| {
@@ -139,15 +137,21 @@ fn random_record(bytes: usize) -> Result<Bytes> {
     Ok(builder.build()?)
 }
 
-/// The ranges of all tails, each with the time at which the store got it.
-async fn stored_ranges(store: &Store) -> Result<Vec<(TailRange, i64)>> {
-    let objects = PrefixStore::new(store.client()?, "tier");
-    let cluster_id = cluster_of(&objects).await?;
-    let backup = BackupStore::new(Arc::new(objects), cluster_id, Uuid::ZERO);
-    let mut ranges = Vec::new();
-    for tail in backup.tails(backup.owner().await?, 0).await? {
-        ranges
-            .extend(backup.tail_ranges(&tail).await?.into_iter().map(|it| (it, tail.modified_ms)));
+/// By partition and offset, the time at which the store first got a record. A tail begins with its
+/// batches, whose sizes tell their partitions.
+async fn arrivals(store: &Store) -> Result<HashMap<(usize, i64), i64>> {
+    let client = store.client()?;
+    let mut tails: Vec<_> = client.list(Some(&"tier".into())).try_collect().await?;
+    tails.retain(|object| object.location.extension() == Some("tail"));
+    tails.sort_by_key(|tail| tail.last_modified);
+    let mut arrivals = HashMap::new();
+    for tail in tails {
+        let bytes = client.get(&tail.location).await?.bytes().await?;
+        for (_, batch) in batch_headers(&bytes) {
+            let partition = usize::from(batch.total_len() < RECORD_BYTES[0]);
+            let stored_ms = tail.last_modified.timestamp_millis();
+            arrivals.entry((partition, batch.base_offset)).or_insert(stored_ms);
+        }
     }
-    Ok(ranges)
+    Ok(arrivals)
 }
