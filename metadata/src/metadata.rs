@@ -2,6 +2,7 @@
 
 mod catch_up;
 mod registration;
+mod simulated_group;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -17,6 +18,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use self::catch_up::CaughtUp;
 pub use self::registration::Registration;
+use self::simulated_group::SimulatedGroup;
 use crate::command::Command;
 use crate::command::batch::BATCH_BYTES_MAX;
 use crate::controller::missing_voters;
@@ -35,7 +37,7 @@ use crate::raft::log_store::LogGauge;
 use crate::raft::node::Space;
 use crate::raft::node::{Node, NodeOptions, SharedState, Stop, Storage};
 use crate::raft::proposal_queue::ProposalQueue;
-use crate::raft::proposals::QUEUE_LEN;
+use crate::raft::proposals::{Proposal, QUEUE_LEN};
 use crate::raft::{LeaderContact, LeaseTimes, Request, ask};
 use crate::records::{
     FenceBroker, FencedCommand, InitCluster, JoinAnswer, MemberProgress, ReadAnswer, ReadRequest,
@@ -61,13 +63,25 @@ pub struct Metadata {
 struct Inner {
     options: MetadataOptions,
     shared: SharedState,
+    caught_up: CaughtUp,
+    group: Group,
+}
+
+/// What orders the commands.
+#[derive(Debug)]
+enum Group {
+    Raft(Box<RaftGroup>),
+    Simulated(Box<SimulatedGroup>),
+}
+
+#[derive(Debug)]
+struct RaftGroup {
     leadership: Leadership,
     stop: watch::Sender<Stop>,
     thread: Mutex<Option<JoinHandle<()>>>,
     log: LogGauge,
     log_erasures: LogErasures,
     snapshots: Arc<SnapshotStore>,
-    caught_up: CaughtUp,
     incarnations: Incarnations,
 }
 
@@ -135,52 +149,31 @@ impl Metadata {
         let (storage, incarnations) = joined?;
         let cluster = options.cluster.clone();
         let (sender, proposals) = mpsc::channel(QUEUE_LEN);
-        let shared = SharedState {
-            queue: ProposalQueue {
-                sender,
-                memory: Arc::new(Semaphore::new(options.queue_bytes.max(BATCH_BYTES_MAX))),
-                published: storage.machine.published(),
-                broker_id: options.broker_id,
-                incarnation,
-                timeout: options.propose_timeout,
-            },
-            space: Space::default(),
-            suspects: Arc::default(),
-            last_live: Arc::default(),
-            contact: Arc::new(LeaderContact::new(
-                Arc::clone(&clock),
-                cluster.as_ref().map(LeaseTimes::new),
-            )),
-            registration: Arc::default(),
-            journal_sequence: Arc::clone(&options.journal_sequence),
-            journal_writing: Arc::clone(&options.journal_writing),
-            deletion_clock: Arc::new(DeletionClock::new(
-                Arc::clone(&clock),
-                options.broker_id,
-                options.written_ms.filter(|_| !options.reset_time),
-            )),
-        };
+        let shared = shared_state(&options, storage.machine.published(), sender, &clock);
         let snapshots = storage.snapshots.clone();
         let MetadataOptions { snapshot_log_bytes, reset_time, .. } = options;
         let node_options = NodeOptions { node_id, snapshot_log_bytes, clock, reset_time, cluster };
         let node = Node::start(storage, node_options, shared.clone(), proposals).await?;
-        let metadata = Self {
-            fence: None,
-            inner: Arc::new(Inner {
-                shared,
-                leadership: node.leadership,
-                stop: node.stop,
-                thread: Mutex::new(Some(node.thread)),
-                log: node.log,
-                log_erasures: node.log_erasures,
-                snapshots,
-                caught_up: CaughtUp::default(),
-                incarnations,
-                options,
-            }),
-        };
+        let group = Group::Raft(Box::new(RaftGroup {
+            leadership: node.leadership,
+            stop: node.stop,
+            thread: Mutex::new(Some(node.thread)),
+            log: node.log,
+            log_erasures: node.log_erasures,
+            snapshots,
+            incarnations,
+        }));
+        let inner = Inner { options, shared, caught_up: CaughtUp::default(), group };
+        let metadata = Self { inner: Arc::new(inner), fence: None };
         metadata.init_cluster().await?;
         Ok(metadata)
+    }
+
+    fn raft(&self) -> &RaftGroup {
+        match &self.inner.group {
+            Group::Raft(raft) => raft,
+            Group::Simulated(_) => unreachable!("simulations do not use the members or the files"),
+        }
     }
 
     fn published(&self) -> &Published {
@@ -270,14 +263,17 @@ impl Metadata {
 
     /// The broker that leads the metadata group, [`NO_BROKER`] while there is none that a majority follows.
     pub fn controller_id(&self) -> i32 {
+        if matches!(self.inner.group, Group::Simulated(_)) {
+            return self.broker_id();
+        }
         let is_lost = self.inner.shared.contact.is_lost();
-        let leader = self.inner.leadership.leader().filter(|_| !is_lost);
+        let leader = self.raft().leadership.leader().filter(|_| !is_lost);
         leader.and_then(|leader| i32::try_from(leader.node_id).ok()).unwrap_or(NO_BROKER)
     }
 
     /// The term of the metadata group, in which it has one leader at most; 0 while there is none.
     pub fn term(&self) -> u64 {
-        self.inner.leadership.leader().map_or(0, |leader| leader.term)
+        self.raft().leadership.leader().map_or(0, |leader| leader.term)
     }
 
     /// Whether this broker may coordinate groups: its last heartbeat is recent enough that no other broker has taken over
@@ -297,7 +293,7 @@ impl Metadata {
         let (Some(cluster), topology) = (&self.inner.options.cluster, self.topology()) else {
             return false;
         };
-        let [voters] = &self.inner.leadership.voters()[..] else {
+        let [voters] = &self.raft().leadership.voters()[..] else {
             return true;
         };
         let is_retired =
@@ -338,7 +334,7 @@ impl Metadata {
     /// The members of the metadata group, by id.
     pub async fn members(&self) -> Vec<MemberStatus> {
         let inner = &self.inner;
-        let leader = inner.leadership.leader().map(|leader| leader.node_id);
+        let leader = self.raft().leadership.leader().map(|leader| leader.node_id);
         let mut last: BTreeMap<u64, u64> = BTreeMap::new();
         if inner.options.cluster.is_none() {
             last.insert(inner.options.node_id, self.applied_index());
@@ -350,8 +346,8 @@ impl Metadata {
             };
             last.extend(answer.members.iter().filter_map(progress));
         }
-        let membership = inner.leadership.membership();
-        let voters = inner.leadership.voters();
+        let membership = self.raft().leadership.membership();
+        let voters = self.raft().leadership.voters();
         let status = |(id, member): (&u64, &crate::raft::types::Member)| MemberStatus {
             node_id: *id,
             directory_id: member.directory_id,
@@ -365,7 +361,7 @@ impl Metadata {
 
     /// Where the members of the metadata group are, as far as this node knows.
     pub fn addresses(&self) -> BTreeMap<u64, String> {
-        let membership = self.inner.leadership.membership();
+        let membership = self.raft().leadership.membership();
         let nodes = membership.membership().nodes();
         nodes.map(|(id, member)| (*id, member.address.clone())).collect()
     }
@@ -390,7 +386,7 @@ impl Metadata {
         &self,
         request: Request,
     ) -> Option<A> {
-        let leader = self.inner.leadership.leader()?;
+        let leader = self.raft().leadership.leader()?;
         let link = &self.inner.options.cluster.as_ref()?.link;
         // The leader reaches itself through the link as well as any other.
         let asked = ask::<A>(link, leader.node_id, &request);
@@ -402,7 +398,7 @@ impl Metadata {
     /// # Errors
     /// If it is alive or needed, or the group does not agree in time.
     pub async fn remove_broker(&self, broker_id: i32) -> Result<(), ProposeError> {
-        let membership = self.inner.leadership.membership();
+        let membership = self.raft().leadership.membership();
         let node = u64::try_from(broker_id).ok();
         let node = node.and_then(|node| membership.membership().get_node(&node));
         match self.propose(RemoveBroker { broker_id, is_automatic: false }).await {
@@ -426,20 +422,20 @@ impl Metadata {
     /// If the disk is full or fails, or the node has stopped.
     pub async fn erase_log(&self) -> Result<(), LogErasureError> {
         let (sender, answer) = oneshot::channel();
-        self.inner.log_erasures.send(sender).await.map_err(|_| LogErasureError::Stopped)?;
+        self.raft().log_erasures.send(sender).await.map_err(|_| LogErasureError::Stopped)?;
         answer.await.map_err(|_| LogErasureError::Stopped)?
     }
 
     /// Statistics for metrics and the admin port.
     pub fn stats(&self) -> MetadataStats {
-        let snapshot = self.inner.snapshots.current();
+        let snapshot = self.raft().snapshots.current();
         let at = snapshot.as_ref().and_then(|stored| stored.header.last_log_id);
         MetadataStats {
             applied_index: self.applied_index(),
-            log_bytes: self.inner.log.size_bytes(),
-            log_flushes: self.inner.log.flushes(),
+            log_bytes: self.raft().log.size_bytes(),
+            log_flushes: self.raft().log.flushes(),
             snapshot_bytes: snapshot.as_ref().map_or(0, |stored| stored.bytes),
-            reserve_bytes: self.inner.snapshots.reserve.bytes(),
+            reserve_bytes: self.raft().snapshots.reserve.bytes(),
             snapshot_index: at.map_or(0, |position| position.index),
             partitions: self.topology().partition_count(),
         }
@@ -485,7 +481,10 @@ impl Metadata {
             Some(fence) => command.fenced(fence),
             None => command,
         };
-        self.inner.shared.queue.propose(command).await
+        match &self.inner.group {
+            Group::Raft(_) => self.inner.shared.queue.propose(command).await,
+            Group::Simulated(group) => Ok(group.apply(self, command)?),
+        }
     }
 
     /// A handle whose proposals are refused once the record of an operation no longer has `version`,
@@ -501,9 +500,10 @@ impl Metadata {
     /// Whether a lack of disk space, here or in the cluster, makes this broker reject offset commits
     /// and other changes that enlarge the metadata.
     pub fn is_full(&self) -> bool {
-        let Inner { shared, snapshots, log, .. } = &*self.inner;
+        let shared = &self.inner.shared;
         // An idle broker without a cluster has no other reason to check again.
         let has_room = || {
+            let RaftGroup { snapshots, log, .. } = self.raft();
             let snapshot_bytes = snapshots.current().map_or(0, |stored| stored.bytes);
             snapshots.reserve.covers(log.size_bytes(), snapshot_bytes).unwrap_or(false)
         };
@@ -533,12 +533,15 @@ impl Metadata {
     /// # Errors
     /// If the snapshot cannot be read.
     pub async fn snapshot(&self) -> std::io::Result<(u64, Vec<u8>)> {
+        if let Group::Simulated(group) = &self.inner.group {
+            return Ok(group.snapshot().await);
+        }
         loop {
             let index = self.applied_index();
-            self.inner.leadership.take_snapshot().await;
+            self.raft().leadership.take_snapshot().await;
             let deadline = tokio::time::Instant::now() + REQUEST_TIMEOUT;
             while tokio::time::Instant::now() < deadline {
-                let current = self.inner.snapshots.current();
+                let current = self.raft().snapshots.current();
                 let at = current.and_then(|s| Some((s.header.last_log_id?.index, s.path)));
                 if let Some((at, path)) = at.filter(|(at, _)| *at >= index) {
                     return Ok((at, fs::read(path)?));
@@ -549,8 +552,8 @@ impl Metadata {
     }
 
     async fn stop(&self, how: Stop) {
-        self.inner.stop.send_replace(how);
-        let Some(thread) = self.inner.thread.lock().take() else {
+        self.raft().stop.send_replace(how);
+        let Some(thread) = self.raft().thread.lock().take() else {
             return;
         };
         let joined = tokio::task::spawn_blocking(move || thread.join()).await;
@@ -572,6 +575,39 @@ impl Metadata {
             return Err(MetadataError::ForeignCluster { found, expected });
         }
         Ok(())
+    }
+}
+
+fn shared_state(
+    options: &MetadataOptions,
+    published: Arc<Published>,
+    sender: mpsc::Sender<Proposal>,
+    clock: &Arc<dyn Clock>,
+) -> SharedState {
+    SharedState {
+        queue: ProposalQueue {
+            sender,
+            memory: Arc::new(Semaphore::new(options.queue_bytes.max(BATCH_BYTES_MAX))),
+            published,
+            broker_id: options.broker_id,
+            incarnation: options.incarnation,
+            timeout: options.propose_timeout,
+        },
+        space: Space::default(),
+        suspects: Arc::default(),
+        last_live: Arc::default(),
+        contact: Arc::new(LeaderContact::new(
+            Arc::clone(clock),
+            options.cluster.as_ref().map(LeaseTimes::new),
+        )),
+        registration: Arc::default(),
+        journal_sequence: Arc::clone(&options.journal_sequence),
+        journal_writing: Arc::clone(&options.journal_writing),
+        deletion_clock: Arc::new(DeletionClock::new(
+            Arc::clone(clock),
+            options.broker_id,
+            options.written_ms.filter(|_| !options.reset_time),
+        )),
     }
 }
 

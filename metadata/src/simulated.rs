@@ -18,8 +18,8 @@ use crate::outcome::Outcome;
 /// A metadata log that never disagrees, and its image.
 #[derive(Debug, Default)]
 pub struct SimulatedMetadata {
-    image: Image,
-    index: u64,
+    pub(crate) image: Image,
+    pub(crate) index: u64,
     numbers: HashMap<ProposerId, i64>,
 }
 

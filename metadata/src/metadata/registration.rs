@@ -70,7 +70,7 @@ impl Metadata {
             journal_damaged,
             data_directory,
             journal_sequence,
-            continues: self.inner.incarnations.knows(former),
+            continues: self.raft().incarnations.knows(former),
         };
         loop {
             self.wait_for_slot(&command.slot).await;
@@ -81,7 +81,7 @@ impl Metadata {
                 Ok(reply) => {
                     *self.inner.shared.registration.lock() = Some(command);
                     // Additional former incarnations in the file do no harm.
-                    if let Err(error) = self.inner.incarnations.forget_former() {
+                    if let Err(error) = self.raft().incarnations.forget_former() {
                         tracing::debug!(%error, "cannot remove former incarnations from `starts`");
                     }
                     return Ok(reply);

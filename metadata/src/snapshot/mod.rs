@@ -41,11 +41,10 @@ pub(crate) use read::{Header, read_from as read_snapshot};
 pub(crate) use store::{SnapshotFile, SnapshotStore, StoredSnapshot};
 pub(crate) use strandline_checksum::{Crc32c, crc32c};
 
-/// Length of a snapshot file in bytes.
-#[cfg(test)]
+/// The bytes of a snapshot file, for tests and simulations.
 pub(crate) fn encode(capture: &Capture) -> Vec<u8> {
     let mut bytes = Vec::new();
-    write::write(capture, &mut bytes).unwrap();
+    write::write(capture, &mut bytes).expect("their records are small");
     bytes
 }
 
