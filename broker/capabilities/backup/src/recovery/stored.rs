@@ -100,6 +100,8 @@ impl<'a> StoredLog<'a> {
 
     /// Whole batches, starting with the one that contains `offset`.
     pub(super) async fn read(&mut self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
+        // A log that starts within a batch begins with that batch, which is stored under the log start.
+        let offset = offset.max(self.log_start);
         match &mut self.source {
             Some((_, source)) => source.read(offset).await,
             None => Ok(None),
