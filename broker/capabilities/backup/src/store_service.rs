@@ -97,6 +97,8 @@ impl StoreService {
     /// Waits until every live broker has this broker's metadata, and has ended the operations that
     /// it began with older metadata.
     pub(crate) async fn wait_for_operations(&self) -> Result<(), RestorePointError> {
+        // This broker is not among the live ones while it is fenced.
+        self.operations.wait().await;
         self.ask_all(&StoreRequest { awaits_operations: true, ..self.request() }).await.map(drop)
     }
 
