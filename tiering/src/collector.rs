@@ -62,8 +62,19 @@ pub struct Garbage {
     pub due_ms: Option<i64>,
     /// Whether roots keep objects that are due.
     pub is_held: bool,
+    /// What [`Collector::delete`] has deleted, apart from trash lists.
+    pub deleted: Vec<DeletedObject>,
     is_live: bool,
     batches: Vec<Batch>,
+}
+
+/// An object that the collector has deleted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeletedObject {
+    /// Empty unless it is a segment that a trash list has named.
+    pub offsets: Range<i64>,
+    /// Its size.
+    pub bytes: u64,
 }
 
 /// The due objects of one trash list, or of a partition that is gone.
@@ -184,7 +195,8 @@ impl Collector<'_> {
         now_ms: i64,
     ) -> Result<Garbage, TierError> {
         let is_live = roots.live.is_some();
-        let mut garbage = Garbage { tp, due_ms: None, is_held: false, is_live, batches: vec![] };
+        let mut garbage =
+            Garbage { tp, due_ms: None, is_held: false, deleted: vec![], is_live, batches: vec![] };
         match &roots.live {
             Some((leader_epoch, state)) => {
                 self.add_trash(&mut garbage, *leader_epoch, state.version, now_ms).await?;
@@ -297,6 +309,11 @@ impl Collector<'_> {
             for objects in [keyed(false), keyed(true), list.into_iter().map(|k| (k, 0)).collect()] {
                 self.delete_all(objects).await?;
             }
+            garbage.deleted.extend(objects.into_iter().map(|object| {
+                let is_segment = matches!(object.key, ParsedKey::Segment { .. });
+                let offsets = if is_segment { object.offsets } else { 0..0 };
+                DeletedObject { offsets, bytes: object.bytes }
+            }));
         }
         Ok(())
     }

@@ -74,7 +74,7 @@ pub use backup::{
     writer_of,
 };
 pub use budget::{Budget, Reservation};
-pub use collector::{Collector, Garbage, Roots, Span};
+pub use collector::{Collector, DeletedObject, Garbage, Roots, Span};
 pub use compaction::{CompactionHost, TierCompactionOptions};
 pub use driver::{LocalBackfill, TierDriver, TierHost};
 pub use error::{ErrorKind, StoreFault, StoreFaultClass, TierError};

@@ -23,6 +23,7 @@ use strandline_tiering::{
     BackupKind, BackupObject, Catalog, Erasures, Garbage, StoreJob, TailRange, TierError,
 };
 
+use crate::collection_log::{log_backup, log_partitions};
 use crate::error::{RestorePointError, is_damage};
 use crate::point_reader::Point;
 use crate::roots::{AllRoots, Manifests, PointRoots, expiry_ms};
@@ -187,6 +188,7 @@ impl Collection {
         expired.retain(|point| !kept.contains(point));
         let expired: Vec<BackupObject> = expired.into_iter().cloned().collect();
         if !expired.is_empty() && self.service.tier.collector().delete_backup(&expired).await? {
+            log_backup(&expired);
             self.read_points().await?;
         }
         Ok(())
@@ -265,7 +267,9 @@ impl Collection {
                 }
             }
             let deletions = stream::iter(deletions).buffer_unordered(CONCURRENT_PARTITIONS);
-            deletions.try_collect::<()>().await?;
+            let deleted = deletions.try_collect::<()>().await;
+            log_partitions(&self.service.metadata, &found);
+            deleted?;
         }
         let recheck = expiry_ms(now, RECHECK_MAX.min(self.retention / 24));
         for garbage in found {
@@ -296,6 +300,7 @@ impl Collection {
             if !self.service.tier.collector().delete_backup(&objects).await? {
                 return Ok(());
             }
+            log_backup(&objects);
             // Every record is written to a tail once, so their old versions would double the bill,
             // and their markers would slow down every listing (ADR 0022).
             let tails = objects.into_iter().filter(|object| object.kind == BackupKind::Tail);

@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::comparison::{Compared, Comparison};
 use crate::error::RestoreError;
-use crate::log_restore::{LogRestore, Scratch, WantedLog, blocking};
+use crate::log_restore::{LogRestore, Moment, Scratch, WantedLog, blocking};
 use crate::point_reader::{Point, UNCERTAIN, partition_name, partitions, point_date, topic_name};
 use crate::records::Sample;
 use crate::restore_points::{Effort, RestorePoints};
@@ -220,7 +220,7 @@ impl Drills {
         let day = usize::try_from(self.clock.unix_millis() / 86_400_000).unwrap_or(0);
         let (all, mut compared) = (report.partitions.max(1), Compared::default());
         let wanted =
-            |tp| WantedLog { stops_at_known_end: at_ms.is_some(), ..point.wanted(tp, &logs.tails) };
+            |tp| WantedLog { moment: Moment::of_restore(at_ms), ..point.wanted(tp, &logs.tails) };
         let every: Vec<_> = partitions(topology).map(wanted).collect();
         let mut listed = Vec::new();
         for (number, wanted) in every.iter().enumerate() {

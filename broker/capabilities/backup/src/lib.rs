@@ -19,14 +19,18 @@ mod admission;
 mod bucket_watch;
 mod cluster_copy;
 mod collection;
+mod collection_log;
 mod comparison;
 mod completeness;
 mod copy_drill;
 mod deleted_tails;
 mod drill;
+mod elections;
 mod erased_topics;
 mod error;
 mod health;
+#[cfg(test)]
+mod histories_test;
 mod last_backup;
 mod left_out;
 mod lineage;

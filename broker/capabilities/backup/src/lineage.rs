@@ -22,6 +22,7 @@ use strandline_supervisor::{JobSpec, Supervisor};
 use strandline_tiering::{ErasureEntry, Erasures, Lineage, StoreFaultClass, Tier, TierError};
 use tokio_util::sync::CancellationToken;
 
+use crate::elections::{Purpose, surviving_end, surviving_epochs, tail_survives};
 use crate::error::{RestoreError, is_damage};
 use crate::newer_segments::NewerSegments;
 use crate::point_reader::{Point, partitions};
@@ -217,19 +218,17 @@ impl LineageCheck {
         };
         let unclean_epoch = partition.unclean_epoch;
         let tails = stored.tails.of(&tp).map(|(_, range)| range);
-        let tails = tails.filter(|range| range.leader_epoch >= unclean_epoch);
-        let of_point = stored.point.as_ref().and_then(|point| {
-            let then = point.metadata.topology().partition(&tp.topic_id, tp.partition)?;
-            point.ends.get(&tp).filter(|end| end.is_tiered && then.leader_epoch >= unclean_epoch)
-        });
+        let tails =
+            tails.filter(|it| tail_survives(it.leader_epoch, unclean_epoch, Purpose::Compare));
+        let of_point = stored.point.as_ref().and_then(|it| surviving_end(it, tp, unclean_epoch));
+        let of_point = of_point.filter(|end| end.is_tiered);
         let ends = tails.map(|range| range.end_offset).chain(of_point.map(|end| end.end_offset));
         let end = ends.max().unwrap_or(0);
         let is_tiered = self.partitions.get(&tp).is_some_and(|p| p.topic().config().tiered);
         if !is_tiered {
             return Ok(end);
         }
-        let life = crate::life_epochs(partition.leader_epoch);
-        let epochs = unclean_epoch.max(life.end - EPOCHS_PER_LIFE)..life.end;
+        let epochs = surviving_epochs(partition);
         let (backup, from) = (self.tier.backup(), self.tier.tiered_end_offset(tp));
         let cluster_id = topology.cluster_id;
         let segments = NewerSegments::list(backup.store(), cluster_id, tp, &epochs, from).await?;

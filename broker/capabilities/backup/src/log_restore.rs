@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use strandline_log::compaction::batch_from;
 use strandline_log::{
     AppendError, AppendOrigin, Checkpoint, Journal, JournalOptions, LogError, OsDisk, PartitionLog,
     PartitionLogOptions,
@@ -40,6 +41,25 @@ pub(crate) struct LogRestore {
     pub(crate) damaged: Mutex<Vec<String>>,
 }
 
+/// Which state of a log is restored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Moment {
+    /// The log as it was at a restore point.
+    Point,
+    /// The same with the records that were uploaded later. Later deletions do not count, because
+    /// groups and transactions go back to the point, and applications read those records again.
+    PointAndLater,
+    /// All records from the newest log start, for a cluster whose groups do not go back.
+    Newest,
+}
+
+impl Moment {
+    /// For the restore of a cluster to a time, or to its newest state.
+    pub(crate) fn of_restore(at_ms: Option<i64>) -> Self {
+        if at_ms.is_some() { Self::Point } else { Self::PointAndLater }
+    }
+}
+
 /// What is known of a log when its restore begins.
 #[derive(Debug, Clone)]
 pub(crate) struct WantedLog {
@@ -48,8 +68,7 @@ pub(crate) struct WantedLog {
     pub(crate) start_offset: i64,
     /// The log end offset at the time of the restore point.
     pub(crate) known_end: Option<i64>,
-    /// Whether the restore stops at `known_end` even if the store has later records.
-    pub(crate) stops_at_known_end: bool,
+    pub(crate) moment: Moment,
     /// Whether its records are uploaded to the store.
     pub(crate) is_tiered: bool,
     /// Epochs of the leaders that continued this history. Objects of other epochs belong to a
@@ -67,6 +86,10 @@ pub(crate) struct RestoredLog {
     pub(crate) missing: i64,
     /// Number of offsets whose records were restored.
     pub(crate) readable: i64,
+    /// Number of those that are known to have been deleted after the restore point.
+    pub(crate) undeleted: i64,
+    /// Number of offsets after the point that were deleted before their upload.
+    pub(crate) purged: i64,
 }
 
 /// An empty local log, and the first batches to append to it.
@@ -130,35 +153,73 @@ impl LogRestore {
     pub(crate) async fn restore(&self, wanted: WantedLog) -> Result<RestoredLog, RestoreError> {
         let mut source = LogSource::new(self, &wanted);
         let EmptyLog { log, start, mut first } = self.begin(&mut source).await?;
-        let (mut skipped, now) = (0, self.clock.unix_millis());
+        let now = self.clock.unix_millis();
+        let point_end = wanted.known_end.unwrap_or(0);
+        let mut undeleted = (source.newest_start - start).max(0);
+        let mut skipped = 0;
+        let mut purged = 0;
+        while let Some(gap) = self.extend_to_gap(&log, &mut source, &mut first).await? {
+            let is_purged = source.is_purged(&gap);
+            let transactions = Arc::clone(&self.transactions);
+            let log = Arc::clone(&log);
+            let skip = move || match is_purged {
+                true => transactions.skip_purged(&log, point_end, gap.end, now),
+                false => transactions.skip_to(&log, gap.end, now),
+            };
+            if !blocking(skip).await? {
+                undeleted -= (source.newest_start - gap.start).max(0);
+                break;
+            }
+            skipped += gap.end - gap.start;
+            purged += if is_purged { gap.end - gap.start } else { 0 };
+            undeleted -= (gap.end.min(source.newest_start) - gap.start).max(0);
+        }
+        let lacking = (source.known_end - log.log_end_offset()).max(0);
+        let missing = start - source.log_start + skipped - purged + lacking;
+        let (transactions, is_tiered) = (Arc::clone(&self.transactions), wanted.is_tiered);
+        blocking(move || {
+            log.flush()?;
+            if purged > 0 {
+                transactions.end_after_purge(&log, point_end, now)?;
+            }
+            transactions.end_unknown(&log, now)?;
+            let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
+            let readable = offsets.end - start - skipped;
+            Ok(RestoredLog { offsets, missing, readable, undeleted, purged })
+        })
+        .await
+    }
+
+    /// Appends `batches` and all that follows them. If the log continues after a gap, this returns
+    /// the gap, and leaves the first batches after it in `batches`.
+    async fn extend_to_gap(
+        &self,
+        log: &Arc<PartitionLog>,
+        source: &mut LogSource<'_>,
+        batches: &mut Option<Bytes>,
+    ) -> Result<Option<Range<i64>>, RestoreError> {
+        self.extend(log, source, batches.take()).await?;
         loop {
-            self.extend(&log, &mut source, first.take()).await?;
             let end = log.log_end_offset();
-            let own = source.read_continuation(&log).await?;
-            self.extend(&log, &mut source, own).await?;
+            let own = source.read_continuation(log).await?;
+            self.extend(log, source, own).await?;
             if log.log_end_offset() > end {
                 continue;
             }
             let Some(next) = source.next_offset(end) else {
-                break;
+                return Ok(None);
             };
-            let (transactions, log) = (Arc::clone(&self.transactions), Arc::clone(&log));
-            if !blocking(move || transactions.skip_to(&log, next, now)).await? {
-                break;
+            // An object that starts at a log start offset has the whole batch around it.
+            *batches = source.read(next).await?;
+            let base = batches.as_ref().map_or(next, |batches| before_batch(batches, next).offset);
+            if base > end {
+                return Ok(Some(end..base));
             }
-            skipped += next - end;
-            first = source.read(next).await?;
+            self.extend(log, source, batches.clone()).await?;
+            if log.log_end_offset() == end {
+                return Ok(Some(end..next));
+            }
         }
-        let lacking = (source.known_end - log.log_end_offset()).max(0);
-        let missing = start - source.log_start + skipped + lacking;
-        let (transactions, is_tiered) = (Arc::clone(&self.transactions), wanted.is_tiered);
-        blocking(move || {
-            log.flush()?;
-            transactions.end_unknown(&log, now)?;
-            let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
-            Ok(RestoredLog { offsets, missing, readable: offsets.end - start - skipped })
-        })
-        .await
     }
 
     /// Recreates a log after the end of its manifest, from the records in the store. Open
@@ -291,8 +352,14 @@ pub(crate) fn append(
         }
         RecordBatch::parse(&batch).and_then(|batch| batch.verify_crc())?;
         let mut batch = transactions.restored(&header, batch)?;
+        batch = transactions.after_gap(log, &header, batch)?;
         if epoch != header.partition_leader_epoch {
             batch = place(&batch, header.base_offset, epoch)?;
+        }
+        // Compaction joins batches, so one may begin before the end of what a tail has given. With
+        // the same epoch there, both belong to the same history (I2).
+        if header.base_offset < log.log_end_offset() && epoch == log.latest_leader_epoch() {
+            batch = batch_from(&RecordBatch::parse(&batch)?, log.log_end_offset())?;
         }
         loop {
             match log.append(batch.clone(), epoch, AppendOrigin::Replica, None) {

@@ -8,7 +8,7 @@ use strandline_log::PartitionLog;
 use strandline_protocol::record_batch::batch_headers;
 
 use crate::error::RestoreError;
-use crate::log_restore::{LogRestore, WantedLog, blocking};
+use crate::log_restore::{LogRestore, Moment, WantedLog, blocking};
 use crate::newer_segments::NewerSegments;
 
 /// Reads the batches of one partition from tail objects or segments.
@@ -16,6 +16,8 @@ pub(crate) struct LogSource<'a> {
     restore: &'a LogRestore,
     pub(crate) wanted: &'a WantedLog,
     pub(crate) log_start: i64,
+    /// Above `log_start` if tails show that records were deleted after the restore point.
+    pub(crate) newest_start: i64,
     /// The log has reached this offset at least.
     pub(crate) known_end: i64,
     /// No batch that ends above it is restored.
@@ -31,19 +33,24 @@ impl<'a> LogSource<'a> {
         let state = restore.tables.partition_state(&wanted.tp);
         let mut log_start = state.log_start_offset.max(wanted.start_offset);
         let mut known_end = wanted.known_end.unwrap_or(0);
-        if !wanted.stops_at_known_end {
-            log_start = log_start.max(restore.tails.log_start(&wanted.tp));
-            known_end = known_end
-                .max(restore.tails.end(&wanted.tp, log_start.max(state.tiered_end_offset)));
+        let mut newest_start = log_start;
+        if wanted.moment != Moment::Point {
+            newest_start = log_start.max(restore.tails.log_start(&wanted.tp));
+            let covered = newest_start.max(state.tiered_end_offset);
+            known_end = known_end.max(restore.tails.end(&wanted.tp, covered));
         }
-        let known_end = known_end.max(log_start).max(state.tiered_end_offset);
+        if wanted.moment == Moment::Newest {
+            log_start = newest_start;
+        }
+        let known_end = known_end.max(newest_start).max(state.tiered_end_offset);
         let (store, cluster_id) = (restore.backup.store(), restore.tier.options().cluster_id);
         Self {
             restore,
             wanted,
             log_start,
+            newest_start,
             known_end,
-            limit: if wanted.stops_at_known_end { known_end } else { i64::MAX },
+            limit: if wanted.moment == Moment::Point { known_end } else { i64::MAX },
             named: NewerSegments::named(store, cluster_id, wanted.tp, &wanted.segments),
             listed: None,
             listed_from: state.tiered_end_offset.max(0),
@@ -63,10 +70,26 @@ impl<'a> LogSource<'a> {
         if let Some(batches) = self.read_tail(offset).await? {
             return Ok(Some(batches));
         }
-        match self.restore.readable(self.named.read(offset, true).await)?.flatten() {
-            Some(batches) => Ok(Some(batches)),
-            None => self.read_listed(offset).await,
+        let named = self.restore.readable(self.named.read(offset, false).await)?;
+        if let Some(Some(batches)) = named {
+            return Ok(Some(batches));
         }
+        match self.read_listed(offset).await? {
+            // Points of older versions may name a compacted segment.
+            None if named.is_some() => {
+                Ok(self.restore.readable(self.named.read(offset, true).await)?.flatten())
+            }
+            listed => Ok(listed),
+        }
+    }
+
+    /// Whether offsets that the store lacks are newer than the restore point, and were deleted
+    /// before their upload. Only tails record the log start, but after the last one nothing else
+    /// makes a leader skip offsets between two segments.
+    pub(crate) fn is_purged(&self, gap: &Range<i64>) -> bool {
+        self.wanted.moment == Moment::PointAndLater
+            && self.wanted.known_end.is_some_and(|point_end| gap.start >= point_end)
+            && (gap.end <= self.newest_start || gap.start >= self.known_end)
     }
 
     /// The first offset above `offset` at which the log continues, or its end if that is known to
@@ -107,7 +130,7 @@ impl<'a> LogSource<'a> {
     /// records are missing: compaction may have merged them into a segment with a lower base offset.
     async fn read_listed(&mut self, offset: i64) -> Result<Option<Bytes>, RestoreError> {
         let (restore, WantedLog { tp, leader_epochs, .. }) = (self.restore, self.wanted);
-        let may_be_compacted = !self.wanted.stops_at_known_end;
+        let may_be_compacted = self.wanted.moment != Moment::Point;
         loop {
             let segments = match &mut self.listed {
                 Some(segments) => segments,
@@ -120,7 +143,8 @@ impl<'a> LogSource<'a> {
             };
             let read = segments.read(offset, may_be_compacted).await;
             let is_missing = offset < self.known_end || segments.next_base(offset).is_some();
-            let may_be_merged = may_be_compacted && self.listed_from > 0;
+            let is_deleted = offset < self.newest_start && self.is_purged(&(offset..offset + 1));
+            let may_be_merged = may_be_compacted && self.listed_from > 0 && !is_deleted;
             if !(matches!(read, Ok(None)) && is_missing && may_be_merged) {
                 return Ok(restore.readable(read)?.flatten());
             }

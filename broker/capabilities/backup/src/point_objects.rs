@@ -4,8 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use strandline_metadata::{Metadata, RestoredMetadata, level};
-use strandline_protocol::TopicPartition;
-use strandline_tiering::{NamedSegment, RestoreEnd, TailRange, Tier, TierError};
+use strandline_protocol::{TopicPartition, Uuid};
+use strandline_tiering::{
+    Keys, NamedSegment, RestoreEnd, SegmentEntry, TailRange, Tier, TierError, inspect,
+};
 
 use crate::point_reader::partitions;
 use crate::records::StoredEnd;
@@ -62,9 +64,8 @@ impl Namer<'_> {
                 RestoreEnd { topic_id, partition, end_offset, is_tiered, ..RestoreEnd::default() };
             if is_tiered {
                 let ranges = self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);
-                if let Some(gap) = self.close_gaps(tp, known, &ranges, &mut end).await? {
+                if let Some(reason) = self.close_gaps(tp, known, &ranges, &mut end).await? {
                     objects.gaps.push(tp);
-                    let reason = format!("its records from offset {gap} could not be uploaded");
                     objects.incomplete.insert(tp, reason);
                 }
             }
@@ -118,45 +119,61 @@ impl Namer<'_> {
         ranges
     }
 
-    /// A leader leaves records out of its tails if they were uploaded in a segment, or deleted,
-    /// after the snapshot. This records both in `end`. Returns the first offset that is still not
-    /// covered.
+    /// A leader leaves records out of its tails if they were uploaded in a segment after the
+    /// snapshot. This names those segments in `end`, and returns the reason for the first gap that
+    /// remains.
+    ///
+    /// Records that were deleted or compacted after the snapshot are a gap, because its groups and
+    /// transactions still need them. The snapshot of the next attempt has that change.
     async fn close_gaps(
         &self,
         tp: TopicPartition,
         mut next: i64,
         ranges: &[TailRange],
         end: &mut RestoreEnd,
-    ) -> Result<Option<i64>, TierError> {
-        let (mut ranges, stored_end) = (ranges.iter().peekable(), end.end_offset);
-        while next < stored_end {
+    ) -> Result<Option<String>, TierError> {
+        let mut ranges = ranges.iter().peekable();
+        let mut gap = None;
+        while next < end.end_offset {
             if let Some(range) = ranges.next_if(|range| range.start_offset <= next) {
                 next = next.max(range.end_offset);
                 continue;
             }
             let log_start = self.metadata.tables().partition_state(&tp).log_start_offset;
             if next < log_start {
-                next = log_start.min(stored_end);
-                end.start_offset = next;
+                gap.get_or_insert((next, "were deleted while the point was made"));
+                next = log_start;
                 continue;
             }
             let entry = self.tier.segments(tp, next, 1).await?.pop();
             let Some(entry) = entry.filter(|entry| entry.base_offset <= next) else {
-                return Ok(Some(next));
+                gap.get_or_insert((next, "could not be uploaded"));
+                break;
             };
-            let (base_offset, leader_epoch) = (entry.base_offset, entry.leader_epoch);
-            end.segments.push(NamedSegment {
-                base_offset,
-                leader_epoch,
-                object_id: entry.object_id,
-            });
-            next = entry.end_offset;
-            // If it is compacted, only the later records make up for the superseded ones. The next
-            // attempt has a snapshot with the compacted manifest.
-            if self.tier.dirtiness(tp)?.clean_end_offset > stored_end {
-                return Ok(Some(base_offset));
+            let SegmentEntry { base_offset, leader_epoch, object_id, .. } = entry;
+            if self.is_original(tp, &entry).await? {
+                end.segments.push(NamedSegment { base_offset, leader_epoch, object_id });
+            } else {
+                gap.get_or_insert((next, "were compacted while the point was made"));
             }
+            next = entry.end_offset;
         }
-        Ok(None)
+        Ok(gap.map(|(offset, cause)| format!("its records from offset {offset} {cause}")))
+    }
+
+    /// Whether a segment of the current manifest has all records that were written at its offsets.
+    async fn is_original(
+        &self,
+        tp: TopicPartition,
+        entry: &SegmentEntry,
+    ) -> Result<bool, TierError> {
+        // Compaction puts its objects below the root, so most new segments need no request.
+        let state = self.metadata.tables().partition_state(&tp);
+        if state.tail.iter().any(|appended| appended.base_offset == entry.base_offset) {
+            return Ok(true);
+        }
+        let backup = self.tier.backup();
+        let key = Keys::new(backup.cluster_id()).object(tp, entry);
+        Ok(inspect::read_footer(backup.store().as_ref(), &key).await?.last_source_id == Uuid::ZERO)
     }
 }

@@ -16,7 +16,7 @@ use strandline_tiering::{
 };
 
 use crate::error::{RestoreError, is_damage};
-use crate::log_restore::WantedLog;
+use crate::log_restore::{Moment, WantedLog};
 use crate::tail_index::TailIndex;
 
 /// Why a partition is [uncertain](Point::uncertain).
@@ -246,7 +246,7 @@ impl Point {
             tp,
             start_offset: end.map_or(0, |end| end.start_offset),
             known_end: end.map(|end| end.end_offset).or_else(uploaded),
-            stops_at_known_end: true,
+            moment: Moment::Point,
             is_tiered: self.is_tiered(&tp).unwrap_or_else(is_stored),
             leader_epochs: crate::life_epochs(partition.map_or(0, |p| p.leader_epoch)),
             segments: end.map(|end| end.segments.clone()).unwrap_or_default(),

@@ -22,7 +22,7 @@ use strandline_tiering::{BackupObject, BackupStore, Catalog, Erasures};
 
 use crate::deleted_tails::carry_over;
 use crate::error::RestoreError;
-use crate::log_restore::{LogRestore, RestoredLog, WantedLog, close_journal, open_journal};
+use crate::log_restore::{LogRestore, Moment, RestoredLog, WantedLog, close_journal, open_journal};
 use crate::point_reader::{Point, cluster_in, partition_name, partitions};
 use crate::retention::{FormerSetting, Retention};
 use crate::tail_prefetch::LogWork;
@@ -105,7 +105,11 @@ pub struct RestoredTopic {
     pub offsets: i64,
     /// Offsets that existed when the point was made, and are not in the store.
     pub missing: i64,
-    /// Partitions that may lack more than that, because the point does not know their ends.
+    /// Restored offsets that are known to have been deleted after the point.
+    pub undeleted: i64,
+    /// Offsets after the point that stay empty, because they were deleted before their upload.
+    pub purged: i64,
+    /// Partitions that may lack more records, because the point does not know their ends.
     pub uncertain: usize,
     /// Whether its records are uploaded to the store.
     pub is_tiered: bool,
@@ -309,7 +313,7 @@ impl Restore {
         Ok((unfinished, lock))
     }
 
-    async fn restore_logs(
+    pub(crate) async fn restore_logs(
         &self,
         logs: &LogRestore,
         point: &Point,
@@ -317,7 +321,7 @@ impl Restore {
     ) -> Result<HashMap<TopicPartition, RestoredLog>, RestoreError> {
         let topology = point.metadata.topology();
         let wanted = |tp: TopicPartition| WantedLog {
-            stops_at_known_end: self.at_ms.is_some(),
+            moment: Moment::of_restore(self.at_ms),
             ..point.wanted(tp, &logs.tails)
         };
         let (done, all) = (AtomicUsize::new(0), topology.partition_count());
@@ -365,6 +369,8 @@ fn topics(
         restored.partitions += 1;
         restored.offsets += log.readable;
         restored.missing += log.missing;
+        restored.undeleted += log.undeleted;
+        restored.purged += log.purged;
         restored.uncertain += usize::from(uncertain.contains(tp));
         restored.is_tiered |= log.offsets.is_tiered;
         restored.replication_factor = topology.wanted_replication_factor(topic);

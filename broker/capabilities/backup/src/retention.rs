@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strandline_metadata::records::SetConfigs;
-use strandline_metadata::{Metadata, ProposeError, RestoredMetadata};
+use strandline_metadata::{
+    Metadata, ProposeError, RestoredMetadata, Topology, protection, resource_type,
+};
 use strandline_settings::broker_settings::{
     LOG_CLEANUP_POLICY, LOG_RETENTION_BYTES, LOG_RETENTION_MS, OFFSETS_RETENTION_MINUTES,
 };
 use strandline_settings::own_settings::TIER_TRASH_RETENTION;
-use strandline_settings::{Scope, Setting, Settings};
+use strandline_settings::{Scope, Setting, Settings, describe};
 
 /// The effective values of one broker.
 #[derive(Debug)]
@@ -81,16 +83,73 @@ impl Retention {
     }
 }
 
+/// The configs that decide which records a topic keeps and whose defaults have changed since
+/// `former`, with their values then. A config is repeated for each broker on which it has changed.
+pub(crate) fn changed_defaults(
+    settings: &Settings,
+    former: &Topology,
+    present: &Topology,
+) -> Vec<(&'static str, String)> {
+    let dynamic = |topology: &Topology, broker: &str| {
+        let configs = topology.configs(resource_type::BROKER, "", broker);
+        configs.map(|configs| BTreeMap::clone(configs)).unwrap_or_default()
+    };
+    let inherited = |cluster: &BTreeMap<String, String>, broker: BTreeMap<String, String>| {
+        let all = describe::topic(&settings.assuming(cluster, &broker), &BTreeMap::new());
+        let pinned = all.into_iter().filter(|config| protection::PINNED.contains(&config.name));
+        pinned.filter_map(|config| Some((config.name, config.value?))).collect::<Vec<_>>()
+    };
+    // Only the recorded values tell what the configuration files had.
+    let of_file = Retention::of(&settings.assuming(&BTreeMap::new(), &BTreeMap::new()));
+    let lost = former.recorded_retention().map(|recorded| of_file.deleting_more_than(recorded));
+    let mut former_cluster = dynamic(former, "");
+    for FormerSetting { name, value, .. } in lost.unwrap_or_default() {
+        former_cluster.entry(name.to_owned()).or_insert(value);
+    }
+    let mut changed = Vec::new();
+    for broker in present.brokers.keys().map(i32::to_string) {
+        let now = inherited(&dynamic(present, ""), dynamic(present, &broker));
+        let then = inherited(&former_cluster, dynamic(former, &broker));
+        changed.extend(then.into_iter().filter(|config| !now.contains(config)));
+    }
+    changed
+}
+
 #[cfg(test)]
 mod tests {
     use strandline_settings::{Loader, Machine, Profile};
 
     use super::*;
 
-    fn retention(assignments: &str) -> Retention {
+    fn settings(assignments: &str) -> Settings {
         let mut loader = Loader::new(Profile::Server, Machine::default());
         assignments.split_whitespace().for_each(|assignment| loader.set(assignment).unwrap());
-        Retention::of(&loader.finish().unwrap())
+        loader.finish().unwrap()
+    }
+
+    fn retention(assignments: &str) -> Retention {
+        Retention::of(&settings(assignments))
+    }
+
+    #[tokio::test]
+    async fn a_clone_keeps_a_default_that_the_configuration_file_has_lost() {
+        let cluster = strandline_metadata_fixture::Cluster::with_brokers(1).await;
+        for (former, own, expected) in [
+            ("log.retention.ms=-1", "", "retention.ms=-1"),
+            ("log.retention.hours=200", "log.retention.minutes=1", "retention.ms=720000000"),
+            ("", "log.retention.bytes=1GiB", "retention.bytes=-1"),
+            ("log.cleanup.policy=compact", "", "cleanup.policy=compact"),
+            ("log.retention.hours=-1", "log.retention.hours=-1", ""),
+            ("log.retention.hours=1", "", ""),
+        ] {
+            retention(former).record(&cluster.metadata).await.unwrap();
+            let then = cluster.metadata.topology();
+            retention(own).record(&cluster.metadata).await.unwrap();
+            let changed = changed_defaults(&settings(own), &then, &cluster.metadata.topology());
+            let changed: Vec<_> =
+                changed.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            assert_eq!(changed.join(" "), expected, "`{former}`, then `{own}`");
+        }
     }
 
     #[test]

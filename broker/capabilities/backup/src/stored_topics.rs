@@ -9,7 +9,7 @@
 //! not in a segment yet come from tail objects, as in a restore. After a crash between the steps,
 //! everything that was written is cleaned up like the objects of a deleted topic.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,20 +30,18 @@ use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
 use strandline_settings::topic_settings::LINK_NAME;
-use strandline_settings::{SchemaValidation, TableRebuild, describe};
+use strandline_settings::{SchemaValidation, TableRebuild};
 use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
 use crate::admission::Admission;
 use crate::error::{RestoreError, RestorePointError};
-use crate::log_restore::{LogRestore, RestoredLog, Scratch, WantedLog};
+use crate::log_restore::{LogRestore, Moment, RestoredLog, Scratch, WantedLog};
 use crate::point_reader::{Point, UNCERTAIN, point_date};
 use crate::restore_points::{Effort, RestorePoints, newest_tails};
+use crate::retention::changed_defaults;
 use crate::tail_prefetch::LogWork;
 use crate::transactions::RestoredTransactions;
-
-/// The type of a broker among the resources that have configs.
-const BROKER: i8 = 4;
 
 /// Number of partitions that are processed concurrently.
 const CONCURRENT_PARTITIONS: usize = 8;
@@ -341,7 +339,7 @@ impl StoredTopics {
             })?;
         let rebuild = self.points.settings.topic(&topic.configs).table.rebuild;
         let mut target = Target::of_clone(&point, topic, name, rebuild != TableRebuild::Retained);
-        self.pin_former_defaults(topology, &mut target.configs);
+        self.pin_former_defaults(&point, &mut target);
         let target = target.admitted(topic.partitions.len(), admission)?;
         let (dir, index) = (&self.options.dir, point.metadata.index());
         let (scratch, mut logs) =
@@ -359,25 +357,13 @@ impl StoredTopics {
         cloned
     }
 
-    /// A default that was shortened since `former` would delete the records of a clone again.
-    fn pin_former_defaults(&self, former: &Topology, configs: &mut BTreeMap<String, String>) {
-        let (present, settings) = (self.metadata.topology(), &self.points.settings);
-        let inherited = |topology: &Topology, broker: &str| {
-            let stored = |name| {
-                topology.configs(BROKER, "", name).map(|it| BTreeMap::clone(it)).unwrap_or_default()
-            };
-            let described =
-                describe::topic(&settings.assuming(&stored(""), &stored(broker)), &BTreeMap::new());
-            let pinned =
-                described.into_iter().filter(|config| protection::PINNED.contains(&config.name));
-            pinned.filter_map(|config| Some((config.name, config.value?))).collect::<BTreeSet<_>>()
-        };
-        for broker in present.brokers.keys().map(i32::to_string) {
-            for (name, value) in
-                inherited(former, &broker).difference(&inherited(&present, &broker))
-            {
-                configs.entry((*name).to_owned()).or_insert_with(|| value.clone());
-            }
+    /// A default that was shortened since `point` would delete the records of `target` again.
+    pub(crate) fn pin_former_defaults(&self, point: &Point, target: &mut Target) {
+        let present = self.metadata.topology();
+        for (name, value) in
+            changed_defaults(&self.points.settings, point.metadata.topology(), &present)
+        {
+            target.configs.entry(name.to_owned()).or_insert(value);
         }
     }
 
@@ -508,7 +494,7 @@ impl StoredTopics {
                 start_offset: 0,
                 known_end: None,
                 segments: Vec::new(),
-                stops_at_known_end: false,
+                moment: Moment::Newest,
                 is_tiered: true,
                 // Segments of earlier leaders that are in no manifest may belong to a history that
                 // a restore discarded.

@@ -9,6 +9,7 @@ use object_store::path::Path;
 use strandline_protocol::TopicPartition;
 use strandline_tiering::{BackupObject, BackupStore, TailRange, TierError};
 
+use crate::elections::{Purpose, tail_survives};
 use crate::error::is_damage;
 use crate::packed_ranges::PackedRanges;
 
@@ -125,13 +126,17 @@ impl TailIndex {
         tp: &TopicPartition,
         unclean_epoch: i32,
     ) -> impl Iterator<Item = (&BackupObject, TailRange)> + use<'_> {
-        self.of(tp).filter(move |(_, range)| survives(range, unclean_epoch))
+        self.of(tp).filter(move |(_, range)| {
+            tail_survives(range.leader_epoch, unclean_epoch, Purpose::Read)
+        })
     }
 
     /// Forgets the ranges of a partition that an unclean election in `unclean_epoch` has discarded.
     pub(crate) fn discard(&mut self, tp: TopicPartition, unclean_epoch: i32) {
         if let Some(ranges) = self.ranges.get_mut(&tp) {
-            ranges.retain(tp, |_, range| survives(range, unclean_epoch));
+            ranges.retain(tp, |_, range| {
+                tail_survives(range.leader_epoch, unclean_epoch, Purpose::Read)
+            });
         }
     }
 
@@ -139,7 +144,9 @@ impl TailIndex {
     pub(crate) fn select(&self, partitions: impl Iterator<Item = (TopicPartition, i32)>) -> Self {
         let ranges = |(tp, unclean_epoch)| {
             let mut ranges = self.ranges.get(&tp)?.clone();
-            ranges.retain(tp, |_, range| survives(range, unclean_epoch));
+            ranges.retain(tp, |_, range| {
+                tail_survives(range.leader_epoch, unclean_epoch, Purpose::Read)
+            });
             Some((tp, ranges))
         };
         let ranges: HashMap<_, _> = partitions.filter_map(ranges).collect();
@@ -206,10 +213,6 @@ pub(crate) fn unbroken_end(start: i64, ranges: impl Iterator<Item = Range<i64>>)
     ranges
         .iter()
         .fold(start, |end, range| if range.start <= end { end.max(range.end) } else { end })
-}
-
-fn survives(range: &TailRange, unclean_epoch: i32) -> bool {
-    range.leader_epoch < 0 || range.leader_epoch >= unclean_epoch
 }
 
 #[cfg(test)]

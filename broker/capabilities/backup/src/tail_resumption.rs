@@ -8,6 +8,7 @@ use strandline_metadata::Topology;
 use strandline_replica::Partition;
 use strandline_tiering::{BackupStore, TierError};
 
+use crate::elections::{Purpose, tail_survives};
 use crate::point_reader::Point;
 use crate::tail_index::{TailIndex, unbroken_end};
 
@@ -54,9 +55,10 @@ impl TailResumption {
         let later =
             self.later.of(&tp).map(|(_, it)| (it.leader_epoch, it.start_offset..it.end_offset));
         let epochs = partition.log().leader_epochs();
-        // A recovery, an undelete or an unclean election has begun another history.
         let stored = of_point.into_iter().chain(later);
-        let stored = stored.filter(|(epoch, _)| *epoch >= registration.unclean_epoch.max(0));
+        let stored = stored.filter(|(epoch, _)| {
+            tail_survives(*epoch, registration.unclean_epoch, Purpose::Resume)
+        });
         let stored = stored.map(|(epoch, offsets)| {
             // No leader can have uploaded the batches of a later one.
             let next = epochs.iter().find(|(later, _)| *later > epoch);

@@ -40,6 +40,8 @@ pub(crate) struct RestoredTransactions {
     reserved_epoch: i32,
     /// The producer and the decision index of each commit that has become an abort.
     revoked: Mutex<HashSet<(i64, i64)>>,
+    /// The logs in which offsets were left empty.
+    with_gaps: Mutex<HashSet<TopicPartition>>,
 }
 
 impl RestoredTransactions {
@@ -75,6 +77,7 @@ impl RestoredTransactions {
             keeps_link: true,
             reserved_epoch: -1,
             revoked: Mutex::default(),
+            with_gaps: Mutex::default(),
         }
     }
 
@@ -134,6 +137,28 @@ impl RestoredTransactions {
         }
     }
 
+    /// Returns the batch to append to `log`. A gap can split a transaction or join two, and readers
+    /// hide aborted records from the offset in the marker, so that must be where it begins now.
+    pub(crate) fn after_gap(
+        &self,
+        log: &PartitionLog,
+        header: &BatchHeader,
+        batch: Bytes,
+    ) -> Result<Bytes, BatchError> {
+        let may_differ = header.attributes.is_control()
+            && header.producer_id < LINKED_PRODUCER_IDS
+            && self.with_gaps.lock().contains(&log.topic_partition());
+        let control = may_differ.then(|| ControlRecord::of_batch(&batch)).flatten();
+        let Some(ControlRecord::EndTransaction(mut marker)) = control else {
+            return Ok(batch);
+        };
+        let producer = log.producers().into_iter().find(|it| it.producer_id == header.producer_id);
+        marker.first_offset = producer.and_then(|it| it.transaction_first_offset).unwrap_or(-1);
+        let batch =
+            marker.to_batch(header.producer_id, header.producer_epoch, header.max_timestamp)?;
+        place(&batch, header.base_offset, header.partition_leader_epoch)
+    }
+
     /// Ends the transactions in a log that no coordinator will end. A transaction is committed only
     /// if other logs may already show it as committed. Performs blocking I/O.
     pub(crate) fn end_unknown(&self, log: &PartitionLog, now_ms: i64) -> Result<(), RestoreError> {
@@ -171,6 +196,57 @@ impl RestoredTransactions {
         self.leave_empty(log, end_offset, now_ms).map(|()| true)
     }
 
+    /// As [`Self::skip_to`], for a gap after `point_end`, the log end at the restore point.
+    /// Transactions that the point has committed are whole, and get their markers. The cluster's
+    /// other transactions can stay open, because no later marker commits them.
+    pub(crate) fn skip_purged(
+        &self,
+        log: &PartitionLog,
+        point_end: i64,
+        end_offset: i64,
+        now_ms: i64,
+    ) -> Result<bool, RestoreError> {
+        let commit = |producer: &ProducerState| self.commit_at_point(log, producer, point_end);
+        let mut ending = log.producers();
+        ending.retain(|it| {
+            it.transaction_first_offset.is_some()
+                && (it.producer_id >= LINKED_PRODUCER_IDS || commit(it).is_some())
+        });
+        if i64::try_from(ending.len()).unwrap_or(i64::MAX) > end_offset - log.log_end_offset() {
+            return Ok(false);
+        }
+        for producer in &ending {
+            self.end(log, producer, commit(producer), now_ms)?;
+        }
+        self.leave_empty(log, end_offset, now_ms).map(|()| true)
+    }
+
+    /// Ends the cluster's transactions in a log with such a gap. Without the markers in the gap, the
+    /// coordinator would take a later transaction for the one that it knows.
+    pub(crate) fn end_after_purge(
+        &self,
+        log: &PartitionLog,
+        point_end: i64,
+        now_ms: i64,
+    ) -> Result<(), RestoreError> {
+        let producers = log.producers();
+        let mut own = producers.iter().filter(|it| it.producer_id < LINKED_PRODUCER_IDS);
+        own.try_for_each(|it| self.end(log, it, self.commit_at_point(log, it, point_end), now_ms))
+    }
+
+    /// The transaction that a producer has open in a log, if the restore point has committed it.
+    fn commit_at_point(
+        &self,
+        log: &PartitionLog,
+        producer: &ProducerState,
+        point_end: i64,
+    ) -> Option<&TransactionRecord> {
+        let record = self.open.get(&producer.producer_id)?;
+        let is_known = producer.transaction_first_offset? < point_end
+            && self.ends(producer, &log.topic_partition());
+        (is_known && record.state == COMMITTED).then_some(&**record)
+    }
+
     /// Appends empty batches up to `end_offset`. Performs blocking I/O.
     pub(crate) fn leave_empty(
         &self,
@@ -178,6 +254,7 @@ impl RestoredTransactions {
         end_offset: i64,
         now_ms: i64,
     ) -> Result<(), RestoreError> {
+        self.with_gaps.lock().insert(log.topic_partition());
         let epoch = log.latest_leader_epoch().max(self.reserved_epoch).max(0);
         for batch in empty_batches(log.log_end_offset()..end_offset, &[(epoch, 0)], now_ms)? {
             log.append(batch, epoch, AppendOrigin::Replica, None)?;

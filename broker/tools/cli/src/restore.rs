@@ -313,6 +313,7 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         );
         return Ok(());
     };
+    report_log_starts(restored);
     report_retention(restored.former_retention.as_deref());
     note(format!(
         "Cluster {} was restored to its state at {}{}.",
@@ -321,6 +322,29 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         if is_former { "" } else { ", plus the records that were stored since" }
     ));
     Ok(())
+}
+
+fn report_log_starts(restored: &Restored) {
+    note(
+        "Group offsets, transactions and log start offsets are those of the restore point. Records \
+         that were deleted after it are back, unless they were erased.",
+    );
+    for ((tenant, name), topic) in &restored.topics {
+        let slash = if tenant.is_empty() { "" } else { "/" };
+        let RestoredTopic { undeleted, purged, .. } = *topic;
+        if undeleted > 0 {
+            note(format!(
+                "Back again: {undeleted} offsets of {tenant}{slash}{name} that were deleted after \
+                 the restore point"
+            ));
+        }
+        if purged > 0 {
+            note(format!(
+                "Left out: {purged} offsets of {tenant}{slash}{name} that are newer than the \
+                 restore point, and were deleted before their upload"
+            ));
+        }
+    }
 }
 
 fn report_retention(former: Option<&[FormerSetting]>) {

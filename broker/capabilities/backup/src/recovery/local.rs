@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _};
 use strandline_log::PartitionLog;
 use strandline_metadata::records::RecoverPartition;
-use strandline_metadata::{EPOCHS_PER_LIFE, NO_BROKER, PartitionRegistration, Topology};
+use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::StrBytes;
 use strandline_replica::{Partition, RecoveringLog};
@@ -16,8 +16,9 @@ use strandline_tiering::{Tier, TierError};
 use super::plan::{self, Recovered};
 use super::stored::StoredLog;
 use super::{PartitionRecovery, failed, topic_partition};
+use crate::elections::{surviving_end, surviving_epochs};
 use crate::error::RestoreError;
-use crate::log_restore::{LogRestore, WantedLog, append, blocking};
+use crate::log_restore::{LogRestore, Moment, WantedLog, append, blocking};
 use crate::point_reader::Point;
 use crate::records::{LeaderlessPartition, RecoveryRequest, ReplicaLog};
 use crate::restore_points::newest_tails;
@@ -203,19 +204,16 @@ impl PartitionRecovery {
 impl Replica<'_> {
     /// The objects of this life that no unclean election has discarded.
     fn wanted(&self, stored: Option<&Stored>, is_tiered: bool) -> WantedLog {
-        let PartitionRegistration { leader_epoch, unclean_epoch, .. } = *self.registration;
-        let (tp, life_end) = (topic_partition(self.asked), crate::life_epochs(leader_epoch).end);
-        let point = stored.and_then(|stored| stored.point.as_ref()).filter(|point| {
-            let then = point.metadata.topology().partition(&tp.topic_id, tp.partition);
-            then.is_some_and(|then| then.leader_epoch >= unclean_epoch)
-        });
+        let tp = topic_partition(self.asked);
+        let point = stored.and_then(|stored| stored.point.as_ref());
+        let end = point.and_then(|point| surviving_end(point, tp, self.registration.unclean_epoch));
         WantedLog {
             tp,
             start_offset: 0,
-            known_end: point.and_then(|point| point.ends.get(&tp)).map(|end| end.end_offset),
-            stops_at_known_end: false,
+            known_end: end.map(|end| end.end_offset),
+            moment: Moment::Newest,
             is_tiered,
-            leader_epochs: unclean_epoch.max(life_end - EPOCHS_PER_LIFE)..life_end,
+            leader_epochs: surviving_epochs(self.registration),
             segments: Vec::new(),
         }
     }

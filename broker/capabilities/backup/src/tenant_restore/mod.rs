@@ -317,7 +317,9 @@ impl TenantRestoration<'_> {
                     return Err(cancelled());
                 }
                 self.progress(done, plan);
-                let target = Target::of_restored(point, topic, &self.topics.metadata.topology());
+                let mut target =
+                    Target::of_restored(point, topic, &self.topics.metadata.topology());
+                self.topics.pin_former_defaults(point, &mut target);
                 let mut new = self.topics.write_clone(point, &logs, topic, target, true).await?;
                 new.inherit_table(point, topic);
                 if let missing @ 1.. = new.missing() {

@@ -34,6 +34,8 @@ pub(crate) struct Log {
     pub(crate) start: i64,
     /// The log may start anywhere up to this offset, because retention applied.
     pub(super) start_max: i64,
+    /// Offsets after a restored point that were deleted, perhaps before their upload.
+    may_be_purged: Vec<std::ops::Range<i64>>,
     /// Whether its policy has ever included compaction.
     pub(super) may_be_compacted: bool,
 }
@@ -84,7 +86,9 @@ impl Log {
             let outcome = if *outcome == Outcome::Plain { *outcome } else { Outcome::Aborted };
             log.entries.insert(*offset, (record.clone(), outcome));
         }
-        log.start_max = later.start_max.max(later.start).min(end);
+        // The log start goes back to the point.
+        log.start_max = self.start_max.min(end);
+        log.may_be_purged.push(self.end()..later.start_max.max(later.start).min(end));
         log
     }
 
@@ -150,6 +154,7 @@ impl Log {
     pub(crate) fn had_key_from(&self, offset: i64, key: &str) -> bool {
         self.entries
             .range(offset..)
+            .filter(|(offset, _)| !self.may_be_purged.iter().any(|it| it.contains(offset)))
             .any(|(_, (record, outcome))| record.key == key && outcome.is_visible())
     }
 
@@ -211,7 +216,8 @@ impl Log {
         let stable_end = self.first_open().filter(|_| is_committed).unwrap_or(i64::MAX);
         for (offset, entry @ (record, outcome)) in self.entries.range(self.start..) {
             let is_hidden = *offset >= stable_end || (is_committed && !outcome.is_visible());
-            if is_hidden || was_read(offset) || *offset < read.start.min(self.start_max) {
+            let is_excused = is_hidden || self.may_be_purged.iter().any(|it| it.contains(offset));
+            if is_excused || was_read(offset) || *offset < read.start.min(self.start_max) {
                 continue;
             }
             let detail = || format!("{entry:?} at {offset} is missing");
@@ -280,6 +286,16 @@ mod tests {
         assert_eq!(broken(&log, &[0], true), None);
         assert_eq!(broken(&log, &[0, 1], true), Some("an aborted record is visible"));
         assert_eq!(broken(&log, &[1], false), Some("a record is lost"));
+    }
+
+    #[test]
+    fn a_restore_owes_the_records_of_its_point_even_if_they_were_deleted_later() {
+        let later = Log { start: 3, ..log("abcd", &[Outcome::Plain]) };
+        let restored = log("ab", &[Outcome::Plain]).restored(&later, 4);
+        assert_eq!(restored.start_max, 0);
+        assert_eq!(broken(&restored, &[0, 1, 3], true), None);
+        assert_eq!(broken(&restored, &[3], true), Some("a record is lost"));
+        assert_eq!(broken(&restored, &[0, 1, 2], true), Some("a record is lost"));
     }
 
     #[test]

@@ -168,7 +168,8 @@ impl Window<'_> {
         let is_tiered = topic.is_tiered();
         for ((log, later), seen) in topic.logs.iter_mut().zip(&later.logs).zip(&seen.logs) {
             let end = log.end_before_markers(later, &seen.uncommitted);
-            *log = match (is_tiered, self.has_all_records) {
+            // Deleted records do not wait for an upload.
+            *log = match (is_tiered, self.has_all_records && later.start < later.end()) {
                 (true, true) => log.restored(later, end.max(later.end())),
                 (true, false) => log.restored(later, end),
                 (false, _) => log.restored_without_records(later, end),
