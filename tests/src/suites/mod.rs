@@ -125,6 +125,7 @@ pub(crate) const SUITES: &[Suite] = &[
     operations::TOOLS_SUITE,
     upgrade::SUITE,
     streams::SUITE,
+    streams::RESTORE_SUITE,
     streams::BUCKET_SUITE,
     streams::FOLLOWERS_SUITE,
     connect::SUITE,

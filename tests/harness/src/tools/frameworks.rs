@@ -30,7 +30,7 @@ pub fn framework_classes() -> Result<String> {
         ],
     )?;
     let java = workspace::root().join("tests/clients/java");
-    let sources = ["Lines.java", "Shop.java", "Streams.java"];
+    let sources = ["Counts.java", "Lines.java", "Shop.java", "Streams.java"];
     let sources = sources.map(|file| java.join("frameworks").join(file));
     let settings = java.join("log4j2.properties");
     let mut pins = jars.display().to_string();

@@ -5,6 +5,7 @@
 mod input;
 mod protocol;
 mod results;
+mod total_loss;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -44,6 +45,18 @@ pub(crate) const FOLLOWERS_SUITE: Suite = Suite {
     about: "the suite streams, reading from followers",
     when: When::Full,
     run: |run| play(run, Reads::Followers),
+    ..SUITE
+};
+
+pub(crate) const RESTORE_SUITE: Suite = Suite {
+    name: "streams-restore",
+    about: "Kafka Streams with a repartition topic has exact counts after a total loss",
+    budget_seconds: 90,
+    run: |run| {
+        let checked = total_loss::check(run.dir());
+        run.check("the counts are those of the restored input", checked);
+        Ok(())
+    },
     ..SUITE
 };
 
