@@ -157,6 +157,13 @@ impl fmt::Display for ClusterStatus {
                 )?,
                 None => {}
             }
+            if let Some(age) = health.restore_point_age_seconds {
+                let age = crate::units::duration(age as f64);
+                writeln!(
+                    f,
+                    "restore     offsets and transactions would go back {age}; records written and deleted since may not return"
+                )?;
+            }
             health::write(f, health)?;
         } else {
             let faults = [&self.offline, &self.refusing_writes, &self.replacements, &self.clocks];
