@@ -81,13 +81,12 @@ impl World {
             clock: Arc::clone(&site.clock),
         };
         let tables = point.metadata.tables();
-        let transactions = RestoredTransactions::of_point(&point.metadata);
         let journal = Arc::clone(&self.scratch);
         journal.delete_logs(&TOPICS.map(tp), 0).unwrap();
         let mut logs = LogRestore::new(
             remains.backup.clone(),
             tables.clone(),
-            transactions,
+            RestoredTransactions::of_point(&point.metadata),
             journal,
             &site.clock,
         );
