@@ -117,9 +117,13 @@ pub(super) fn objects_and_pages(dir: &Path) -> Result<()> {
         std::thread::sleep(std::time::Duration::from_millis(3));
         site.write(1, value_bytes)?;
     }
+    let end = site.written.len() as i64 * 2;
+    // A restart during an upload would leave an orphan beside the objects that are to be damaged.
+    wait_until("all segments are uploaded", TIMEOUT, || {
+        Ok(site.wire()?.list_offset(TOPIC, 0, LATEST_TIERED).is_ok_and(|last| last + 1 == end))
+    })?;
     site.restart(NODES[0], &[("tier.local.disk.percent", "0")])?;
     site.wait_for_leader()?;
-    let end = site.written.len() as i64 * 2;
     wait_until("the leader drops its records", TIMEOUT, || {
         Ok(site.wire()?.list_offset(TOPIC, 0, EARLIEST_LOCAL).is_ok_and(|start| start == end))
     })?;
