@@ -58,7 +58,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 44] = [
+const CHECKS: [(&str, Check); 45] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -86,6 +86,7 @@ const CHECKS: [(&str, Check); 44] = [
     ("a restore finds the tables of its point", points::built_in),
     ("a restore finds the tables of its point in an external catalog", points::external),
     ("a restore finds the table of its point within a transaction", points::transactions),
+    ("a restore removes the rows of the commits that it revokes", points::revoked),
     ("a restore warns of a missing table, and a table expires with its point", points::expiry),
     ("a restore to before the table's end", history::restore),
     ("a restore to an earlier point, and then to a later one", history::back_and_forth),

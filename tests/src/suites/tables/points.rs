@@ -129,6 +129,50 @@ pub(super) fn transactions(setting: Setting<'_>) -> Result<()> {
     broker.stop()
 }
 
+/// The tails have a whole transaction that was committed after the last point.
+pub(super) fn revoked(setting: Setting<'_>) -> Result<()> {
+    let tables = [("events", "table.mode=raw"), ("state", UPSERT)];
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    for (topic, configs) in tables {
+        site.create(topic, 1, configs)?;
+        site.produce(topic, "a:old")?;
+        site.caught_up(topic)?;
+        site.run(&format!("topic empty {topic}"))?;
+    }
+    site.run("tier snapshot")?;
+    let store = setting.dir.join("store");
+    let points = files(&store, ".point");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async {
+        let client = Arc::new(Client::connect(&site.bootstrap, ClientOptions::default()).await?);
+        let mut producer = TransactionalProducer::start(client, "late", TIMEOUT).await?;
+        for (topic, _) in tables {
+            let mut batch = RecordBatchBuilder::new(Codec::None);
+            batch.append(now(), Some(b"a"), Some(b"revoked"), &[])?;
+            producer.send(topic, 0, batch.build()?.into()).await?;
+        }
+        anyhow::Ok(producer.commit("", &Offsets::new(), "").await?)
+    })?;
+    for (topic, _) in tables {
+        site.produce(topic, "b:plain")?;
+        site.caught_up(topic)?;
+    }
+    broker.stop()?;
+    let later = files(&store, ".point");
+    later.iter().filter(|it| !points.contains(it)).try_for_each(std::fs::remove_file)?;
+    let data = setting.dir.join("data");
+    std::fs::remove_dir_all(&data)?;
+    let restore =
+        Broker::command_line()?.args(["cluster", "restore", "--yes", "--from"]).arg(&store);
+    restore.args(["--set", &format!("data.dir={}", data.display())]).output()?;
+    let mut broker = options(setting.dir).allow_warnings().start()?;
+    for (topic, _) in tables {
+        Site::of(&broker).has_values(topic, &["old", "plain"])?;
+    }
+    broker.stop()
+}
+
 /// A restore warns of a state that is gone, and the files of a state go with its last point.
 pub(super) fn expiry(setting: Setting<'_>) -> Result<()> {
     let mut broker = options(setting.dir).start()?;

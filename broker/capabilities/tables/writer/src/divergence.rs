@@ -20,7 +20,8 @@ struct Log<'a> {
 
 /// The offset up to which the table's rows of a partition are right, which is `position.end` if all
 /// are, and the offsets of the log. `known` is the latest commit that the metadata has. The
-/// transactions below `decided_end` are known to have kept their outcomes.
+/// transactions below `decided_end` are known to have kept their outcomes. After a restore,
+/// `point_end` is how far the table had read at the restore point.
 pub(crate) async fn common_end(
     (client, limits): (&Client, &Limits),
     topic: &str,
@@ -28,6 +29,7 @@ pub(crate) async fn common_end(
     position: &Position,
     known: i64,
     decided_end: Option<i64>,
+    point_end: Option<i64>,
 ) -> Result<(i64, Range<i64>)> {
     let log = Log { client, topic, partition };
     let (log_start, log_end) = (log.offset(EARLIEST).await?, log.offset(LATEST).await?);
@@ -38,6 +40,11 @@ pub(crate) async fn common_end(
     }
     // The table has the offsets below `low`, and none from `high` on.
     let mut high = position.end.min(log_end);
+    // A restore aborts the transactions that were committed after its point, and their batches keep
+    // their epochs. Compaction or a gap can hide such an abort, so no later transaction is trusted.
+    if let Some(doubtful) = point_end.and_then(|end| position.marks.transactional_from(end)) {
+        high = high.min(doubtful.max(log_start));
+    }
     let mut low = log_start.min(high);
     let mut probe = high - 1;
     while low < high {

@@ -40,6 +40,11 @@ impl Marks {
         }
     }
 
+    /// The lowest offset from `offset` on at which the table may have read a transactional batch.
+    pub(crate) fn transactional_from(&self, offset: i64) -> Option<i64> {
+        self.0.first().map(|first| first.stable.max(offset))
+    }
+
     /// The lowest offset at which a transaction can begin that is still open at `offset`.
     pub(crate) fn search_start(&self, offset: i64) -> i64 {
         self.0.iter().rfind(|mark| mark.end <= offset).map_or(offset, |mark| mark.stable)
@@ -60,7 +65,9 @@ mod tests {
         let mut marks = Marks::default();
         marks.add(Mark { stable: 90, end: 90 });
         assert_eq!(marks.search_start(100), 100);
+        assert_eq!(marks.transactional_from(50), None);
         marks.begin(100);
+        assert_eq!([50, 110].map(|at| marks.transactional_from(at)), [Some(100), Some(110)]);
         marks.add(Mark { stable: 120, end: 130 });
         assert_eq!([50, 129, 130].map(|offset| marks.search_start(offset)), [50, 100, 120]);
         marks.rewind(99);

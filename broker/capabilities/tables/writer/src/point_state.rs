@@ -82,11 +82,13 @@ impl Opening<'_> {
         }
         let client = shared.broker.client(&self.assignment.tenant).await?;
         let source = (&client, &shared.limits);
+        let point_ends = state.checkpoint.ends().into_iter().chain(std::iter::repeat(0));
         let searches: Vec<_> = (0..)
             .zip(positions)
-            .map(|(at, position)| {
-                common_end(source, &self.assignment.topic, at, position, self.stored.commit, None)
-                    .boxed()
+            .zip(point_ends)
+            .map(|((at, position), end)| {
+                let topic = &self.assignment.topic;
+                common_end(source, topic, at, position, self.stored.commit, None, Some(end)).boxed()
             })
             .collect();
         let common: Vec<_> =

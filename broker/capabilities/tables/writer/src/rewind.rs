@@ -34,6 +34,10 @@ impl Session<'_> {
     pub(crate) async fn rewind(&mut self, stored: &Stored) -> Result<()> {
         let kept = std::mem::take(&mut self.checkpoint.kept_positions);
         let was_rereading = !kept.is_empty();
+        // The kept positions were compared with the topic before the restore point.
+        let mut point_ends = stored.ends.clone();
+        point_ends.resize(self.assignment.partitions, 0);
+        point_ends.iter_mut().zip(&kept).for_each(|(end, kept)| *end = kept.end.max(*end));
         for (position, kept) in self.checkpoint.positions.iter_mut().zip(kept) {
             if position.end < kept.end {
                 *position = kept;
@@ -43,7 +47,8 @@ impl Session<'_> {
         let is_restored = stored.source.is_some()
             || !life(&self.checkpoint.history).eq(life(&self.assignment.history));
         let known = if is_restored { self.base } else { self.rows.commit };
-        let (lost, logs) = self.rewind_positions(known, stored).await?;
+        let point_ends = is_restored.then_some(&point_ends[..]);
+        let (lost, logs) = self.rewind_positions(known, stored, point_ends).await?;
         let (shared, commit, mut rows) = (self.shared, self.next_commit, Change::default());
         let _turn = shared.limits.turn().await;
         let former = stored.ends.iter().zip(&logs).map(|(end, log)| log.end.min(*end));
@@ -96,6 +101,7 @@ impl Session<'_> {
         &mut self,
         known: i64,
         stored: &Stored,
+        point_ends: Option<&[i64]>,
     ) -> Result<(i64, Vec<Range<i64>>)> {
         let mut lost = 0;
         // Beyond these ends, both topics can have other records under the same leader epochs.
@@ -115,11 +121,13 @@ impl Session<'_> {
             && matches!(stored.start, Start::Search { .. });
         let decided_end =
             |at: i32| stored.ends.get(at.unsigned_abs() as usize).copied().filter(|_| is_clean);
+        let point_end = |at: i32| point_ends?.get(at.unsigned_abs() as usize).copied();
         let positions = self.checkpoint.positions.iter().take(self.assignment.partitions);
         let searches: Vec<_> = (0..)
             .zip(positions)
             .map(|(at, position)| {
-                common_end(source, topic, at, position, known, decided_end(at)).boxed()
+                common_end(source, topic, at, position, known, decided_end(at), point_end(at))
+                    .boxed()
             })
             .collect();
         let common: Vec<_> =
