@@ -54,6 +54,7 @@ mod recover_bucket;
 mod replace_broker;
 mod restore;
 mod restore_copy;
+mod restore_tables;
 mod restore_tenant;
 mod rolling_restart;
 mod rot;
@@ -117,6 +118,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     table::OPERATION,
     rebuild_table::OPERATION,
     undelete::OF_TABLE,
+    restore_tables::OPERATION,
     preview::OPERATION,
     load::OPERATION,
     protect::OPERATION,

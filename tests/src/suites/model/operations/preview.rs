@@ -23,7 +23,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
             && topic.logs.iter().all(|log| log.first_open().is_none())
     };
     let Some((name, topic)) =
-        world.pick_topic(random, is_idle).filter(|_| super::protect::has_level_6(world))
+        world.pick_topic(random, is_idle).filter(|_| super::protect::has_level(world, 6))
     else {
         return Ok(Done::NotApplicable);
     };

@@ -24,7 +24,7 @@ const PROTECTION: &str = "deletion.protection";
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let deletes = |topic: &Topic| topic.config("cleanup.policy") == "delete";
-    let Some((name, _)) = world.pick_topic(random, deletes).filter(|_| has_level_6(world)) else {
+    let Some((name, _)) = world.pick_topic(random, deletes).filter(|_| has_level(world, 6)) else {
         return Ok(Done::NotApplicable);
     };
     world.configure(&name, &configs(&[(PROTECTION, "true")]))?;
@@ -43,9 +43,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     Ok(Done::Yes)
 }
 
-pub(super) fn has_level_6(world: &World) -> bool {
+pub(super) fn has_level(world: &World, wanted: i64) -> bool {
     let level = persist(|| world.operator()?.get("/v1/cluster/level"));
-    level.is_ok_and(|level| level["current"].as_i64() >= Some(6))
+    level.is_ok_and(|level| level["current"].as_i64() >= Some(wanted))
 }
 
 fn try_to_delete(world: &World, node: &Node, name: &str) -> Result<()> {

@@ -59,7 +59,7 @@ fn restore_newest(world: &mut World, random: &mut SmallRng) -> Result<()> {
         world.heal()?;
         wait_for_tails(world)?;
     }
-    restore(world, None, checks_claim)
+    restore(world, None, checks_claim).map(drop)
 }
 
 /// Waits until every broker claims that the store has all of its records.
@@ -74,8 +74,13 @@ pub(super) fn wait_for_tails(world: &World) -> Result<()> {
     })
 }
 
-/// `has_all_records` says that the brokers have reported a recovery point of zero.
-pub(super) fn restore(world: &mut World, at: Option<i64>, has_all_records: bool) -> Result<()> {
+/// `has_all_records` says that the brokers have reported a recovery point of zero. Returns `at`,
+/// unless that point may have expired and the newest one was restored.
+pub(super) fn restore(
+    world: &mut World,
+    at: Option<i64>,
+    has_all_records: bool,
+) -> Result<Option<i64>> {
     world.cluster.kill_all()?;
     world.transactions.clear();
     // On a slow machine the point may have expired by now.
@@ -94,5 +99,5 @@ pub(super) fn restore(world: &mut World, at: Option<i64>, has_all_records: bool)
         world.set_suspended(false)?;
     }
     // From here on the newest point is one of the restored cluster.
-    world.snapshot().map(drop)
+    world.snapshot().map(|_| at)
 }

@@ -6,7 +6,7 @@ use rand::rngs::SmallRng;
 
 use super::clone::is_too_old;
 use super::produce::write_some;
-use super::protect::has_level_6;
+use super::protect::has_level;
 use super::table::{has_table, is_upsert, row_ids};
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::{Mismatch, Reference, TENANT, is_tenants};
@@ -41,7 +41,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         state.topics.iter().any(|(name, topic)| is_tenants(name) && has_table(topic))
     };
     // Below level 6 the restore of a table is refused.
-    if (has_tables(&former) || has_tables(world.reference())) && !has_level_6(world) {
+    if (has_tables(&former) || has_tables(world.reference())) && !has_level(world, 6) {
         return Ok(Done::NotApplicable);
     }
     let own = world.reference().topics.keys().filter(|name| is_tenants(name));

@@ -6,7 +6,7 @@ use rand::rngs::SmallRng;
 
 use super::evict::EARLIEST_LOCAL;
 use super::produce::write_some;
-use super::protect::has_level_6;
+use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::Topic;
 use crate::suites::model::world::{World, configs, persist, set};
@@ -21,7 +21,8 @@ pub(super) const OPERATION: Operation = Operation {
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     // The former release lacks the setting.
-    let Some((name, _)) = world.pick_topic(random, Topic::is_tiered).filter(|_| has_level_6(world))
+    let Some((name, _)) =
+        world.pick_topic(random, Topic::is_tiered).filter(|_| has_level(world, 6))
     else {
         return Ok(Done::NotApplicable);
     };
