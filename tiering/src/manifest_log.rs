@@ -166,6 +166,11 @@ pub trait ManifestLog: Send + Sync {
         false
     }
 
+    /// The log start offset, if the footers of new objects may record it.
+    fn log_start_for_footer(&self, _tp: TopicPartition) -> Option<i64> {
+        None
+    }
+
     /// The other brokers of this cluster, which share the prefix. May wait until it is certain
     /// which are alive, because a copy of the whole cluster initially knows the same brokers.
     async fn members(&self) -> Vec<Member> {

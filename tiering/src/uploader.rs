@@ -175,6 +175,7 @@ impl Uploader {
             key: self.keys.segment(tp, base_offset, leader_epoch, id),
             base_offset,
             end_offset: source.end_offset(),
+            log_start_offset: self.writer.log.log_start_for_footer(tp).unwrap_or(-1),
             created_at_ms,
             last_source_id,
             merged,

@@ -36,6 +36,7 @@ pub struct SegmentFooter {
     pub parts: Vec<MergedPart>,
     pub merges: i8,
     pub first_created_at_ms: i64,
+    pub log_start_offset: i64,
 }
 
 impl Default for SegmentFooter {
@@ -65,6 +66,7 @@ impl Default for SegmentFooter {
             parts: Default::default(),
             merges: Default::default(),
             first_created_at_ms: Default::default(),
+            log_start_offset: -1,
         }
     }
 }
@@ -100,6 +102,7 @@ impl SegmentFooter {
                     3 => s.parts = r.array(f, "parts", |r| Ok(MergedPart::read(r, v)?))?,
                     4 => s.merges = r.i8()?,
                     5 => s.first_created_at_ms = r.i64()?,
+                    6 => s.log_start_offset = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -130,13 +133,14 @@ impl SegmentFooter {
         w.array(f, &s.aborted_transactions, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.i64(s.open_transaction_offset);
         if f {
-            w.unsigned_varint(u32::from(!s.last_source_id.is_zero()) + u32::from(!s.stored_block_bytes.is_empty()) + u32::from(s.min_timestamp != -1) + u32::from(!s.parts.is_empty()) + u32::from(s.merges != 0) + u32::from(s.first_created_at_ms != 0));
+            w.unsigned_varint(u32::from(!s.last_source_id.is_zero()) + u32::from(!s.stored_block_bytes.is_empty()) + u32::from(s.min_timestamp != -1) + u32::from(!s.parts.is_empty()) + u32::from(s.merges != 0) + u32::from(s.first_created_at_ms != 0) + u32::from(s.log_start_offset != -1));
             if !s.last_source_id.is_zero() { w.tagged_field(0, |w| { w.uuid(s.last_source_id); Ok(()) })?; }
             if !s.stored_block_bytes.is_empty() { w.tagged_field(1, |w| { w.bytes(f, &s.stored_block_bytes)?; Ok(()) })?; }
             if s.min_timestamp != -1 { w.tagged_field(2, |w| { w.i64(s.min_timestamp); Ok(()) })?; }
             if !s.parts.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.parts, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.merges != 0 { w.tagged_field(4, |w| { w.i8(s.merges); Ok(()) })?; }
             if s.first_created_at_ms != 0 { w.tagged_field(5, |w| { w.i64(s.first_created_at_ms); Ok(()) })?; }
+            if s.log_start_offset != -1 { w.tagged_field(6, |w| { w.i64(s.log_start_offset); Ok(()) })?; }
         }
         Ok(())
     }
@@ -170,6 +174,7 @@ impl SegmentFooter {
         s.parts = (0..g.count()).map(|_| MergedPart::sample(g, v)).collect();
         s.merges = g.i8();
         s.first_created_at_ms = g.i64();
+        s.log_start_offset = g.i64();
         let _ = (g, v);
         s
     }
@@ -1469,6 +1474,7 @@ pub struct RestoreEnd {
     pub start_offset: i64,
     pub segments: Vec<NamedSegment>,
     pub is_uncertain: bool,
+    pub marked_producers: Vec<i64>,
 }
 
 impl RestoreEnd {
@@ -1485,6 +1491,7 @@ impl RestoreEnd {
                     0 => s.start_offset = r.i64()?,
                     1 => s.segments = r.array(f, "segments", |r| Ok(NamedSegment::read(r, v)?))?,
                     2 => s.is_uncertain = r.bool()?,
+                    3 => s.marked_producers = r.array(f, "marked_producers", |r| Ok(r.i64()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -1501,10 +1508,11 @@ impl RestoreEnd {
         w.i64(s.end_offset);
         w.bool(s.is_tiered);
         if f {
-            w.unsigned_varint(u32::from(s.start_offset != 0) + u32::from(!s.segments.is_empty()) + u32::from(s.is_uncertain));
+            w.unsigned_varint(u32::from(s.start_offset != 0) + u32::from(!s.segments.is_empty()) + u32::from(s.is_uncertain) + u32::from(!s.marked_producers.is_empty()));
             if s.start_offset != 0 { w.tagged_field(0, |w| { w.i64(s.start_offset); Ok(()) })?; }
             if !s.segments.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.segments, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.is_uncertain { w.tagged_field(2, |w| { w.bool(s.is_uncertain); Ok(()) })?; }
+            if !s.marked_producers.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.marked_producers, |w, x| { w.i64(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -1521,6 +1529,7 @@ impl RestoreEnd {
         s.start_offset = g.i64();
         s.segments = (0..g.count()).map(|_| NamedSegment::sample(g, v)).collect();
         s.is_uncertain = g.bool();
+        s.marked_producers = (0..g.count()).map(|_| g.i64()).collect();
         let _ = (g, v);
         s
     }

@@ -52,6 +52,8 @@ pub(crate) struct ObjectIdentity {
     pub(crate) base_offset: i64,
     pub(crate) end_offset: i64,
     pub(crate) created_at_ms: i64,
+    /// -1 if it is not recorded.
+    pub(crate) log_start_offset: i64,
     /// The last object that it was compacted from, if it was.
     pub(crate) last_source_id: Uuid,
     pub(crate) merged: Option<Merged>,
@@ -240,6 +242,7 @@ impl ObjectBuilder {
             parts: merged.parts,
             merges: merged.merges,
             first_created_at_ms: merged.first_created_at_ms,
+            log_start_offset: self.identity.log_start_offset,
         };
         let blocks = Blocks::of(&record).map_err(|why| TierError::Invalid(why.to_owned()))?;
         let footer_position = blocks.stored_end() + snapshot.len() as u64;

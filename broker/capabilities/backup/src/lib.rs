@@ -23,6 +23,7 @@ mod collection_log;
 mod comparison;
 mod completeness;
 mod copy_drill;
+mod decisions;
 mod deleted_tails;
 mod drill;
 mod elections;

@@ -18,11 +18,11 @@ use strandline_protocol::record_batch::{RecordBatch, batch_headers};
 use strandline_tiering::{BackupStore, Catalog, NamedSegment, Tier, TierError, TierOptions};
 
 use crate::error::{RestoreError, is_damage};
-use crate::log_source::LogSource;
+use crate::log_source::{GapCause, LogSource};
 use crate::point_reader::{Manifests, Point};
 use crate::tail_index::TailIndex;
 use crate::tail_prefetch::Prefetched;
-use crate::transactions::{RestoredTransactions, place};
+use crate::transactions::{PointEnd, RestoredTransactions, place};
 
 /// Restores the logs of all partitions.
 pub(crate) struct LogRestore {
@@ -76,6 +76,8 @@ pub(crate) struct WantedLog {
     pub(crate) leader_epochs: Range<i32>,
     /// Segments after the manifest that the restore point names.
     pub(crate) segments: Vec<NamedSegment>,
+    /// See [`PointEnd::marked_producers`].
+    pub(crate) marked_producers: Vec<i64>,
 }
 
 /// A log that was restored to the local disk.
@@ -90,6 +92,8 @@ pub(crate) struct RestoredLog {
     pub(crate) undeleted: i64,
     /// Number of offsets after the point that were deleted before their upload.
     pub(crate) purged: i64,
+    /// Number of offsets after the point that were either deleted or lost.
+    pub(crate) unexplained: i64,
 }
 
 /// An empty local log, and the first batches to append to it.
@@ -154,16 +158,23 @@ impl LogRestore {
         let mut source = LogSource::new(self, &wanted);
         let EmptyLog { log, start, mut first } = self.begin(&mut source).await?;
         let now = self.clock.unix_millis();
-        let point_end = wanted.known_end.unwrap_or(0);
+        let point_end = PointEnd {
+            offset: wanted.known_end.unwrap_or(i64::MAX),
+            marked_producers: wanted.marked_producers.clone(),
+        };
         let mut undeleted = (source.newest_start - start).max(0);
         let mut skipped = 0;
         let mut purged = 0;
+        let mut unexplained = 0;
+        let mut has_later_gap = false;
         while let Some(gap) = self.extend_to_gap(&log, &mut source, &mut first).await? {
-            let is_purged = source.is_purged(&gap);
+            let cause = source.cause(&gap).await?;
+            let is_later = source.is_after_point(gap.start);
+            let point_end = point_end.clone();
             let transactions = Arc::clone(&self.transactions);
             let log = Arc::clone(&log);
-            let skip = move || match is_purged {
-                true => transactions.skip_purged(&log, point_end, gap.end, now),
+            let skip = move || match is_later {
+                true => transactions.skip_after_point(&log, &point_end, gap.end, now),
                 false => transactions.skip_to(&log, gap.end, now),
             };
             if !blocking(skip).await? {
@@ -171,21 +182,28 @@ impl LogRestore {
                 break;
             }
             skipped += gap.end - gap.start;
-            purged += if is_purged { gap.end - gap.start } else { 0 };
+            has_later_gap |= is_later;
+            match cause {
+                GapCause::Purged => purged += gap.end - gap.start,
+                GapCause::Unknown => unexplained += gap.end - gap.start,
+                GapCause::Lost => {}
+            }
             undeleted -= (gap.end.min(source.newest_start) - gap.start).max(0);
         }
         let lacking = (source.known_end - log.log_end_offset()).max(0);
-        let missing = start - source.log_start + skipped - purged + lacking;
+        let missing = start - source.log_start + skipped - purged - unexplained + lacking;
         let (transactions, is_tiered) = (Arc::clone(&self.transactions), wanted.is_tiered);
         blocking(move || {
             log.flush()?;
-            if purged > 0 {
-                transactions.end_after_purge(&log, point_end, now)?;
+            if has_later_gap {
+                transactions.end_after_gap(&log, &point_end, now)?;
+            } else if start > 0 {
+                transactions.abort_later(&log, &point_end, now)?;
             }
             transactions.end_unknown(&log, now)?;
             let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
             let readable = offsets.end - start - skipped;
-            Ok(RestoredLog { offsets, missing, readable, undeleted, purged })
+            Ok(RestoredLog { offsets, missing, readable, undeleted, purged, unexplained })
         })
         .await
     }

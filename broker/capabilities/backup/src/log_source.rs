@@ -11,6 +11,16 @@ use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, Moment, WantedLog, blocking};
 use crate::newer_segments::NewerSegments;
 
+/// Why the store lacks some offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GapCause {
+    Lost,
+    /// They are newer than the restore point, and below a log start that a later object records.
+    Purged,
+    /// Either of these: only segments from before level 7 follow, which record no log start.
+    Unknown,
+}
+
 /// Reads the batches of one partition from tail objects or segments.
 pub(crate) struct LogSource<'a> {
     restore: &'a LogRestore,
@@ -83,13 +93,26 @@ impl<'a> LogSource<'a> {
         }
     }
 
-    /// Whether offsets that the store lacks are newer than the restore point, and were deleted
-    /// before their upload. Only tails record the log start, but after the last one nothing else
-    /// makes a leader skip offsets between two segments.
-    pub(crate) fn is_purged(&self, gap: &Range<i64>) -> bool {
+    /// Whether an offset is among those that are restored in addition to the restore point.
+    pub(crate) fn is_after_point(&self, offset: i64) -> bool {
         self.wanted.moment == Moment::PointAndLater
-            && self.wanted.known_end.is_some_and(|point_end| gap.start >= point_end)
-            && (gap.end <= self.newest_start || gap.start >= self.known_end)
+            && self.wanted.known_end.is_some_and(|point_end| offset >= point_end)
+    }
+
+    /// Explains offsets at which [`Self::read`] has found nothing.
+    pub(crate) async fn cause(&self, gap: &Range<i64>) -> Result<GapCause, RestoreError> {
+        if !self.is_after_point(gap.start) {
+            return Ok(GapCause::Lost);
+        }
+        if gap.end <= self.newest_start {
+            return Ok(GapCause::Purged);
+        }
+        let Some(listed) = &self.listed else { return Ok(GapCause::Lost) };
+        Ok(match self.restore.readable(listed.log_start().await)?.flatten() {
+            Some(log_start) if gap.end <= log_start => GapCause::Purged,
+            Some(..0) if gap.start >= self.known_end => GapCause::Unknown,
+            _ => GapCause::Lost,
+        })
     }
 
     /// The first offset above `offset` at which the log continues, or its end if that is known to
@@ -143,7 +166,7 @@ impl<'a> LogSource<'a> {
             };
             let read = segments.read(offset, may_be_compacted).await;
             let is_missing = offset < self.known_end || segments.next_base(offset).is_some();
-            let is_deleted = offset < self.newest_start && self.is_purged(&(offset..offset + 1));
+            let is_deleted = offset < self.newest_start && self.is_after_point(offset);
             let may_be_merged = may_be_compacted && self.listed_from > 0 && !is_deleted;
             if !(matches!(read, Ok(None)) && is_missing && may_be_merged) {
                 return Ok(restore.readable(read)?.flatten());

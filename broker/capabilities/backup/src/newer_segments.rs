@@ -74,6 +74,14 @@ impl NewerSegments {
         Ok(Some(inspect::read_footer(self.store.as_ref(), key).await?.end_offset))
     }
 
+    /// The log start offset when the last segment was written; -1 if its footer does not have it.
+    pub(crate) async fn log_start(&self) -> Result<Option<i64>, TierError> {
+        let Some((_, key)) = self.listed.first() else {
+            return Ok(None);
+        };
+        Ok(Some(inspect::read_footer(self.store.as_ref(), key).await?.log_start_offset))
+    }
+
     /// Returns whole batches, starting with the one that contains `offset`; `None` if no segment
     /// contains it.
     ///

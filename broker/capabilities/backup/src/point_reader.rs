@@ -247,6 +247,7 @@ impl Point {
             start_offset: end.map_or(0, |end| end.start_offset),
             known_end: end.map(|end| end.end_offset).or_else(uploaded),
             moment: Moment::Point,
+            marked_producers: end.map(|end| end.marked_producers.clone()).unwrap_or_default(),
             is_tiered: self.is_tiered(&tp).unwrap_or_else(is_stored),
             leader_epochs: crate::life_epochs(partition.map_or(0, |p| p.leader_epoch)),
             segments: end.map(|end| end.segments.clone()).unwrap_or_default(),

@@ -103,12 +103,14 @@ pub struct RestoredTopic {
     pub partitions: usize,
     /// Offsets that can be read again.
     pub offsets: i64,
-    /// Offsets that existed when the point was made, and are not in the store.
+    /// Offsets that should be in the store, and are not.
     pub missing: i64,
     /// Restored offsets that are known to have been deleted after the point.
     pub undeleted: i64,
     /// Offsets after the point that stay empty, because they were deleted before their upload.
     pub purged: i64,
+    /// Offsets after the point that stay empty, and were either deleted or lost.
+    pub unexplained: i64,
     /// Partitions that may lack more records, because the point does not know their ends.
     pub uncertain: usize,
     /// Whether its records are uploaded to the store.
@@ -371,6 +373,7 @@ fn topics(
         restored.missing += log.missing;
         restored.undeleted += log.undeleted;
         restored.purged += log.purged;
+        restored.unexplained += log.unexplained;
         restored.uncertain += usize::from(uncertain.contains(tp));
         restored.is_tiered |= log.offsets.is_tiered;
         restored.replication_factor = topology.wanted_replication_factor(topic);

@@ -25,10 +25,11 @@ use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, Store
 
 use tokio::time::Instant;
 
+use crate::decisions::Decisions;
 use crate::error::RestorePointError;
 use crate::point_objects::{Namer, PointObjects};
 use crate::point_reader::{Point, partition_name, topic_name};
-use crate::records::{LostTail, StoreRequest};
+use crate::records::{LostTail, StoreRequest, StoredEnd};
 use crate::retention::Retention;
 use crate::store_service::StoreService;
 use crate::tail_index::TailIndex;
@@ -245,8 +246,8 @@ impl RestorePoints {
         let (bytes, snapshot, objects) = loop {
             let (bytes, snapshot) = self.snapshot().await?;
             request.metadata_index = i64::try_from(snapshot.index()).unwrap_or(i64::MAX);
-            let ends = self.service.ask_leaders(&request).await?;
-            metadata.catch_up().await;
+            let mut decisions = Decisions::new(&snapshot);
+            let ends = self.ask_leaders(&request, &mut decisions).await?;
             let mut listed = newest_tails(&backup, previous.as_ref()).await?;
             listed.retain(|tail| !self.avoids(&tail.key));
             // The tails that deleted topics keep for a day are mostly covered by segments.
@@ -257,7 +258,8 @@ impl RestorePoints {
             tails.update_above(&backup, &listed, covered).await?;
             self.tails_memory.set(tails.bytes());
             let namer = Namer { snapshot: &snapshot, tails: &tails, metadata, tier };
-            let objects = namer.name(ends).await?;
+            let mut objects = namer.name(ends).await?;
+            decisions.record_in(&mut objects.ends);
             let is_complete = objects.incomplete.is_empty();
             if is_complete && !is_checked {
                 is_checked = true;
@@ -280,6 +282,24 @@ impl RestorePoints {
             retries -= 1;
         };
         self.put(&backup, bytes, &snapshot, objects, effort == Effort::Kept).await
+    }
+
+    /// Asks again if one of the `decisions` completes meanwhile, because its markers may then be on
+    /// either side of the ends. Each of them completes only once.
+    async fn ask_leaders(
+        &self,
+        request: &StoreRequest,
+        decisions: &mut Decisions,
+    ) -> Result<Vec<StoredEnd>, RestorePointError> {
+        let metadata = &self.service.metadata;
+        decisions.update(metadata.tables());
+        loop {
+            let ends = self.service.ask_leaders(request).await?;
+            metadata.catch_up().await;
+            if !decisions.update(metadata.tables()) {
+                return Ok(ends);
+            }
+        }
     }
 
     async fn snapshot(&self) -> io::Result<(Vec<u8>, RestoredMetadata)> {

@@ -495,6 +495,7 @@ impl StoredTopics {
                 known_end: None,
                 segments: Vec::new(),
                 moment: Moment::Newest,
+                marked_producers: Vec::new(),
                 is_tiered: true,
                 // Segments of earlier leaders that are in no manifest may belong to a history that
                 // a restore discarded.

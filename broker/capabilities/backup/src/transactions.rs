@@ -25,6 +25,23 @@ const ONGOING: i8 = 1;
 const COMMITTED: i8 = 2;
 const OPEN: std::ops::RangeInclusive<i8> = ONGOING..=3;
 
+/// Where a log ended at the restore point.
+#[derive(Debug, Clone)]
+pub(crate) struct PointEnd {
+    pub(crate) offset: i64,
+    /// The producers whose decided transaction has its marker below `offset`, although the restored
+    /// metadata still waits for it.
+    pub(crate) marked_producers: Vec<i64>,
+}
+
+impl PointEnd {
+    /// Whether a producer's open transaction follows the one that the point has decided.
+    fn is_later(&self, producer: &ProducerState) -> bool {
+        self.marked_producers.contains(&producer.producer_id)
+            || producer.transaction_first_offset.is_some_and(|first| first >= self.offset)
+    }
+}
+
 /// The transactions of the restored metadata.
 #[derive(Debug)]
 pub(crate) struct RestoredTransactions {
@@ -196,13 +213,13 @@ impl RestoredTransactions {
         self.leave_empty(log, end_offset, now_ms).map(|()| true)
     }
 
-    /// As [`Self::skip_to`], for a gap after `point_end`, the log end at the restore point.
+    /// As [`Self::skip_to`], for a gap after `point_end`.
     /// Transactions that the point has committed are whole, and get their markers. The cluster's
     /// other transactions can stay open, because no later marker commits them.
-    pub(crate) fn skip_purged(
+    pub(crate) fn skip_after_point(
         &self,
         log: &PartitionLog,
-        point_end: i64,
+        point_end: &PointEnd,
         end_offset: i64,
         now_ms: i64,
     ) -> Result<bool, RestoreError> {
@@ -223,10 +240,10 @@ impl RestoredTransactions {
 
     /// Ends the cluster's transactions in a log with such a gap. Without the markers in the gap, the
     /// coordinator would take a later transaction for the one that it knows.
-    pub(crate) fn end_after_purge(
+    pub(crate) fn end_after_gap(
         &self,
         log: &PartitionLog,
-        point_end: i64,
+        point_end: &PointEnd,
         now_ms: i64,
     ) -> Result<(), RestoreError> {
         let producers = log.producers();
@@ -234,16 +251,29 @@ impl RestoredTransactions {
         own.try_for_each(|it| self.end(log, it, self.commit_at_point(log, it, point_end), now_ms))
     }
 
+    /// Aborts the transactions that follow a decided one. If the marker between them is below the log
+    /// start, they would otherwise get its decision.
+    pub(crate) fn abort_later(
+        &self,
+        log: &PartitionLog,
+        point_end: &PointEnd,
+        now_ms: i64,
+    ) -> Result<(), RestoreError> {
+        let is_decided = |id| self.open.get(&id).is_some_and(|record| record.state != ONGOING);
+        let mut later = log.producers();
+        later.retain(|it| is_decided(it.producer_id) && point_end.is_later(it));
+        later.iter().try_for_each(|producer| self.end(log, producer, None, now_ms))
+    }
+
     /// The transaction that a producer has open in a log, if the restore point has committed it.
     fn commit_at_point(
         &self,
         log: &PartitionLog,
         producer: &ProducerState,
-        point_end: i64,
+        point_end: &PointEnd,
     ) -> Option<&TransactionRecord> {
         let record = self.open.get(&producer.producer_id)?;
-        let is_known = producer.transaction_first_offset? < point_end
-            && self.ends(producer, &log.topic_partition());
+        let is_known = !point_end.is_later(producer) && self.ends(producer, &log.topic_partition());
         (is_known && record.state == COMMITTED).then_some(&**record)
     }
 

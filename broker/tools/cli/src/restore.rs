@@ -331,11 +331,19 @@ fn report_log_starts(restored: &Restored) {
     );
     for ((tenant, name), topic) in &restored.topics {
         let slash = if tenant.is_empty() { "" } else { "/" };
-        let RestoredTopic { undeleted, purged, .. } = *topic;
+        let RestoredTopic { undeleted, purged, unexplained, .. } = *topic;
         if undeleted > 0 {
             note(format!(
                 "Back again: {undeleted} offsets of {tenant}{slash}{name} that were deleted after \
                  the restore point"
+            ));
+        }
+        if unexplained > 0 {
+            note(format!(
+                "Left out: {unexplained} offsets of {tenant}{slash}{name} that are newer than the \
+                 restore point. They were deleted before their upload, or their segment is lost; \
+                 segments from before level 7 do not record which. If nobody deleted them, run \
+                 `strandline tier recover` and restore again."
             ));
         }
         if purged > 0 {

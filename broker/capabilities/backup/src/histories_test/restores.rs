@@ -97,7 +97,9 @@ impl World {
         let restored = restore.restore_logs(&logs, point, &drop).await;
         trace(&site.clock, format_args!("restored {:?} as {restored:?}", point.ends));
         let is_whole = point.uncertain().next().is_none()
-            && restored.as_ref().is_ok_and(|all| all.values().all(|log| log.missing == 0));
+            && restored
+                .as_ref()
+                .is_ok_and(|all| all.values().all(|log| log.missing + log.unexplained == 0));
         let damaged = logs.damaged.lock().clone();
         // A very late request can write an expired point again. Its restore reports what it lacks.
         let has_expired = site.store.deleted.lock().contains(&point.object.key);

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use futures::TryStreamExt as _;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
+use strandline_metadata::level;
 use strandline_metadata::records::FenceBroker;
-use strandline_tiering::{Keys, NamedSegment, SegmentEntry};
+use strandline_tiering::{Keys, NamedSegment, ParsedKey, SegmentEntry};
 use tokio::time::{sleep, timeout};
 
 use super::broker::new_journal;
@@ -13,7 +14,7 @@ use super::consumer::consume;
 use super::reference::Promise;
 use super::steps::PRODUCERS;
 use super::world::{CLUSTER, COMPACTED, Conditions, INCARNATION, PURGED, World, tp};
-use crate::log_restore::{LogRestore, WantedLog};
+use crate::log_restore::{LogRestore, Moment, WantedLog};
 use crate::point_reader::Point;
 use crate::transactions::RestoredTransactions;
 
@@ -24,8 +25,13 @@ const SETTLING: Duration = Duration::from_secs(12);
 
 /// After its first point, it uploads tails and makes points only on request.
 async fn quiet_world() -> World {
+    quiet_world_at(level::MAX).await
+}
+
+async fn quiet_world_at(level: i32) -> World {
     let conditions = Conditions {
         seed: 0,
+        level,
         fault_rate: 0.0,
         snapshot_delay: 2 * SETTLING,
         tail_interval: NEVER,
@@ -44,8 +50,16 @@ impl World {
         self.broker.points.service.uploads.upload().await.unwrap();
     }
 
-    async fn purge(&mut self) {
-        self.delete_records(self.broker.partition(PURGED).high_watermark()).await;
+    async fn last_point(&self, with_later: bool) -> (Point, LogRestore) {
+        let clock = &self.site.clock;
+        let backup = self.broker.tier.backup();
+        let catalog = backup.catalog().await.unwrap();
+        let point = Point::read(&backup, catalog.points().last().unwrap()).await.unwrap();
+        let tables = point.metadata.tables().clone();
+        let transactions = RestoredTransactions::of_point(&point.metadata);
+        let mut logs = LogRestore::new(backup, tables, transactions, new_journal(clock), clock);
+        logs.index(&point, &catalog, with_later).await.unwrap();
+        (point, logs)
     }
 
     /// Writes later values of the keys, and waits until the store has compacted them.
@@ -124,14 +138,7 @@ async fn a_tail_is_joined_to_the_compacted_segment_that_an_older_version_has_nam
         }
     }
 
-    let backup = broker.tier.backup();
-    let catalog = backup.catalog().await.unwrap();
-    let point = Point::read(&backup, catalog.points().last().unwrap()).await.unwrap();
-    let tables = point.metadata.tables().clone();
-    let transactions = RestoredTransactions::of_point(&point.metadata);
-    let mut logs =
-        LogRestore::new(backup, tables, transactions, new_journal(&site.clock), &site.clock);
-    logs.index(&point, &catalog, false).await.unwrap();
+    let (point, logs) = world.last_point(false).await;
     let SegmentEntry { base_offset, end_offset, leader_epoch, object_id, .. } = entry;
     let wanted = WantedLog {
         known_end: Some(end_offset),
@@ -173,4 +180,74 @@ async fn the_collector_of_a_fenced_broker_waits_for_its_running_point() {
     timeout(SETTLING, service.wait_for_operations()).await.unwrap_err();
     drop(running);
     service.wait_for_operations().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_whose_marker_is_purged_does_not_commit_the_next_transaction() {
+    for (id, is_in_point) in PRODUCERS.into_iter().flat_map(|id| [(id, true), (id, false)]) {
+        let mut world = quiet_world().await;
+        world.produce(PURGED, Some(id)).await;
+        world.decide(id, true).await;
+        world.mark(id);
+        world.purge().await;
+        if is_in_point {
+            world.during_point(async |world| world.produce(PURGED, Some(id)).await).await;
+        } else {
+            assert!(world.broker.take_point().await);
+            world.produce(PURGED, Some(id)).await;
+            world.upload_tail().await;
+            world.check_newest().await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_without_a_marker_keeps_its_records_after_the_log_start() {
+    for id in PRODUCERS {
+        let mut world = quiet_world().await;
+        world.produce(PURGED, Some(id)).await;
+        world.purge().await;
+        world.produce(PURGED, Some(id)).await;
+        world.decide(id, true).await;
+        world.during_point(async |_| ()).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gap_after_the_last_tail_is_a_deletion_only_with_proof() {
+    for (level, is_lost, expected) in [
+        (level::SEVENTH, true, [1, 0, 0]),
+        (level::SEVENTH, false, [0, 1, 0]),
+        (level::SIXTH, true, [0, 0, 1]),
+        (level::SIXTH, false, [0, 0, 1]),
+    ] {
+        let mut world = quiet_world_at(level).await;
+        world.produce(PURGED, None).await;
+        let gap = world.broker.partition(PURGED).high_watermark();
+        if !is_lost {
+            world.purge().await;
+        }
+        world.seal(PURGED);
+        sleep(SETTLING).await;
+        world.produce(PURGED, None).await;
+        world.seal(PURGED);
+        sleep(SETTLING).await;
+        let keys = Keys::new(CLUSTER);
+        let objects = &world.site.store.objects;
+        let mut listed = objects.list(Some(&keys.partition(tp(PURGED))));
+        while is_lost && let Some(object) = listed.try_next().await.unwrap() {
+            if let Some(ParsedKey::Segment { base_offset: 0, .. }) =
+                keys.parse(tp(PURGED), &object.location)
+            {
+                objects.delete(&object.location).await.unwrap();
+            }
+        }
+
+        let (point, logs) = world.last_point(true).await;
+        let wanted = point.wanted(tp(PURGED), &logs.tails);
+        let log =
+            logs.restore(WantedLog { moment: Moment::PointAndLater, ..wanted }).await.unwrap();
+        assert_eq!([log.missing, log.purged, log.unexplained], expected.map(|share| share * gap));
+        assert_eq!(log.readable, world.broker.partition(PURGED).high_watermark() - gap);
+    }
 }

@@ -56,7 +56,12 @@ impl World {
         match self.random.random_range(0..200) {
             0..96 => self.produce(topic, transaction).await,
             96..126 => self.decide(id, commits).await,
-            126..136 => self.write_markers().await,
+            126..133 => self.write_markers().await,
+            133..136 => {
+                self.decide(id, commits).await;
+                self.mark(id);
+                self.purge().await;
+            }
             136..166 => self.seal(topic),
             166..180 => {
                 let end = self.broker.partition(PURGED).high_watermark();
@@ -190,21 +195,24 @@ impl World {
         self.reference.decide(record.producer_id, committed, index);
     }
 
+    /// Writes the markers of a decided transaction and returns it, without completing it.
+    pub(super) fn mark(&mut self, id: &str) -> Option<Arc<TransactionRecord>> {
+        let record = Some(self.transaction(id)).filter(|it| it.current_state().is_prepared())?;
+        for topic in TOPICS.into_iter().filter(|it| includes(&record, tp(*it))) {
+            let partition = self.broker.partition(topic);
+            let epoch = partition.leader_epoch().unwrap();
+            let offset =
+                partition.log().end_transaction(&decision(&record), epoch).unwrap().base_offset;
+            trace(&self.site.clock, format_args!("{id} ends at {offset} of topic {topic}"));
+            self.reference.mark(topic, record.decision_index.cast_unsigned(), offset);
+            self.commit(topic);
+        }
+        Some(record)
+    }
+
     pub(super) async fn write_markers(&mut self) {
         for id in PRODUCERS {
-            let record = self.transaction(id);
-            if !record.current_state().is_prepared() {
-                continue;
-            }
-            for topic in TOPICS.into_iter().filter(|it| includes(&record, tp(*it))) {
-                let partition = self.broker.partition(topic);
-                let epoch = partition.leader_epoch().unwrap();
-                let offset =
-                    partition.log().end_transaction(&decision(&record), epoch).unwrap().base_offset;
-                trace(&self.site.clock, format_args!("{id} ends at {offset} of topic {topic}"));
-                self.reference.mark(topic, record.decision_index.cast_unsigned(), offset);
-                self.commit(topic);
-            }
+            let Some(record) = self.mark(id) else { continue };
             let complete = CompleteTransaction {
                 shard: coordinator_shard(id),
                 shard_epoch: self.shard_epoch(id),
@@ -218,6 +226,10 @@ impl World {
     pub(super) fn seal(&self, topic: usize) {
         self.broker.partition(topic).log().roll();
         self.broker.partitions.tier_waker().wake(tp(topic));
+    }
+
+    pub(super) async fn purge(&mut self) {
+        self.delete_records(self.broker.partition(PURGED).high_watermark()).await;
     }
 
     pub(super) async fn delete_records(&mut self, log_start_offset: i64) {

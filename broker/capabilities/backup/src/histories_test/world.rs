@@ -64,6 +64,7 @@ impl Clock for PausedClock {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Conditions {
     pub(super) seed: u64,
+    pub(super) level: i32,
     pub(super) fault_rate: f64,
     pub(super) snapshot_delay: Duration,
     pub(super) tail_interval: Duration,
@@ -111,6 +112,7 @@ impl Conditions {
             fault_rate: *[0.0, 0.01, 0.025].choose(random).unwrap(),
             transactional: *[0.0, 0.5, 0.9].choose(random).unwrap(),
             seed: random.random(),
+            level: level::MAX,
         }
     }
 }
@@ -181,7 +183,7 @@ impl World {
             clock,
         });
         site.metadata
-            .propose(InitCluster { cluster_id: CLUSTER, level: level::MAX })
+            .propose(InitCluster { cluster_id: CLUSTER, level: conditions.level })
             .await
             .unwrap();
         site.register().await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use strandline_metadata::records::{CommitTier, SetTierStore, TierEntry};
 use strandline_metadata::{
-    BrokerRegistration, ManifestEntry, Metadata, PartitionState, ProposeError, Refusal,
+    BrokerRegistration, ManifestEntry, Metadata, PartitionState, ProposeError, Refusal, level,
 };
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::Settings;
@@ -73,6 +73,11 @@ impl ManifestLog for MetadataManifests {
 
     fn allows_packed_objects(&self) -> bool {
         self.metadata.topology().supports_packed_objects()
+    }
+
+    fn log_start_for_footer(&self, tp: TopicPartition) -> Option<i64> {
+        (self.metadata.topology().level >= level::SEVENTH)
+            .then(|| self.metadata.tables().partition_state(&tp).log_start_offset)
     }
 
     async fn members(&self) -> Vec<Member> {
