@@ -93,9 +93,10 @@ pub trait Copies: Send + Sync {
         self.find(missing).await
     }
 
-    /// Whether a person has decided to do without a copy of the start of a range.
-    async fn is_given_up(&self, _missing: &Missing) -> bool {
-        false
+    /// Whether a person has chosen to keep the batches that the damaged object has in a range, which
+    /// may be another partition's. If not, [`Self::find`] replaces them. `None` leaves them as a gap.
+    async fn keeps_unproven(&self, _missing: &Missing) -> Option<bool> {
+        None
     }
 
     /// The producers at an offset, if a copy knows them.

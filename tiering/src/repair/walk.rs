@@ -200,7 +200,7 @@ impl<'a> Walk<'a> {
     }
 
     /// As [`Self::copy`], where the object has unproven batches. They fill a gap if the manifest
-    /// describes the whole object, or if a person would otherwise discard them.
+    /// describes the whole object, or if a person has chosen to keep them.
     async fn copy_or_keep(&mut self, end: i64) -> Result<Option<Vec<RecordBatch>>, TierError> {
         let missing = self.missing(end);
         let gap_end = match self.repair.copies.peek(&missing).await {
@@ -211,11 +211,21 @@ impl<'a> Walk<'a> {
             let mut whole = self.repair.salvage(self.entry, None).await?;
             self.matches_entry = Some(whole.matches_entry().await?);
         }
-        if self.matches_entry != Some(true) && !self.repair.copies.is_given_up(&missing).await {
-            return Ok(self.copy(end).await);
-        }
-        let count = self.unproven.partition_point(|batch| batch.header().base_offset < gap_end);
-        Ok(Some(self.unproven.drain(..count.max(1)).collect()))
+        let count = self.unproven.partition_point(|it| it.header().base_offset < gap_end).max(1);
+        let end =
+            self.unproven[count - 1].header().end_offset().min(gap_end).clamp(self.next + 1, end);
+        let keeps = match self.matches_entry {
+            Some(true) => Some(true),
+            _ => self.repair.copies.keeps_unproven(&self.missing(end)).await,
+        };
+        Ok(match keeps {
+            Some(true) => Some(self.unproven.drain(..count).collect()),
+            Some(false) => self.copy(end).await,
+            None => {
+                self.next = end;
+                None
+            }
+        })
     }
 
     fn missing(&self, end: i64) -> Missing {

@@ -244,20 +244,23 @@ async fn a_damaged_footer_needs_no_copy_but_prefers_one() {
 }
 
 /// No copy exists, and a person has given up all offsets. The log stands in for the empty batches.
-struct Discard<'a>(&'a TestLog);
+struct Discard<'a> {
+    log: &'a TestLog,
+    keeps_unproven: Option<bool>,
+}
 
 #[async_trait]
 impl Copies for Discard<'_> {
     async fn find(&self, missing: &Missing) -> Found {
-        Replica(self.0, missing.offsets.clone()).find(missing).await
+        Replica(self.log, missing.offsets.clone()).find(missing).await
     }
 
     async fn peek(&self, missing: &Missing) -> Found {
         Found::Gap(missing.offsets.end)
     }
 
-    async fn is_given_up(&self, _: &Missing) -> bool {
-        true
+    async fn keeps_unproven(&self, _: &Missing) -> Option<bool> {
+        self.keeps_unproven
     }
 
     async fn producers(&self, _: i64) -> Option<ProducersAtEnd> {
@@ -266,7 +269,7 @@ impl Copies for Discard<'_> {
 }
 
 #[tokio::test]
-async fn a_discard_keeps_the_batches_of_a_truncated_object_but_not_those_of_another() {
+async fn a_discard_can_keep_the_batches_of_a_truncated_object_but_not_those_of_another() {
     let log = TestLog::random(&mut rng(10), 20, WITHOUT_GAPS);
     let intact = uncompressed(&log, 0).await;
     let (key, own) = only_object(&intact).await;
@@ -276,8 +279,33 @@ async fn a_discard_keeps_the_batches_of_a_truncated_object_but_not_those_of_anot
         let fixture = restarted(&intact).await;
         fixture.store.put(&key, bytes.into()).await.unwrap();
         assert_eq!(repair(&fixture, &log, 0..0).await.left, 1);
-        let repaired = fixture.tier.repair(tp(0), 0, &Discard(&log), None).await.unwrap();
+        let discard = Discard { log: &log, keeps_unproven: Some(true) };
+        let repaired = fixture.tier.repair(tp(0), 0, &discard, None).await.unwrap();
         assert_eq!(repaired.offsets, log.end_offset.abs_diff(kept_end));
         assert_whole(&fixture, &log).await;
     }
+}
+
+#[tokio::test]
+async fn a_partly_overwritten_object_needs_a_choice_and_loses_only_that_block() {
+    let log =
+        TestLog::random(&mut rng(11), 100, Shape { batch_bytes: BLOCK_BYTES / 16, ..WITHOUT_GAPS });
+    let fixture = restarted(&uncompressed(&log, 0).await).await;
+    let (key, own) = only_object(&fixture).await;
+    let foreign = foreign_object(&twin(&log)).await;
+    let first = log.batches[0].bytes.len();
+    fixture.store.put(&key, [&foreign[..first], &own[first..]].concat().into()).await.unwrap();
+    assert_eq!(repair(&fixture, &log, 0..0).await.left, 1);
+    let discard = async |keeps_unproven| {
+        fixture.tier.repair(tp(0), 0, &Discard { log: &log, keeps_unproven }, None).await.unwrap()
+    };
+    assert_eq!(discard(None).await, Repaired { objects: 0, offsets: 0, left: 1 });
+    let mut end = 0;
+    let last_in_block = log.batches.iter().find(|batch| {
+        end += batch.bytes.len();
+        end >= BLOCK_BYTES
+    });
+    let offsets = last_in_block.unwrap().last_offset.unsigned_abs() + 1;
+    assert_eq!(discard(Some(false)).await, Repaired { objects: 1, offsets, left: 0 });
+    assert_whole(&fixture, &log).await;
 }

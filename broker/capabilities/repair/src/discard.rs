@@ -26,6 +26,9 @@ pub struct Discard {
     pub offsets: Range<i64>,
     /// Even if a source cannot be asked.
     pub is_forced: bool,
+    /// Whether to keep readable batches that may be another partition's. Without a choice, their
+    /// object stays damaged.
+    pub keeps_unproven: Option<bool>,
 }
 
 impl Discard {
@@ -145,7 +148,10 @@ mod tests {
     fn a_discard_needs_force_past_an_obstacle_and_never_passes_a_copy() {
         let covers = |offsets, obstacle: bool, has_copy, is_forced| {
             let mut gap = Gap { offsets, obstacle: obstacle.then(String::new), has_copy };
-            (Discard { offsets: 10..20, is_forced }.covers(&mut gap), gap.offsets)
+            (
+                Discard { offsets: 10..20, is_forced, keeps_unproven: None }.covers(&mut gap),
+                gap.offsets,
+            )
         };
         assert_eq!(covers(5..30, false, false, true), (false, 5..10));
         assert_eq!(covers(10..30, false, false, false), (true, 10..20));

@@ -22,6 +22,8 @@ pub struct Outcome {
     pub has_replaced: bool,
     /// By offset, and without overlaps.
     pub gaps: Vec<Gap>,
+    /// The parts of the gaps that have readable batches, which may be another partition's.
+    pub unproven: Vec<Range<i64>>,
     /// Why it has ended early.
     pub failure: Option<String>,
 }

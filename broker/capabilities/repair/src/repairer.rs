@@ -191,7 +191,7 @@ impl Repairer {
                 .run(&work.offsets)
                 .boxed()
                 .await;
-            outcome.gaps = search.into_gaps();
+            search.finish(&mut outcome);
         }
         partition.inspect(|partition| self.publish(partition, &outcome, left.1, discard.as_ref()));
         self.schedule.lock().end(tp, left, outcome.clone(), Instant::now());
@@ -256,8 +256,8 @@ impl Repairer {
             return;
         }
         self.repaired_offsets.fetch_add(outcome.repaired_offsets, Ordering::Relaxed);
-        if let Some(Discard { offsets, .. }) = discard {
-            tracing::warn!(topic, partition = %tp, ?offsets, "discarded the lost records of a range");
+        if let Some(Discard { offsets, keeps_unproven, .. }) = discard {
+            tracing::warn!(topic, partition = %tp, ?offsets, keeps_unproven, "discarded the lost records of a range");
         } else if outcome.gaps.is_empty() || outcome.repaired_offsets > 0 {
             let offsets = outcome.repaired_offsets;
             tracing::warn!(topic, partition = %tp, offsets, "repaired damage from other copies");

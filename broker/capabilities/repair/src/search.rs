@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 
 use crate::discard::Discard;
 use crate::history::{History, Trust};
-use crate::outcome::{Gap, joined};
+use crate::outcome::{Gap, Outcome, joined};
 use crate::peers::{READ_BYTES, nothing_until, read_own};
 use crate::records::{CopyAnswer, CopyRequest};
 use crate::repairer::Repairer;
@@ -62,6 +62,8 @@ pub(crate) struct Search<'a> {
 #[derive(Default)]
 struct State {
     gaps: Vec<Gap>,
+    /// Those among them that wait for a choice about unproven batches.
+    unproven: Vec<Gap>,
     /// Sources that have failed, with the reason. They are not asked again.
     failed: HashMap<Source, String>,
     has_listed_tails: bool,
@@ -78,8 +80,10 @@ impl<'a> Search<'a> {
         Self { repairer, partition, discard, state: Mutex::default() }
     }
 
-    pub(crate) fn into_gaps(self) -> Vec<Gap> {
-        joined(self.state.into_inner().gaps)
+    pub(crate) fn finish(self, outcome: &mut Outcome) {
+        let State { gaps, unproven, .. } = self.state.into_inner();
+        outcome.gaps = joined(gaps);
+        outcome.unproven = joined(unproven).into_iter().map(|gap| gap.offsets).collect();
     }
 
     fn tp(&self) -> TopicPartition {
@@ -107,7 +111,16 @@ impl<'a> Search<'a> {
             Ok(copied) => return Ok(copied),
             Err(gap) => gap,
         };
+        // Empty batches in the journal would count as a copy, and replace the unproven ones.
+        let awaits_choice = self
+            .state
+            .lock()
+            .await
+            .unproven
+            .iter()
+            .any(|it| it.offsets.start < gap.offsets.end && gap.offsets.start < it.offsets.end);
         if self.discard.is_some_and(|discard| discard.covers(&mut gap))
+            && !awaits_choice
             && let Some(batches) = self.filler(missing, &gap.offsets).await
         {
             return Ok(Copied { batches, source: Source::Own, clean_end: 0 });
@@ -318,10 +331,18 @@ impl Copies for Search<'_> {
         }
     }
 
-    async fn is_given_up(&self, missing: &Missing) -> bool {
-        let Some(discard) = self.discard else { return false };
-        let found = Box::pin(self.find_copy(missing, Some(Source::Objects))).await;
-        found.is_err_and(|mut gap| discard.covers(&mut gap))
+    async fn keeps_unproven(&self, missing: &Missing) -> Option<bool> {
+        let Err(mut gap) = Box::pin(self.find_copy(missing, Some(Source::Objects))).await else {
+            return Some(false);
+        };
+        let discard = self.discard.filter(|discard| discard.covers(&mut gap));
+        let choice = discard.and_then(|discard| discard.keeps_unproven);
+        if choice.is_none() {
+            gap.offsets = missing.offsets.clone();
+            self.add_gap(gap.clone()).await;
+            self.state.lock().await.unproven.push(gap);
+        }
+        choice
     }
 
     async fn producers(&self, end_offset: i64) -> Option<ProducersAtEnd> {

@@ -22,6 +22,12 @@ const TIMEOUT_MS: i32 = 600_000;
 const ATTEMPTS_MAX: u32 = 10;
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
+/// Explains the choice about [`Repair::unproven`].
+pub const UNPROVEN_CHOICE: &str = "some damaged offsets have readable batches, but nothing proves \
+    that those belong to this partition. If the object was only truncated or has flipped bits, add \
+    --keep-unproven. If other data may have overwritten a part of it, add --discard-unproven, or \
+    consumers could get another topic's records";
+
 /// The offsets of a partition.
 pub async fn log(client: &Client, name: &str, partition: i32) -> Result<Range<i64>> {
     check_partition(name, &client.partitions(name).await?, partition)?;
@@ -86,6 +92,11 @@ async fn check_at_leader(
         damaged: ranges()
             .map(|it| OffsetRange { start: it.start_offset, end: it.end_offset })
             .collect(),
+        unproven: result
+            .unproven
+            .iter()
+            .map(|it| OffsetRange { start: it.start_offset, end: it.end_offset })
+            .collect(),
         followers: replicas_down(client, name, partition).await?,
         repaired_offsets: result.repaired_offsets.unsigned_abs(),
         obstacles,
@@ -100,6 +111,7 @@ pub async fn discard(
     partition: i32,
     found: &Repair,
     force: bool,
+    keep_unproven: Option<bool>,
 ) -> Result<()> {
     let Some((first, last)) = found.damaged.first().zip(found.damaged.last()) else {
         return Ok(());
@@ -110,11 +122,16 @@ pub async fn discard(
              itself when that changes. If it never will, force the discard (--force)"
         )));
     }
+    if keep_unproven.is_none() && !found.unproven.is_empty() {
+        bail!(Code::Conflict.because(format!("nothing was discarded: {UNPROVEN_CHOICE}")));
+    }
     // An object is replaced as a whole, so all of its gaps have to be in one request.
     let asked = DeleteRecordsPartition {
         partition_index: partition,
         lost_from: first.start,
         lost_to: last.end,
+        keeps_unproven: keep_unproven == Some(true),
+        discards_unproven: keep_unproven == Some(false),
         is_forced: force,
         ..Default::default()
     };

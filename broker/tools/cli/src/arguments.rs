@@ -437,6 +437,12 @@ pub(super) enum TopicCommand {
         /// Discard them even if a replica or the object store cannot be asked for a copy
         #[arg(long)]
         force: bool,
+        /// Keep the readable batches in the damaged part of an object, which may be another topic's
+        #[arg(long, conflicts_with = "discard_unproven")]
+        keep_unproven: bool,
+        /// Discard those batches, which may be this topic's
+        #[arg(long)]
+        discard_unproven: bool,
     },
 }
 

@@ -13,6 +13,7 @@ pub(super) async fn run(
     client: &Client,
     (name, partition): (&str, i32),
     (execute, force): (bool, bool),
+    keep_unproven: Option<bool>,
     format: DataFormat,
 ) -> Result<()> {
     let log = repair::log(client, name, partition).await?;
@@ -36,6 +37,12 @@ pub(super) async fn run(
             format!("{name}-{partition} is damaged from {} to {}", range.start, range.end),
         )?;
     }
+    for range in &found.unproven {
+        changed(
+            format,
+            format!("the batches from {} to {} are readable, but unproven", range.start, range.end),
+        )?;
+    }
     let is_blocked = !found.obstacles.is_empty() && !force;
     if !is_blocked {
         let lost: i64 = found.damaged.iter().map(|range| range.end - range.start).sum();
@@ -48,7 +55,7 @@ pub(super) async fn run(
         }
     }
     let text = if execute {
-        repair::discard(client, name, partition, &found, force).await?;
+        repair::discard(client, name, partition, &found, force, keep_unproven).await?;
         found.is_discarded = true;
         format!("consumers of {name}-{partition} can continue")
     } else if is_blocked {
@@ -57,6 +64,8 @@ pub(super) async fn run(
              discard the offsets with --execute --force",
             found.obstacles.join("; ")
         )
+    } else if keep_unproven.is_none() && !found.unproven.is_empty() {
+        format!("nothing was changed, and --execute needs a choice: {}", repair::UNPROVEN_CHOICE)
     } else {
         "nothing was changed; add --execute to apply the change".to_owned()
     };

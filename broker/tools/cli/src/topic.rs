@@ -110,8 +110,16 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
         TopicCommand::Delete { names, consent, .. } => {
             delete(client, selected(client, &names).await?, consent, format).await
         }
-        TopicCommand::Repair { name, partition, execute, force } => {
-            repair::run(client, (&name, partition), (execute, force), format).await
+        TopicCommand::Repair {
+            name,
+            partition,
+            execute,
+            force,
+            keep_unproven,
+            discard_unproven,
+        } => {
+            let keep = (keep_unproven || discard_unproven).then_some(keep_unproven);
+            repair::run(client, (&name, partition), (execute, force), keep, format).await
         }
     }
 }

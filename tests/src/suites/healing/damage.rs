@@ -227,3 +227,34 @@ pub(super) fn discard(dir: &Path) -> Result<()> {
     ensure!(offsets(Isolation::ReadUncommitted)?.len() == 10);
     site.cluster.stop()
 }
+
+/// The only copy of an object is truncated within its last batch, once for each choice.
+pub(super) fn unproven(dir: &Path) -> Result<()> {
+    let mut site = Site::start(dir, &[NO_TAILS[0], NO_TAILS[1], ("tier.compression", "none")])?;
+    site.create(&[])?;
+    for (choice, start) in [("keep", 0), ("discard", 6)] {
+        let former = site.objects(".segment")?;
+        site.write(2, 20)?;
+        site.write(1, 5_000)?;
+        site.api()?.command(&format!("tier offload {TOPIC}"))?.output()?;
+        site.cluster.cut_power()?;
+        site.objects(".tail")?.iter().try_for_each(std::fs::remove_file)?;
+        let object = site.objects(".segment")?.into_iter().find(|it| !former.contains(it));
+        std::fs::File::options().write(true).open(object.context("no object")?)?.set_len(2_000)?;
+        site.cluster.start_together(&NODES)?;
+        site.wait_for_leader()?;
+        let unproven = json!([{ "start": start, "end": start + 4 }]);
+        wait_until("the unproven offsets are listed", TIMEOUT, || {
+            Ok(repair(&site, "")
+                .is_ok_and(|it| it["unproven"] == unproven && it["obstacles"] == json!([])))
+        })?;
+        ensure!(repair(&site, " --execute --force").is_err(), "no choice was needed");
+        repair(&site, &format!(" --execute --{choice}-unproven"))?;
+    }
+    site.write(1, 20)?;
+    let session = Session::connect(site.cluster.bootstrap(), None)?;
+    let read = records::read(session.client(), TOPIC, 0, Isolation::ReadCommitted);
+    let offsets: Vec<_> = session.block_on(read)?.iter().map(|record| record.offset).collect();
+    ensure!(offsets == [0, 1, 2, 3, 12, 13], "{offsets:?}");
+    site.cluster.stop()
+}

@@ -43,6 +43,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("objects and pages", damage::objects_and_pages),
     ("clone", damage::clone),
     ("discard", damage::discard),
+    ("unproven batches", damage::unproven),
     ("blocked port", advice::blocked_port),
     ("point with a blocked port", backup::point_with_a_blocked_port),
     ("offload on a new cluster", backup::offload_on_a_new_cluster),

@@ -111,6 +111,8 @@ objects! {
         dry_run: bool,
         /// Discard offsets even if a replica or the object store cannot be asked for them.
         force: bool = default,
+        /// Whether to keep or to discard the `unproven` offsets. Required if there are any.
+        keep_unproven: Option<bool>,
     }
 
     /// A topic.
@@ -195,6 +197,8 @@ objects! {
     struct Repair {
         /// The offsets that could not be read, and for which no copy was found.
         damaged: Vec<OffsetRange>,
+        /// The damaged offsets that have readable batches, which may be another topic's.
+        unproven: Vec<OffsetRange> = default,
         /// Replicas that are down, and may still have these records.
         followers: Vec<i32>,
         /// The number of offsets that were restored from other copies.

@@ -90,6 +90,8 @@ pub struct DeleteRecordsPartition {
     pub lost_to: i64,
     pub check_from: i64,
     pub is_forced: bool,
+    pub keeps_unproven: bool,
+    pub discards_unproven: bool,
 }
 
 impl Default for DeleteRecordsPartition {
@@ -101,6 +103,8 @@ impl Default for DeleteRecordsPartition {
             lost_to: -1,
             check_from: -1,
             is_forced: Default::default(),
+            keeps_unproven: Default::default(),
+            discards_unproven: Default::default(),
         }
     }
 }
@@ -118,6 +122,8 @@ impl DeleteRecordsPartition {
                     10002 if v >= 2 => s.lost_to = r.i64()?,
                     10003 if v >= 2 => s.check_from = r.i64()?,
                     10004 if v >= 2 => s.is_forced = r.bool()?,
+                    10005 if v >= 2 => s.keeps_unproven = r.bool()?,
+                    10006 if v >= 2 => s.discards_unproven = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -132,11 +138,13 @@ impl DeleteRecordsPartition {
         w.i32(s.partition_index);
         w.i64(s.offset);
         if f {
-            w.unsigned_varint(u32::from(v >= 2 && s.lost_from != -1) + u32::from(v >= 2 && s.lost_to != -1) + u32::from(v >= 2 && s.check_from != -1) + u32::from(v >= 2 && s.is_forced));
+            w.unsigned_varint(u32::from(v >= 2 && s.lost_from != -1) + u32::from(v >= 2 && s.lost_to != -1) + u32::from(v >= 2 && s.check_from != -1) + u32::from(v >= 2 && s.is_forced) + u32::from(v >= 2 && s.keeps_unproven) + u32::from(v >= 2 && s.discards_unproven));
             if v >= 2 && s.lost_from != -1 { w.tagged_field(10001, |w| { w.i64(s.lost_from); Ok(()) })?; }
             if v >= 2 && s.lost_to != -1 { w.tagged_field(10002, |w| { w.i64(s.lost_to); Ok(()) })?; }
             if v >= 2 && s.check_from != -1 { w.tagged_field(10003, |w| { w.i64(s.check_from); Ok(()) })?; }
             if v >= 2 && s.is_forced { w.tagged_field(10004, |w| { w.bool(s.is_forced); Ok(()) })?; }
+            if v >= 2 && s.keeps_unproven { w.tagged_field(10005, |w| { w.bool(s.keeps_unproven); Ok(()) })?; }
+            if v >= 2 && s.discards_unproven { w.tagged_field(10006, |w| { w.bool(s.discards_unproven); Ok(()) })?; }
         }
         Ok(())
     }
@@ -152,6 +160,8 @@ impl DeleteRecordsPartition {
         if v >= 2 { s.lost_to = g.i64(); }
         if v >= 2 { s.check_from = g.i64(); }
         if v >= 2 { s.is_forced = g.bool(); }
+        if v >= 2 { s.keeps_unproven = g.bool(); }
+        if v >= 2 { s.discards_unproven = g.bool(); }
         let _ = (g, v);
         s
     }

@@ -91,6 +91,7 @@ pub struct DeleteRecordsPartitionResult {
     pub repaired_offsets: i64,
     pub unreadable: Vec<UnreadableRange>,
     pub error_message: StrBytes,
+    pub unproven: Vec<UnprovenRange>,
 }
 
 impl Default for DeleteRecordsPartitionResult {
@@ -103,6 +104,7 @@ impl Default for DeleteRecordsPartitionResult {
             repaired_offsets: Default::default(),
             unreadable: Default::default(),
             error_message: Default::default(),
+            unproven: Default::default(),
         }
     }
 }
@@ -121,6 +123,7 @@ impl DeleteRecordsPartitionResult {
                     10002 if v >= 2 => s.repaired_offsets = r.i64()?,
                     10003 if v >= 2 => s.unreadable = r.array(f, "unreadable", |r| Ok(UnreadableRange::read(r, v)?))?,
                     10004 if v >= 2 => s.error_message = r.string(f, "error_message")?,
+                    10005 if v >= 2 => s.unproven = r.array(f, "unproven", |r| Ok(UnprovenRange::read(r, v)?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -136,11 +139,12 @@ impl DeleteRecordsPartitionResult {
         w.i64(s.low_watermark);
         w.i16(s.error_code);
         if f {
-            w.unsigned_varint(u32::from(v >= 2 && s.checked_to != -1) + u32::from(v >= 2 && s.repaired_offsets != 0) + u32::from(v >= 2 && !s.unreadable.is_empty()) + u32::from(v >= 2 && !s.error_message.is_empty()));
+            w.unsigned_varint(u32::from(v >= 2 && s.checked_to != -1) + u32::from(v >= 2 && s.repaired_offsets != 0) + u32::from(v >= 2 && !s.unreadable.is_empty()) + u32::from(v >= 2 && !s.error_message.is_empty()) + u32::from(v >= 2 && !s.unproven.is_empty()));
             if v >= 2 && s.checked_to != -1 { w.tagged_field(10001, |w| { w.i64(s.checked_to); Ok(()) })?; }
             if v >= 2 && s.repaired_offsets != 0 { w.tagged_field(10002, |w| { w.i64(s.repaired_offsets); Ok(()) })?; }
             if v >= 2 && !s.unreadable.is_empty() { w.tagged_field(10003, |w| { w.array(f, &s.unreadable, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if v >= 2 && !s.error_message.is_empty() { w.tagged_field(10004, |w| { w.string(f, &s.error_message)?; Ok(()) })?; }
+            if v >= 2 && !s.unproven.is_empty() { w.tagged_field(10005, |w| { w.array(f, &s.unproven, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -157,6 +161,7 @@ impl DeleteRecordsPartitionResult {
         if v >= 2 { s.repaired_offsets = g.i64(); }
         if v >= 2 { s.unreadable = (0..g.count()).map(|_| UnreadableRange::sample(g, v)).collect(); }
         if v >= 2 { s.error_message = g.string(); }
+        if v >= 2 { s.unproven = (0..g.count()).map(|_| UnprovenRange::sample(g, v)).collect(); }
         let _ = (g, v);
         s
     }
@@ -206,6 +211,45 @@ impl UnreadableRange {
         if v >= 2 { s.end_offset = g.i64(); }
         if v >= 2 { s.obstacle = g.string(); }
         if v >= 2 { s.has_copy = g.bool(); }
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct UnprovenRange {
+    pub start_offset: i64,
+    pub end_offset: i64,
+}
+
+impl UnprovenRange {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = v >= 2;
+        let mut s = Self::default();
+        if v >= 2 { s.start_offset = r.i64()?; }
+        if v >= 2 { s.end_offset = r.i64()?; }
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = v >= 2;
+        let s = self;
+        if v >= 2 { w.i64(s.start_offset); }
+        if !(v >= 2) && s.start_offset != 0 { return Err(CodecError::NotInVersion { message: "UnprovenRange", field: "start_offset", version: v }); }
+        if v >= 2 { w.i64(s.end_offset); }
+        if !(v >= 2) && s.end_offset != 0 { return Err(CodecError::NotInVersion { message: "UnprovenRange", field: "end_offset", version: v }); }
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl UnprovenRange {
+    pub(crate) fn sample(g: &mut dyn crate::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        if v >= 2 { s.start_offset = g.i64(); }
+        if v >= 2 { s.end_offset = g.i64(); }
         let _ = (g, v);
         s
     }

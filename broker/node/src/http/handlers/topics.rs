@@ -155,13 +155,15 @@ pub(super) async fn preview(cx: &Session, request: PreviewDeletion) -> Result<De
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {
     let (client, subject) = (cx.kafka().await?, format!("{}-{}", request.name, request.partition));
     let start = Start::new(&request, OperationKind::Repair, subject);
-    let RepairPartition { name, partition, dry_run, force } = request;
+    let RepairPartition { name, partition, dry_run, force, keep_unproven } = request;
     repair::log(&client, &name, partition).await.map_err(failed)?;
     let work = |reporter: Reporter| async move {
         let mut repair = repair::check(&client, &name, partition, force).await.map_err(failed)?;
         reporter.update(|operation| operation.repair = Some(repair.clone()));
         if !dry_run {
-            repair::discard(&client, &name, partition, &repair, force).await.map_err(failed)?;
+            repair::discard(&client, &name, partition, &repair, force, keep_unproven)
+                .await
+                .map_err(failed)?;
             repair.is_discarded = true;
             reporter.update(|operation| operation.repair = Some(repair));
         }
