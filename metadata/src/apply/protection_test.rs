@@ -97,3 +97,19 @@ fn erasure_follows_the_former_ids_of_restored_topics() {
     image.forget_topic(&ForgetTopic { topic_id: id(4) }).unwrap();
     assert_eq!(image.topology.predecessors(&id(4)).count(), 0);
 }
+
+#[test]
+fn entries_below_level_7_may_still_end_the_uploads() {
+    for (level, outcome) in
+        [(level::SIXTH, Ok(Reply::Done)), (level::SEVENTH, Err(Refusal::TopicProtected))]
+    {
+        let mut image = image(&[(1, "events", &[])]);
+        image.topology.level = level;
+        image.set_configs(set("events", PROTECTION, "true")).unwrap();
+        assert_eq!(image.set_configs(set("events", "remote.log.copy.disable", "true")), outcome);
+        assert_eq!(
+            image.set_configs(set("events", "retention.ms", "1")),
+            Err(Refusal::TopicProtected)
+        );
+    }
+}

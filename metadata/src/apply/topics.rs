@@ -300,7 +300,7 @@ impl Image {
             let topic = topic.ok_or(Refusal::UnknownTopic)?;
             let (topic_id, mut configs) = (topic.id, BTreeMap::clone(&topic.configs));
             change_configs(&mut configs, &command.changes);
-            if protection::violation(&topic.configs, &configs).is_some() {
+            if protection::violation_at(self.topology.level, &topic.configs, &configs).is_some() {
                 return Err(Refusal::TopicProtected);
             }
             let topic = self.topology.topics.get_mut(&topic_id).expect("it was just found");

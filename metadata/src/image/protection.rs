@@ -3,16 +3,21 @@
 //! A protected topic sets all of [`PINNED`] itself. These rules therefore need no broker's defaults,
 //! and a changed default does not reach the topic.
 
+mod risks;
+
 use std::collections::BTreeMap;
 
+pub use self::risks::{Effect, HARMLESS, RISKS, Risk, limit, risks};
 use super::topology::Topic;
+use crate::level;
 
 /// The config that protects a topic.
 pub const PROTECTION: &str = "deletion.protection";
 
 const POLICY: &str = "cleanup.policy";
 const TIERED: &str = "remote.storage.enable";
-const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
+/// The limits by age and by size.
+pub const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
 const COMPACTION_DELAYS: [&str; 2] = ["min.compaction.lag.ms", "delete.retention.ms"];
 
 /// The configs that decide which records a topic keeps.
@@ -38,32 +43,31 @@ fn is_true(configs: &Configs, name: &str) -> bool {
 }
 
 /// The config whose change a topic refuses that has `before`; `None` if it is not protected.
+///
+/// A broker checks this before it proposes a change, whatever the level of its cluster is.
 pub fn violation(before: &Configs, after: &Configs) -> Option<&'static str> {
+    violation_at(level::MAX, before, after)
+}
+
+/// As [`violation`], with only the rules that all brokers of a cluster at `level` apply.
+pub(crate) fn violation_at(level: i32, before: &Configs, after: &Configs) -> Option<&'static str> {
     if !is_protected(before) {
         return None;
     }
     let is_removed = |name: &&str| before.contains_key(*name) && !after.contains_key(*name);
-    [PROTECTION].into_iter().chain(PINNED).find(is_removed).or_else(|| shortened(before, after))
+    [PROTECTION]
+        .into_iter()
+        .chain(PINNED)
+        .find(is_removed)
+        .or_else(|| refused(level, before, after))
 }
 
-/// The config with which `after` deletes records that `before` keeps.
-fn shortened(before: &Configs, after: &Configs) -> Option<&'static str> {
-    let has = |configs: &Configs, policy| configs.get(POLICY).is_some_and(|it| it.contains(policy));
-    // A negative number, and a config that the policy ignores, mean no limit.
-    let limit = |configs: &Configs, policy, name: &str| {
-        let value = configs.get(name).filter(|_| has(configs, policy));
-        value.and_then(|value| value.trim().parse().ok()).unwrap_or(u64::MAX)
-    };
-    for (policy, names) in [("delete", RETENTION), ("compact", COMPACTION_DELAYS)] {
-        let is_lower = |name: &&str| limit(after, policy, name) < limit(before, policy, name);
-        if let Some(name) = names.into_iter().find(is_lower) {
-            return Some(if has(before, policy) { name } else { POLICY });
-        }
-    }
-    if has(after, "compact") && !has(before, "compact") {
-        return Some(POLICY);
-    }
-    (is_true(before, TIERED) && !is_true(after, TIERED)).then_some(TIERED)
+/// The first config whose change a protected topic refuses at `level`.
+fn refused(level: i32, before: &Configs, after: &Configs) -> Option<&'static str> {
+    // Brokers of level 6 enforce its rules without checking the level.
+    let is_in_force = |from| from == level::SIXTH || level::allows(level, from);
+    let mut found = risks(before, after).into_iter();
+    found.find(|risk| risk.refused_from.is_some_and(is_in_force)).map(|risk| risk.config)
 }
 
 /// Protects the `restored` configs of a topic whose `present` ones are protected. Of two limits, the
@@ -80,7 +84,7 @@ pub fn inherit(restored: &mut Configs, present: &Configs) {
     for (name, value) in pinned() {
         let mut changed = restored.clone();
         changed.insert(name.clone(), value.clone());
-        if shortened(restored, &changed).is_none() {
+        if refused(level::MAX, restored, &changed).is_none() {
             *restored = changed;
         }
     }
@@ -120,6 +124,13 @@ mod tests {
             ("", "cleanup.policy=", None),
             ("", "delete.retention.ms=1", None),
             ("", "remote.storage.enable=false", Some(TIERED)),
+            ("", "remote.log.copy.disable=true", Some("remote.log.copy.disable")),
+            ("remote.log.copy.disable=true", "remote.log.copy.disable", None),
+            ("", "unclean.leader.election.enable=true", Some("unclean.leader.election.enable")),
+            ("", "remote.log.delete.on.disable=true", None),
+            (TIERED, "remote.log.delete.on.disable=true", Some("remote.log.delete.on.disable")),
+            ("", "local.retention.ms=1 segment.ms=1 table.retention.ms=1", None),
+            (compacted, "max.compaction.lag.ms=5", None),
             ("", PROTECTION, Some(PROTECTION)),
             ("", "deletion.protection=false", None),
             ("", "deletion.protection=false retention.ms=1", Some("retention.ms")),

@@ -9,11 +9,13 @@
 //!
 //! The protection of topics is not here: the metadata enforces it, in `strandline_metadata::protection`.
 
+mod config_change;
 mod deletion;
 mod leader;
 mod notices;
 mod previews;
 
+pub use config_change::{Consequences, Defaults};
 pub use deletion::{Deletion, Retention};
 pub use notices::Shortenings;
 pub use previews::{PreviewOptions, Previews};

@@ -114,7 +114,7 @@ impl Previews {
     }
 
     /// The figures of each topic, without its name.
-    pub(crate) async fn losses(&self, changes: &[(Arc<Topic>, Deletion)]) -> Vec<Loss> {
+    pub async fn losses(&self, changes: &[(Arc<Topic>, Deletion)]) -> Vec<Loss> {
         let question: Question =
             changes.iter().map(|(topic, deletion)| (topic.id.0, *deletion)).collect();
         let leaders = changes.iter().flat_map(|(topic, _)| &topic.partitions).map(|it| it.leader);

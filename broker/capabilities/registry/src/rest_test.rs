@@ -5,6 +5,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use strandline_admin_api::Method::{self, Delete, Get, Post, Put};
 use strandline_admin_api::RegistryRequest;
+use strandline_metadata::records::{ConfigChange, SetConfigs};
+use strandline_metadata::resource_type;
 use strandline_metadata_fixture::Cluster;
 use strandline_protocol::clock::SystemClock;
 use strandline_security::Tenant;
@@ -104,4 +106,43 @@ async fn users_see_only_their_tenant_and_the_subjects_that_they_may_describe() {
             .unwrap_err()
             .is(Code::Forbidden)
     );
+}
+
+#[tokio::test]
+async fn a_protected_topic_keeps_its_schemas() {
+    let (cluster, user) = start().await;
+    cluster.create_topic("events", 1, 1).await;
+    let protect = |value: &str| SetConfigs {
+        resource_type: resource_type::TOPIC,
+        tenant: "".into(),
+        resource_name: "events".into(),
+        changes: vec![ConfigChange {
+            name: "deletion.protection".into(),
+            value: Some(value.into()),
+        }],
+    };
+    cluster.metadata.propose(protect("true")).await.unwrap();
+    let delete =
+        async |path: String| user.send(Delete, &format!("/subjects/{path}"), Value::Null).await;
+    for (subject, is_kept) in [
+        ("events-value", true),
+        ("events-key", true),
+        ("events-shop.Order", true),
+        ("events-old-value", false),
+        (":.other:events-value", false),
+        ("shop.Order", false),
+    ] {
+        user.register(subject, &["x"]).await.unwrap();
+        delete(subject.to_owned()).await.unwrap();
+        for path in ["/versions/1", ""] {
+            let deleted = delete(format!("{subject}{path}?permanent=true")).await;
+            assert_eq!(
+                deleted.is_err_and(|error| error.is(Code::NotPermitted)),
+                is_kept,
+                "{subject}"
+            );
+        }
+    }
+    cluster.metadata.propose(protect("false")).await.unwrap();
+    delete("events-value?permanent=true".to_owned()).await.unwrap();
 }

@@ -370,7 +370,8 @@ settings! {
         };
     DELETION_PROTECTION: bool = Topic "deletion.protection",
         "Whether the brokers refuse to delete the topic or its records, to shorten its retention, to \
-         turn on compaction and to turn off tiering. The topic keeps the retention that it has then, \
+         turn on compaction or unclean elections, to stop its uploads, and to delete its schemas \
+         permanently. The topic keeps the retention that it has then, \
          whatever the defaults become. Only setting it to `false` lifts the protection." {
             default: Fallback::Text("false"),
             stored_data: UNCHANGED,

@@ -9,6 +9,7 @@ use strandline_admin_api::types::{DeletingChange, DeletionPreview, Loss};
 use strandline_client::Client;
 use strandline_protocol::messages::IncrementalAlterConfigsRequest;
 use strandline_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
+use strandline_settings::topic_settings::{CLEANUP_POLICY, DELETION_PROTECTION, RETENTION_MS};
 
 use crate::answer::check;
 use crate::configs::{self, Owner, plain_value};
@@ -26,14 +27,20 @@ const LATEST_SECONDS: u64 = 253_402_300_799;
 #[derive(Debug, Default)]
 pub struct Preview {
     pub losses: Vec<Loss>,
+    /// Its other effects on what topics keep.
+    pub warnings: Vec<String>,
     /// Why the change would fail, by topic.
     pub refusals: BTreeMap<String, Error>,
 }
 
 impl Preview {
-    /// The losses, or the error of a change that would fail.
-    pub fn allowed(mut self) -> Result<Vec<Loss>> {
-        self.refusals.pop_first().map_or(Ok(self.losses), |(_, error)| Err(error))
+    /// The preview, or the error of a change that would fail.
+    pub fn allowed(self) -> Result<DeletionPreview> {
+        let Self { losses, warnings, mut refusals } = self;
+        match refusals.pop_first() {
+            Some((_, error)) => Err(error),
+            None => Ok(DeletionPreview { losses, warnings }),
+        }
     }
 }
 
@@ -76,13 +83,29 @@ pub async fn preview(
         let refused = check(result.error_code, result.error_message.as_deref(), &what).err()?;
         Some((result.resource_name.to_string(), refused))
     });
-    let DeletionPreview { losses } = serde_json::from_slice(&answer.preview)?;
-    Ok(Preview { losses, refusals: refusals.collect() })
+    let DeletionPreview { losses, warnings } = serde_json::from_slice(&answer.preview)?;
+    Ok(Preview { losses, warnings, refusals: refusals.collect() })
 }
 
 /// The field `Preview` of the response.
-pub fn encode(losses: Vec<Loss>) -> Bytes {
-    serde_json::to_vec(&DeletionPreview { losses }).unwrap_or_default().into()
+pub fn encode(losses: Vec<Loss>, warnings: Vec<String>) -> Bytes {
+    serde_json::to_vec(&DeletionPreview { losses, warnings }).unwrap_or_default().into()
+}
+
+/// The warning for a new topic whose protection pins the default retention. `set` has its configs as
+/// `NAME=VALUE`.
+pub fn warning_of_creation(topic: &str, set: &[String]) -> Option<String> {
+    let configs: BTreeMap<_, _> =
+        set.iter().filter_map(|text| crate::topics::config(text).ok()).collect();
+    let pins = configs.get(DELETION_PROTECTION.name).is_some_and(|value| value == "true")
+        && configs.get(CLEANUP_POLICY.name).is_none_or(|policy| policy.contains("delete"))
+        && !configs.contains_key(RETENTION_MS.name);
+    pins.then(|| {
+        format!(
+            "{topic} gets the present default of retention.ms, usually 7 days, and as a protected \
+             topic it does not follow a longer one. To keep all records, set retention.ms=-1 on the topic."
+        )
+    })
 }
 
 /// What would go, and how it can be brought back.
@@ -121,7 +144,8 @@ pub fn describe_records(loss: &Loss) -> String {
     )
 }
 
-fn time(ms: i64) -> impl std::fmt::Display {
+/// A time as a date in UTC.
+pub fn time(ms: i64) -> impl std::fmt::Display {
     let seconds = (ms.unsigned_abs() / 1_000).min(LATEST_SECONDS);
     humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds))
 }

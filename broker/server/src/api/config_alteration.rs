@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_deletion::Deletion;
-use strandline_metadata::protection::PROTECTION;
+use strandline_deletion::{Consequences, Defaults, Deletion};
+use strandline_metadata::protection::{PROTECTION, is_protected};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Command, Topic, Topology};
 use strandline_protocol::ErrorCode;
@@ -14,7 +14,7 @@ use strandline_security::{Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::change::{self, Change, ChangeError};
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
-use strandline_settings::{Settings, TopicConfig, reason_without_meaning, rules};
+use strandline_settings::{Settings, reason_without_meaning, rules};
 use tokio::sync::Mutex;
 
 use super::api_error::{ApiError, proposed, wait_until_applied};
@@ -98,8 +98,9 @@ async fn alter_one(
     }
     let changes = difference(&before, &after);
     let names = changes.iter().map(audited).collect::<Vec<_>>().join(" ");
-    let shortenings =
-        Box::pin(broker.previews.before_change(target.shortened(kind, name, &after), &names)).await;
+    let affected = target.consequences(kind, name, &after).into_iter();
+    let deletions = affected.filter_map(|(topic, found)| Some((topic, found.deletion?))).collect();
+    let shortenings = Box::pin(broker.previews.before_change(deletions, &names)).await;
     let (tenant, resource_name) = match kind {
         ResourceType::Topic => {
             let topic = configured_topic(&topology, &context.tenant, name)?;
@@ -115,18 +116,35 @@ async fn alter_one(
     Ok(())
 }
 
-/// The topics that an alteration would take records from. It fails if the alteration would.
-pub(super) async fn deletions(
+/// What an alteration would mean for topics. It fails if the alteration would.
+pub(super) async fn consequences(
     broker: &Broker,
     context: &RequestContext,
     alteration: &Alteration<'_>,
-) -> Result<Vec<(Arc<Topic>, Deletion)>, ApiError> {
+) -> Result<Vec<(Arc<Topic>, Consequences)>, ApiError> {
     let (kind, changes) = authorized(broker, context, alteration).await?;
     let (name, topology) = (&*alteration.resource_name, broker.metadata.topology());
     let target =
         Target { settings: &broker.settings, topology: &topology, tenant: &context.tenant };
     let (_, after) = target.changed(kind, name, changes, alteration.replaces)?;
-    Ok(target.shortened(kind, name, &after))
+    Ok(target.consequences(kind, name, &after))
+}
+
+/// What an authorized alteration that lifts a protection would delete, if it were made in two steps.
+pub(super) fn deletion_after_lifting(
+    broker: &Broker,
+    context: &RequestContext,
+    alteration: &Alteration<'_>,
+) -> Option<(Arc<Topic>, Deletion)> {
+    let is_of_topic = alteration.resource_type == ResourceType::Topic.code();
+    let changes = alteration.changes.as_ref().ok().filter(|_| is_of_topic)?;
+    let topology = broker.metadata.topology();
+    let topic = configured_topic(&topology, &context.tenant, &alteration.resource_name).ok()?;
+    let after =
+        change::apply(&broker.settings, change::Resource::Topic, &topic.configs, changes).ok()?;
+    let found = Consequences::of_configs(&Defaults::new(&broker.settings), &topic.configs, &after);
+    let lifts = topic.is_protected() && !is_protected(&after);
+    Some((Arc::clone(topic), found.deletion.filter(|_| lifts)?))
 }
 
 async fn authorized<'a, 'b>(
@@ -222,22 +240,18 @@ impl Target<'_> {
         Ok((before, after))
     }
 
-    /// The topics that keep less once the resource has the configs `after`.
-    fn shortened(
+    /// What it means for topics if the resource gets the configs `after`.
+    fn consequences(
         &self,
         kind: ResourceType,
         name: &str,
         after: &Stored,
-    ) -> Vec<(Arc<Topic>, Deletion)> {
-        let deletion = |topic: &Arc<Topic>, old: TopicConfig, new: TopicConfig| {
-            Some((Arc::clone(topic), Deletion::of_change(&old, &new)?))
-        };
+    ) -> Vec<(Arc<Topic>, Consequences)> {
         if kind == ResourceType::Topic {
+            let defaults = Defaults::new(self.settings);
             let topic = configured_topic(self.topology, self.tenant, name).into_iter();
             return topic
-                .filter_map(|it| {
-                    deletion(it, self.settings.topic(&it.configs), self.settings.topic(after))
-                })
+                .map(|it| (Arc::clone(it), Consequences::of_configs(&defaults, &it.configs, after)))
                 .collect();
         }
         if kind != ResourceType::Broker {
@@ -246,12 +260,12 @@ impl Target<'_> {
         let stored = |name| self.stored(kind, name).unwrap_or_default();
         // Any broker can come to lead any of its partitions.
         let [old, new] = [&stored(name), after].map(|configs| match name {
-            "" => self.settings.assuming(configs, &Stored::new()),
-            _ => self.settings.assuming(&stored(""), configs),
+            "" => Defaults::new(&self.settings.assuming(configs, &Stored::new())),
+            _ => Defaults::new(&self.settings.assuming(&stored(""), configs)),
         });
         self.topology
             .topics()
-            .filter_map(|it| deletion(it, old.topic(&it.configs), new.topic(&it.configs)))
+            .map(|it| (Arc::clone(it), Consequences::of_defaults(&old, &new, &it.configs)))
             .collect()
     }
 

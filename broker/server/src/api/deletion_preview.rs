@@ -12,9 +12,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_admin::previews::{DELETE, EMPTY};
-use strandline_deletion::Deletion;
+use strandline_admin::previews::{ALTER, DELETE, EMPTY, describe_records};
+use strandline_deletion::{Consequences, Deletion};
 use strandline_metadata::Topic;
+use strandline_metrics::topic_label;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::incremental_alter_configs_response::{
     AlterConfigsResourceResponse, IncrementalAlterConfigsResponse,
@@ -27,6 +28,9 @@ use super::config_alteration::{self, Alteration};
 use super::describe_configs::configured_topic;
 use super::{Broker, RequestContext};
 
+/// The warnings that one preview spells out.
+const WARNINGS_MAX: usize = 50;
+
 pub(super) async fn handle(
     broker: &Broker,
     context: &RequestContext,
@@ -36,15 +40,30 @@ pub(super) async fn handle(
     // A preview that misses the last change of a config would be wrong.
     broker.metadata.catch_up().await;
     let (mut responses, mut changes) = (Vec::new(), BTreeMap::new());
+    let mut warnings = BTreeMap::new();
+    // Each count waits for the leaders, so a request gets at most one for a refusal.
+    let counts_refused = preview == ALTER && alterations.len() == 1;
     for alteration in alterations {
         let name = &alteration.resource_name;
         let found = match preview {
             EMPTY => of_topic(broker, context, name, Deletion::Records),
             DELETE => of_topic(broker, context, name, Deletion::Topic),
-            _ => config_alteration::deletions(broker, context, &alteration).await,
+            _ => config_alteration::consequences(broker, context, &alteration).await,
         };
-        let refused =
-            found.map(|found| changes.extend(found.into_iter().map(|it| (it.0.id, it)))).err();
+        let mut refused = found.as_ref().err().cloned();
+        for (topic, found) in found.unwrap_or_default() {
+            if !found.warnings.is_empty() {
+                let tenant =
+                    if *topic.tenant == *context.tenant.name() { "" } else { &topic.tenant };
+                warnings.insert(topic_label(tenant, &topic.name).into_owned(), found.warnings);
+            }
+            changes.extend(found.deletion.map(|deletion| (topic.id, (topic, deletion))));
+        }
+        if let Some(refused) =
+            refused.as_mut().filter(|it| counts_refused && it.code == ErrorCode::PolicyViolation)
+        {
+            Box::pin(add_loss(broker, context, &alteration, refused)).await;
+        }
         responses.push(AlterConfigsResourceResponse {
             error_code: refused.as_ref().map_or(0, |refused| refused.code.code()),
             error_message: refused.map(|refused| refused.message),
@@ -58,17 +77,59 @@ pub(super) async fn handle(
         .preview(context.tenant.name(), &Vec::from_iter(changes.into_values()))
         .await;
     // The defaults of the brokers reach topics that the request has not named.
-    for loss in &mut losses {
-        let is_named = responses.iter().any(|it| *it.resource_name == *loss.topic);
-        if !is_named
-            && !is_allowed(broker, context, Operation::Describe, Resource::topic(&loss.topic))
-        {
-            (loss.topic, loss.undo) = Default::default();
-        }
+    let sees = |topic: &str| {
+        responses.iter().any(|it| *it.resource_name == *topic)
+            || is_allowed(broker, context, Operation::Describe, Resource::topic(topic))
+    };
+    for loss in losses.iter_mut().filter(|loss| !sees(&loss.topic)) {
+        (loss.topic, loss.undo) = Default::default();
     }
+    warnings.retain(|topic, _| sees(topic));
     losses.sort_by(|one, other| one.topic.cmp(&other.topic));
-    let preview = strandline_admin::previews::encode(losses);
+    let preview = strandline_admin::previews::encode(losses, sentences(&warnings));
     IncrementalAlterConfigsResponse { responses, preview, ..Default::default() }
+}
+
+/// A refusal advises lifting the protection first, so it also says what the change would then delete.
+async fn add_loss(
+    broker: &Broker,
+    context: &RequestContext,
+    alteration: &Alteration<'_>,
+    refusal: &mut ApiError,
+) {
+    // A read-only replica refuses with the same error code, whatever the user's rights are.
+    if !is_allowed(
+        broker,
+        context,
+        Operation::AlterConfigs,
+        Resource::topic(&alteration.resource_name),
+    ) {
+        return;
+    }
+    let Some(deletion) = config_alteration::deletion_after_lifting(broker, context, alteration)
+    else {
+        return;
+    };
+    for mut loss in broker.previews.losses(&[deletion]).await {
+        loss.topic = alteration.resource_name.to_string();
+        let text = format!(
+            "{}. Preview without the protection: {}",
+            refusal.message,
+            describe_records(&loss)
+        );
+        refusal.message = text.into();
+    }
+}
+
+fn sentences(warnings: &BTreeMap<String, Vec<String>>) -> Vec<String> {
+    let mut all = warnings
+        .iter()
+        .flat_map(|(topic, texts)| texts.iter().map(move |text| format!("{topic} {text}")));
+    let mut shown: Vec<_> = all.by_ref().take(WARNINGS_MAX).collect();
+    if let rest @ 1.. = all.count() {
+        shown.push(format!("There are {rest} more such warnings."));
+    }
+    shown
 }
 
 fn of_topic(
@@ -76,7 +137,7 @@ fn of_topic(
     context: &RequestContext,
     name: &str,
     deletion: Deletion,
-) -> Result<Vec<(Arc<Topic>, Deletion)>, ApiError> {
+) -> Result<Vec<(Arc<Topic>, Consequences)>, ApiError> {
     let deletes_topic = deletion == Deletion::Topic;
 
     if !(deletes_topic && is_allowed(broker, context, Operation::Delete, Resource::CLUSTER)) {
@@ -96,5 +157,5 @@ fn of_topic(
         );
         return Err(ApiError::new(ErrorCode::PolicyViolation, text));
     }
-    Ok(vec![(Arc::clone(topic), deletion)])
+    Ok(vec![(Arc::clone(topic), Consequences { deletion: Some(deletion), warnings: Vec::new() })])
 }

@@ -33,6 +33,9 @@ pub struct Change {
     /// The records that it deletes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
+    /// Its other effects on what a topic keeps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Whether it resumes a tenant.
     #[serde(skip)]
     pub resumes: bool,
@@ -71,6 +74,7 @@ impl Change {
             stage,
             partitions: 0,
             losses: Vec::new(),
+            warnings: Vec::new(),
             resumes: false,
             preview: None,
             requests: Vec::new(),
@@ -92,7 +96,11 @@ impl Change {
             match admin.call(request).await {
                 // An older broker has no previews.
                 Err(problem) if problem.code == Code::NotFound => {}
-                preview => self.losses = preview?.losses,
+                preview => {
+                    let preview = preview?;
+                    self.losses = preview.losses;
+                    self.warnings = preview.warnings;
+                }
             }
         }
         for (route, request) in &self.checks {

@@ -7,10 +7,12 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::configs::plain_value;
+use strandline_admin::previews::warning_of_creation;
 use strandline_admin_api::types::{
     self, AddPartitions, AlterTopicConfigs, CheckTopic, CreateTopic, DeleteTopic, DeletingChange,
     LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics, PreviewDeletion,
 };
+use strandline_metadata::protection::{PINNED, is_protected};
 use strandline_security::check_topic_name;
 use strandline_settings::registry::{nearest, topic_setting};
 use strandline_settings::topic_settings::{DELETION_PROTECTION, REMOTE_STORAGE_ENABLE, TOPIC};
@@ -55,7 +57,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         let mut change = resize(entry, topic).map_err(|text| file.error(entry.line, text))?;
         if entry.value.configs.is_some() {
             let set = set_configs(target, &entry.name).await?;
-            configure(&mut change, wanted, &set, target.prune);
+            configure(&mut change, wanted, set, target.prune);
         }
         Ok(change.at(Stage::TopicChanges).if_needed())
     });
@@ -116,6 +118,8 @@ fn create(entry: &Entry<Topic>, wanted: BTreeMap<String, Option<String>>) -> Cha
     change.details.extend(partitions.map(|count| format!("partitions: {count}")));
     change.details.extend(replication_factor.map(|count| format!("replication_factor: {count}")));
     change.details.extend(configs.iter().map(|(name, value)| format!("{name}: {value}")));
+    let set: Vec<_> = configs.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    change.warnings.extend(warning_of_creation(&entry.name, &set));
     let (name, partitions) = (entry.name.clone(), partitions.map(|count| count.get().into()));
     let replication_factor = replication_factor.map(|count| count.get().into());
     change.add_check(CheckTopic {
@@ -175,9 +179,14 @@ fn resize(entry: &Entry<Topic>, topic: &types::Topic) -> Result<Change, String> 
 fn configure(
     change: &mut Change,
     mut configs: BTreeMap<String, Option<String>>,
-    SetConfigs { values, of_policy }: &SetConfigs,
+    SetConfigs { values, mut of_policy }: SetConfigs,
     prune: bool,
 ) {
+    let lifts = is_protected(&values)
+        && configs.get(DELETION_PROTECTION.name).is_some_and(|it| it.as_deref() == Some("false"));
+    // Without the protection, nothing keeps the configs that it has pinned. Their resets belong in
+    // this plan, or the next run would make them unannounced.
+    of_policy.retain(|name, _| !(lifts && PINNED.contains(&name.as_str())));
     let is_kept = |name: &String| {
         [REMOTE_STORAGE_ENABLE.name, DELETION_PROTECTION.name].contains(&&**name)
             || of_policy.contains_key(name)
@@ -199,6 +208,11 @@ fn configure(
         });
         let request = AlterTopicConfigs { name: change.name.clone(), configs, dry_run: false };
         change.add_check(AlterTopicConfigs { dry_run: true, ..request.clone() });
+        if lifts && request.configs.values().any(Option::is_none) {
+            // The request that lifts the protection is still subject to it: it is refused if it would
+            // delete records, and otherwise pins the defaults. Its repetition resets them.
+            change.request(request.clone());
+        }
         change.request(request);
     }
 }

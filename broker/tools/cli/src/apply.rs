@@ -45,6 +45,7 @@ pub(super) async fn apply(
     show(&changes, format).map_err(|error| anyhow::anyhow!("cannot print the plan: {error}"))?;
     let losses = || changes.iter().flat_map(|change| &change.losses);
     losses().map(describe).for_each(output::note);
+    changes.iter().flat_map(|change| &change.warnings).for_each(output::note);
     if changes.is_empty() {
         return Ok(changed(format, "nothing to change: the cluster matches the file")?);
     }

@@ -29,6 +29,7 @@ pub(super) async fn show(
         let offsets: i64 = rest.iter().map(|loss| loss.offsets).sum();
         note(format!("It also deletes {offsets} offsets of {} smaller topics.", rest.len()));
     }
+    preview.warnings.iter().for_each(note);
     if !losses.is_empty() && !consent.dry_run && !consent.yes {
         ask("Delete these records?")?;
     }

@@ -6,7 +6,7 @@ use anyhow::{Error, Result, ensure};
 use serde_json::{Map, Value, json};
 use strandline_admin::answer::assignment;
 use strandline_admin::extents::extents;
-use strandline_admin::previews::Preview;
+use strandline_admin::previews::{Preview, warning_of_creation};
 use strandline_admin::topics::{self, SET_ON_TOPIC};
 use strandline_admin_api::types::{CloneTopic, DeletingChange, StoredTopic, UndeleteTopic};
 use strandline_client::Client;
@@ -17,7 +17,7 @@ use strandline_security::check_topic_name;
 use super::arguments::{Consent, DataFormat, Topic, TopicCommand};
 use super::configs::{self, Owner};
 use super::erasure::erase_topics;
-use super::output::{json as json_output, line, objects, report, report_each, table};
+use super::output::{json as json_output, line, note, objects, report, report_each, table};
 use super::patterns::{NameKind, expand, is_pattern, select};
 use super::{preview, repair};
 
@@ -76,6 +76,7 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
                         }
                         count => count?,
                     };
+                warning_of_creation(&name, &set).into_iter().for_each(note);
                 // The user may be allowed to create the topic but not to describe it.
                 let count = (count >= 0).then_some(count);
                 let with =

@@ -1,8 +1,8 @@
 //! What a change would delete.
 
 use maud::{Markup, html};
-use strandline_admin::configs::Owner;
-use strandline_admin::previews::{describe, preview};
+use strandline_admin::configs::{Owner, alter_humane};
+use strandline_admin::previews::{Preview, describe, preview};
 use strandline_admin_api::types::{DeletingChange, Loss};
 
 use super::form::checkbox;
@@ -21,14 +21,14 @@ pub(crate) async fn of_topic(cx: &Context<'_>, change: DeletingChange) -> Result
     let preview = preview(&cx.client, &[Owner::Topic(cx.text("topic"))], change, &[]).await?;
     Ok(preview
         .allowed()
-        .map_or_else(|error| notice("warn", format!("{error:#}")), |losses| list(&losses)))
+        .map_or_else(|error| notice("warn", format!("{error:#}")), |found| list(&found.losses)))
 }
 
 /// What the change of a config in a form would delete, with a checkbox to accept it. The form has
 /// none before it was sent.
 pub(crate) async fn of_config(cx: &Context<'_>, owner: Owner<'_>) -> Result<Markup> {
     let losses = match cx.given("value") {
-        Some(_) => config_losses(cx, owner).await?,
+        Some(_) => config_preview(cx, owner).await?.losses,
         None => Vec::new(),
     };
     Ok(
@@ -36,17 +36,18 @@ pub(crate) async fn of_config(cx: &Context<'_>, owner: Owner<'_>) -> Result<Mark
     )
 }
 
-/// The change of a config in a form. It fails if it deletes records and the user has not accepted that.
-pub(crate) async fn accepted_config(
-    cx: &Context<'_>,
-    owner: Owner<'_>,
-) -> Result<[(String, Option<String>); 1]> {
-    if cx.text(ACCEPTS).is_empty() && !config_losses(cx, owner).await?.is_empty() {
+/// Makes the change of a config in a form, and returns the message for the user. It fails if it
+/// deletes records and the user has not accepted that.
+pub(crate) async fn alter_config(cx: &Context<'_>, owner: Owner<'_>) -> Result<String> {
+    let Preview { losses, mut warnings, .. } = config_preview(cx, owner).await?;
+    if cx.text(ACCEPTS).is_empty() && !losses.is_empty() {
         return Err(Error::invalid(
             "Nothing was changed yet, because this deletes records. Confirm it below.",
         ));
     }
-    config(cx)
+    alter_humane(&cx.client, owner, config(cx)?, false).await?;
+    warnings.insert(0, format!("Changed {}.", cx.text("config")));
+    Ok(warnings.join(" "))
 }
 
 fn config(cx: &Context<'_>) -> Result<[(String, Option<String>); 1]> {
@@ -54,8 +55,8 @@ fn config(cx: &Context<'_>) -> Result<[(String, Option<String>); 1]> {
     Ok([(cx.required("config")?.to_owned(), value)])
 }
 
-async fn config_losses(cx: &Context<'_>, owner: Owner<'_>) -> Result<Vec<Loss>> {
-    Ok(preview(&cx.client, &[owner], DeletingChange::Alter, &config(cx)?).await?.losses)
+async fn config_preview(cx: &Context<'_>, owner: Owner<'_>) -> Result<Preview> {
+    Ok(preview(&cx.client, &[owner], DeletingChange::Alter, &config(cx)?).await?)
 }
 
 fn list(losses: &[Loss]) -> Markup {

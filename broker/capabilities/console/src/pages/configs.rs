@@ -105,8 +105,6 @@ pub(super) async fn edit(cx: &Context<'_>) -> Result<Page> {
 }
 
 pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
-    let (topic, config) = (cx.required("topic")?, cx.required("config")?);
-    let change = losses::accepted_config(cx, Owner::Topic(topic)).await?;
-    configs::alter_humane(&cx.client, Owner::Topic(topic), change, false).await?;
-    Ok(Done::new(address(cx, "/configs"), format!("Changed {config}."), alteration(cx)))
+    let text = losses::alter_config(cx, Owner::Topic(cx.required("topic")?)).await?;
+    Ok(Done::new(address(cx, "/configs"), text, alteration(cx)))
 }

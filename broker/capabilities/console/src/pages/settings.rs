@@ -106,10 +106,8 @@ pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
     cx.require_operator(Operation::AlterConfigs)?;
     let config = cx.required("config")?;
     let owner = Owner::Broker(scope(cx)?);
-    configs::alter_humane(&cx.client, owner, losses::accepted_config(cx, owner).await?, false)
-        .await?;
+    let mut text = losses::alter_config(cx, owner).await?;
     let next = url(LIST, &[("broker", &broker(cx)?.to_string()), ("q", config)]);
-    let mut text = format!("Changed {config}.");
     if scope(cx)?.is_none() {
         let exceptions = configs::overridden(&cx.client, &[config.to_owned()]).await?;
         text.extend(exceptions.map(|exceptions| format!(" {exceptions}")));

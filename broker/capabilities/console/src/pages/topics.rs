@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use maud::html;
+use strandline_admin::previews::warning_of_creation;
 use strandline_admin::topics;
 use strandline_protocol::messages::MetadataRequest;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -135,9 +136,7 @@ pub(super) async fn create(cx: &Context<'_>) -> Result<Done> {
     let (topic, configs) = (cx.required("name")?, cx.lines("configs"));
     topics::create(&cx.client, topic, cx.number("partitions")?, cx.number("replicas")?, &configs)
         .await?;
-    Ok(Done::new(
-        url("/console/topic", &[("topic", topic)]),
-        format!("Created {topic}."),
-        creation(cx),
-    ))
+    let mut text = format!("Created {topic}.");
+    text.extend(warning_of_creation(topic, &configs).map(|warning| format!(" {warning}")));
+    Ok(Done::new(url("/console/topic", &[("topic", topic)]), text, creation(cx)))
 }

@@ -6,6 +6,7 @@ use strandline_metadata::{SettingKind, Version};
 use strandline_security::Operation;
 
 use super::context::Cx;
+use super::protection::check_unprotected;
 use super::request::version_number;
 use super::subjects::referring;
 use crate::Result;
@@ -80,6 +81,9 @@ pub(super) fn delete(
     is_permanent: bool,
 ) -> Result<()> {
     cx.require_writable(subject)?;
+    if is_permanent {
+        check_unprotected(cx, subject)?;
+    }
     let is_deleted = |number| versions.binary_search_by_key(&number, |(of, _)| *of).is_ok();
     // A soft-deleted schema needs its references too, because its records are still read.
     let needs_it = |&(of, number, version): &(&str, i32, Version)| {

@@ -5,6 +5,7 @@ mod caller;
 mod context;
 mod deletion;
 mod import;
+mod protection;
 mod register;
 mod request;
 mod schemas;

@@ -33,6 +33,8 @@ objects! {
     struct DeletionPreview {
         /// The topics that would lose records.
         losses: Vec<Loss>,
+        /// Its other effects on what topics keep, in sentences.
+        warnings: Vec<String> = default,
     }
 
     /// What one topic would lose.

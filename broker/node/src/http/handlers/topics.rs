@@ -146,10 +146,10 @@ pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> R
 pub(super) async fn preview(cx: &Session, request: PreviewDeletion) -> Result<DeletionPreview> {
     let (client, owner) = (cx.kafka().await?, [Owner::Topic(&request.name)]);
     let configs = Vec::from_iter(request.configs);
-    let losses = previews::preview(&client, &owner, request.change, &configs)
+    previews::preview(&client, &owner, request.change, &configs)
         .await
-        .and_then(previews::Preview::allowed);
-    Ok(DeletionPreview { losses: losses.map_err(failed)? })
+        .and_then(previews::Preview::allowed)
+        .map_err(failed)
 }
 
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {

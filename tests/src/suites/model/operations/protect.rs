@@ -74,6 +74,12 @@ fn try_to_delete(world: &World, node: &Node, name: &str) -> Result<()> {
     ] {
         is_refused("a change of configs", &|| address.configure(name, &configs(change)))?;
     }
+    // Below level 7, an older broker may be among them, which accepts these.
+    if has_level(world, 7) {
+        for config in ["remote.log.copy.disable", "unclean.leader.election.enable"] {
+            is_refused(config, &|| address.configure(name, &configs(&[(config, "true")])))?;
+        }
+    }
     let erasure = format!("POST /v1/topics/{}/erase", name.replace('/', "%2F"));
     persist(|| world.operator()?.expect(409, &erasure, &json!({})))?;
     let tenant = split(name).0;
