@@ -52,9 +52,9 @@ module.exports = {
     await search(person, "carts", { "Find by key": "ann" });
     assert.deepEqual((await values(person)).map((value) => JSON.parse(value).city), ["Oslo", "Berlin"]);
     assert.deepEqual(await marks(person), ["current", ""]);
-    await person.sees(/^Searching only partition/);
+    strandline("topic alter carts --partitions 37");
     produce("carts", { key: "ann", value: null });
-    await person.follow("search all partitions");
+    await search(person, "carts", { "Find by key": "ann" });
     assert.deepEqual(await marks(person), ["tombstone current", "", ""]);
     await person.inspect("key");
   },

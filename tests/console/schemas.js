@@ -33,7 +33,8 @@ module.exports = {
   async "records are encoded, searched and decoded"(person) {
     strandline("topic create sales --partitions 1 --set schema.validation=full");
     await person.open("/console/topic/produce?topic=sales");
-    await person.submit("Produce", { Value: "plain" }, 400);
+    assert.equal(await person.page.getByLabel("Schema of the value").inputValue(), "sales-value");
+    await person.submit("Produce", { Value: "plain", "Schema of the value": "" }, 400);
     await person.sees(/has no schema id/);
     await person.submit("Produce", { Value: '{"item": "tea", "count": 25}', "Schema of the value": "sales-value" });
     await person.submit("Search", { "Value contains": '"count":25' });

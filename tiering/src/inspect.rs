@@ -11,7 +11,7 @@ use crate::error::TierError;
 use crate::format::{
     self, ManifestPage, OwnerRecord, PageRef, SegmentEntry, SegmentFooter, TrashList,
 };
-use crate::object::{Blocks, Footer, TAIL_BYTES};
+use crate::object::{Blocks, Footer, TAIL_BYTES, verify_stored};
 use crate::store::classify::classify;
 use crate::store::get_exact;
 
@@ -40,6 +40,14 @@ pub async fn read_entry(store: &dyn ObjectStore, key: &Path) -> Result<SegmentEn
         footer_checksum: crc32c(&stored),
         ..SegmentEntry::describing(&footer)
     })
+}
+
+/// Reads a whole segment object, and compares it with the checksums in its footer.
+///
+/// # Errors
+/// As [`read_footer`].
+pub async fn verify(store: &dyn ObjectStore, key: &Path) -> Result<(), TierError> {
+    verify_stored(store, key, &read_entry(store, key).await?).await
 }
 
 /// The footer, the length of the object, and its bytes from the footer on.

@@ -52,6 +52,7 @@ mod roots;
 mod segments_alone;
 mod store_eraser;
 mod store_service;
+mod stored_cluster;
 mod stored_topics;
 mod table_check;
 mod table_states;
@@ -85,6 +86,7 @@ pub use restore_points::{Effort, RestorePoints, Taken};
 pub use retention::{FormerSetting, Retention};
 pub use store_eraser::{StoreEraser, StoreErasure};
 pub use store_service::StoreService;
+pub use stored_cluster::{StoredCluster, StoredPartition, StoredState, Verified};
 pub use stored_topics::{
     StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName, undo_period,
 };

@@ -92,7 +92,7 @@ pub fn scrub_tails(points: Arc<RestorePoints>, schedule: ScrubSchedule, supervis
 }
 
 /// Reads neighbouring ranges together, and returns those that could not be read or do not match.
-async fn unconfirmed<'a>(
+pub(crate) async fn unconfirmed<'a>(
     backup: &BackupStore,
     tail: &BackupObject,
     ranges: &'a [TailRange],
@@ -119,7 +119,7 @@ async fn unconfirmed<'a>(
     left
 }
 
-fn at(
+pub(crate) fn at(
     topic: Option<&Topic>,
     partition: i32,
     (start, end): (i64, i64),

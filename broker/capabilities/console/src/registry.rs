@@ -5,6 +5,8 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use strandline_registry::client::Client;
 use strandline_registry::{Caller, Decoder};
+use strandline_schema::Part;
+use strandline_settings::TableMode;
 
 use crate::command::Command;
 use crate::context::{ADMIN, Context};
@@ -32,6 +34,17 @@ impl Context<'_> {
             (self.user.tenant.name(), topic),
             &self.schema_context(topic),
         )
+    }
+
+    /// The subject with which new keys or values of a topic are encoded.
+    pub(crate) fn subject_to_produce(&self, topic: &str, part: Part) -> Option<String> {
+        let options = &self.console.options;
+        let topology = options.usages.metadata.topology();
+        let configs = &topology.topic_by_name(self.user.tenant.name(), topic)?.configs;
+        // Such a table expects values without a schema id.
+        let is_plain = part == Part::Value
+            && options.settings.topic(configs).table.mode == Some(TableMode::Latest);
+        self.decoder(topic).subject(part).filter(|_| !is_plain)
     }
 
     /// The context in which a topic has its schemas.

@@ -301,8 +301,8 @@ impl Scan {
         // Decoding is part of the work that a step limits.
         self.bytes += [&key, &value].into_iter().flatten().map(String::len).sum::<usize>();
         let value_bytes = record.value.map(<[u8]>::len);
-        let record = &record.showing(key.as_deref(), value.as_deref());
-        if self.filter.selects(record) {
+        if self.filter.selects(record, key.as_deref(), value.as_deref()) {
+            let record = record.showing(key.as_deref(), value.as_deref());
             if self.found.len() == self.keep {
                 self.found.pop_front();
             }

@@ -198,6 +198,13 @@ impl<'a> Checker<'a> {
 }
 
 impl Decoder {
+    /// The subject of the topic's keys or values, if it has a version and the user may know of it.
+    pub fn subject(&self, part: Part) -> Option<String> {
+        let subject = subject_of_topic(self.catalog.schemas(), &self.context, &self.topic, part);
+        let exists = self.catalog.require_subject(&subject, false).is_ok();
+        (exists && self.caller.sees(&self.catalog.tenant, &subject)).then_some(subject)
+    }
+
     /// The id of a part's schema, and the part as JSON. `None` if it has no schema id.
     pub fn decode(&mut self, record: &RecordView<'_>, part: Part) -> Option<Result<(i32, String)>> {
         let framed = Framed::read(part, bytes_of(record, part)?, record.headers())?;

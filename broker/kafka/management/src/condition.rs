@@ -76,6 +76,14 @@ impl Condition {
         Ok(Self { any: parser::parse(text)?, ignores_case })
     }
 
+    pub(crate) fn reads_key(&self) -> bool {
+        self.any.iter().flatten().any(|comparison| matches!(comparison.source, Source::Key))
+    }
+
+    pub(crate) fn reads_value(&self) -> bool {
+        self.any.iter().flatten().any(|comparison| matches!(comparison.source, Source::Value))
+    }
+
     pub fn holds(&self, record: &RecordView<'_>) -> bool {
         let holds = |comparison: &Comparison| comparison.holds(record, self.ignores_case);
         self.any.iter().any(|all| all.iter().all(holds))

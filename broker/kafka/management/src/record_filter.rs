@@ -76,13 +76,30 @@ impl RecordFilter {
         self.times.as_ref().is_none_or(|times| times.contains(&timestamp))
     }
 
-    pub fn selects(&self, record: &RecordView<'_>) -> bool {
+    pub fn reads_key(&self) -> bool {
+        !self.keys.is_empty()
+            || self.key.is_some()
+            || self.condition.as_ref().is_some_and(Condition::reads_key)
+    }
+
+    pub fn reads_value(&self) -> bool {
+        self.value.is_some() || self.condition.as_ref().is_some_and(Condition::reads_value)
+    }
+
+    /// `key` and `value` are the JSON of the parts that have a schema.
+    pub fn selects(&self, stored: &RecordView<'_>, key: Option<&str>, value: Option<&str>) -> bool {
+        let record = &stored.showing(key, value);
+        let has_key = || {
+            let unquoted = key.and_then(|json| serde_json::from_str::<String>(json).ok());
+            let forms = [stored.key, record.key, unquoted.as_deref().map(str::as_bytes)];
+            self.keys.iter().any(|key| forms.contains(&Some(key.as_slice())))
+        };
         let has_header = |(name, text): &(String, Option<Regex>)| {
             record
                 .headers()
                 .any(|(key, value)| key == name.as_bytes() && contains(value, text.as_ref()))
         };
-        (self.keys.is_empty() || self.keys.iter().any(|key| record.key == Some(key)))
+        (self.keys.is_empty() || has_key())
             && self.includes_time(record.timestamp)
             && contains(record.key, self.key.as_ref())
             && contains(record.value, self.value.as_ref())

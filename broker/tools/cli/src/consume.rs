@@ -21,10 +21,12 @@ use self::printer::Printed;
 pub(super) use self::printer::Printer;
 use self::times::Times;
 use super::answer::check_partition;
-use super::arguments::{Bootstrap, Consume, Short};
+use super::arguments::{Bootstrap, Consume, Position, Short};
 use super::group::within;
+use super::interrupt;
 use super::output::note;
-use super::schema::Decoding;
+use super::range_notes::{note_deleted, note_range};
+use super::selector::SchemaSource;
 use super::slow_read::{self, SlowRead};
 
 /// Timeout of a round of reads at the end of all partitions.
@@ -45,9 +47,13 @@ pub(super) async fn run(arguments: Consume) -> Result<()> {
     let bootstrap = arguments.bootstrap.suggested();
     let topic = &arguments.topic;
     let partitions = partitions_to_read(&client, topic, &arguments.bootstrap).await?;
-    if arguments.decode {
-        printer.decoding = Some(Decoding::open(&client, &arguments).await?);
-    }
+    let schemas = SchemaSource {
+        client: Arc::clone(&client),
+        bootstrap: arguments.bootstrap.clone(),
+        admin: arguments.admin.clone(),
+        topic: arguments.topic.clone(),
+    };
+    printer.selector.use_schemas(schemas).await?;
     let result = match arguments.group.clone() {
         Some(group) => as_member(client, &group, &arguments, &mut printer).await,
         None => by_offset(&client, &arguments, partitions, &mut printer).await,
@@ -105,10 +111,12 @@ async fn print_committing(
     printer: &mut Printer<impl io::Write>,
 ) -> Result<()> {
     let mut slow = SlowRead::new(arguments.follow);
+    interrupt::watch(printer.interrupt.clone())?;
     while printer.left > 0 {
         let polled = tokio::select! {
+            biased;
+            () = printer.interrupt.cancelled() => break,
             polled = consumer.poll(WAIT) => polled?,
-            _ = tokio::signal::ctrl_c() => break,
         };
         match (polled, consumer.undelivered()) {
             (Some(polled), _) => {
@@ -175,20 +183,10 @@ async fn by_offset(
     printer: &mut Printer<impl io::Write>,
 ) -> Result<()> {
     let topic = &arguments.topic;
-    // The bytes of a key that has a schema are not known.
-    let is_anywhere = arguments.all_partitions || arguments.decode;
-    let of_key = printer.filter.partitions_of_key(all.len()).filter(|_| !is_anywhere);
-    let partitions = match (arguments.partition, of_key) {
-        (Some(only), _) => check_partition(topic, &all, only).map(|()| vec![only])?,
-        (None, Some(of_key)) if of_key.len() < all.len() => {
-            let names: Vec<_> = of_key.iter().map(i32::to_string).collect();
-            note(format!(
-                "reading only partition {}, where common clients put this key; see --all-partitions",
-                names.join(", ")
-            ));
-            of_key.into_iter().collect()
-        }
-        _ => all,
+    // A key can be in any partition: nothing records how many there were when it was written.
+    let partitions = match arguments.partition {
+        Some(only) => check_partition(topic, &all, only).map(|()| vec![only])?,
+        None => all,
     };
     let mut positions = BTreeMap::new();
     if let (None, Some(time)) = (arguments.from_offset, arguments.from_timestamp)
@@ -202,11 +200,38 @@ async fn by_offset(
             position.insert(start(client, arguments, partition).await?);
         }
     }
+    Box::pin(explain(client, arguments, &positions)).await?;
     // Only a read from the start finds the first record that is too late.
     if arguments.current && arguments.until_timestamp.is_none() && !arguments.follow {
         return Box::pin(current::search(client, arguments, positions, printer)).await;
     }
     print_partitions(client, arguments, positions, printer).await
+}
+
+/// Says how times were understood, and what a search may miss.
+async fn explain(
+    client: &Client,
+    arguments: &Consume,
+    positions: &BTreeMap<i32, i64>,
+) -> Result<()> {
+    if arguments.offset.contains(&Short::End) {
+        return Ok(());
+    }
+    if arguments.times().is_some() {
+        let position = |time: Option<i64>, offset: Option<i64>| {
+            time.map(Position::Time).or_else(|| offset.map(Position::Offset))
+        };
+        note_range(
+            position(arguments.from_timestamp, arguments.from_offset),
+            position(arguments.until_timestamp, arguments.until_offset),
+        );
+    }
+    let is_search = arguments.times().is_some() || !arguments.filter.options().is_empty();
+    if is_search && arguments.from_offset.is_none() && !arguments.current {
+        note_deleted(client, &arguments.topic, arguments.from_timestamp.unwrap_or(0), positions)
+            .await?;
+    }
+    Ok(())
 }
 
 async fn print_partitions(

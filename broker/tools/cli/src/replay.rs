@@ -28,17 +28,27 @@ use super::consume::partitions_to_read;
 use super::output::{note, result};
 use super::progress::Progress;
 use super::schema::check_same_context;
+use super::selector::{SchemaSource, Selector};
 
 /// Maximum time between two commits, and so the most work that is repeated after an interruption.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(arguments: Replay) -> Result<()> {
+    let mut selector = Selector::new(arguments.filter.build()?, arguments.decode);
     let client = Arc::new(arguments.bootstrap.connect().await?);
     let topic = arguments.topic.as_str();
     let partitions = partitions_to_read(&client, topic, &arguments.bootstrap).await?;
+    let schemas = SchemaSource {
+        client: Arc::clone(&client),
+        bootstrap: arguments.bootstrap.clone(),
+        admin: arguments.admin.clone(),
+        topic: arguments.topic.clone(),
+    };
+    selector.use_schemas(schemas).await?;
     let mut request = Request::new(&client, &arguments).await?;
     let mut to = Destination::open(&client, &arguments, &mut request, &partitions).await?;
     let mut offsets = request.offsets(&client, &partitions).await?;
+    Box::pin(request.explain(&client, &offsets)).await?;
     if !to.done().is_empty() {
         note("resuming the interrupted replay; use --restart to start over");
     }
@@ -53,7 +63,8 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
         }
     }
     wait_for_transactions(&client, &request, &mut offsets).await?;
-    let mut history = History::new(&client, topic, offsets, request.times());
+    selector.filter.times = request.times();
+    let mut history = History::new(&client, topic, offsets, &mut selector);
     let mut progress = Progress::new(false);
     let mut pace = Pace::new(arguments.speed);
     let replaying = replay(&mut history, &mut to, &mut pace, &mut progress);
@@ -66,7 +77,8 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
         Some(records) => {
             to.finish().await?;
             note(format!("{records} records replayed"));
-            Ok(result(arguments.output.output, &json!({ "topic": topic, "records": records }))?)
+            result(arguments.output.output, &json!({ "topic": topic, "records": records }))?;
+            selector.finish()
         }
         None => {
             to.interrupt()?;

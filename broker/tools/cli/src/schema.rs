@@ -11,7 +11,7 @@ use strandline_registry::Document;
 use strandline_registry::client::Client;
 use strandline_schema::{Format, readable};
 
-pub(super) use self::records::{Decoding, Encoders, check_same_context};
+pub(super) use self::records::{Encoders, check_same_context, open_decoder};
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, Schema, SchemaCommand, SchemaFile};
 use super::output::{self, line, note, table};

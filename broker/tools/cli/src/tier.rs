@@ -7,7 +7,7 @@ use strandline_admin::pages::RestorePoints;
 use strandline_admin::topics::offsets;
 use strandline_admin_api::types::{
     AdoptStore, CancelTierMove, CreateRestorePoint, ListObjects, MoveTier, OffloadTopic, Operation,
-    VerifyTier,
+    Verification, VerifyTier,
 };
 use strandline_admin_api::{Limit, Paged as _};
 use strandline_client::Client;
@@ -17,21 +17,32 @@ use super::answer::check_partition;
 use super::arguments::{DataFormat, Tier, TierCommand};
 use super::operation::{Interrupt, follow};
 use super::output::{changed, line, note, report, table};
-use super::{home, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover, tier_setup};
+use super::{
+    home, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover, tier_setup, tier_stored,
+};
 
+pub(super) const PARTITION_COLUMNS: [&str; 7] =
+    ["TOPIC", "PARTITION", "START", "TIERED-TO", "LOCAL-FROM", "END", "REMOTE-OFFSETS"];
 const OBJECT_COLUMNS: [&str; 7] = ["TOPIC", "PARTITION", "USE", "START", "END", "BYTES", "KEY"];
 
 pub(super) async fn run(arguments: Tier) -> Result<()> {
     let (bootstrap, format) = (&arguments.bootstrap, arguments.output.output);
     match arguments.command {
-        TierCommand::Ls { topic } => ls(&bootstrap.connect().await?, format, topic).await,
+        TierCommand::Ls { topic, from: Some(url) } => tier_stored::ls(&url, topic, format).await,
+        TierCommand::Verify { topic, from: Some(url), .. } => {
+            tier_stored::verify(&url, topic, format).await
+        }
+        TierCommand::Snapshots { from: Some(url), .. } => {
+            tier_stored::snapshots(&url, format).await
+        }
+        TierCommand::Ls { topic, .. } => ls(&bootstrap.connect().await?, format, topic).await,
         TierCommand::Objects { topic, admin } => {
             let request = ListObjects { topic, ..Default::default() };
             let count = objects(&bootstrap.admin(admin).await?, request, format).await?;
             note(format!("{count} objects"));
             Ok(())
         }
-        TierCommand::Verify { topic, admin } => {
+        TierCommand::Verify { topic, admin, .. } => {
             let admin = bootstrap.admin(admin).await?;
             let started = admin.call(VerifyTier { topic }).await?;
             verified(&follow(&admin, started, Interrupt::Cancels).await?, format)
@@ -67,7 +78,7 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         TierCommand::Drill { at, light, admin, .. } => {
             tier_drill::run(&bootstrap.admin(admin).await?, at, light, format).await
         }
-        TierCommand::Snapshots { admin } => {
+        TierCommand::Snapshots { admin, .. } => {
             let admin = bootstrap.admin(admin).await?;
             admin.show(&RestorePoints::read(&admin).await, "/tier/restore-points", format).await
         }
@@ -104,14 +115,10 @@ async fn snapshot(admin: &AdminPort, format: DataFormat) -> Result<()> {
 pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
     ended.check().context("the verification is incomplete")?;
     let (objects, found) = (ended.done(), ended.verification.clone().unwrap_or_default());
+    show_verification(objects, &found, format)?;
     if found.damaged == 0 {
-        // As below, the result is the list of damaged objects.
-        return Ok(report(format, &json!([]), format!("{objects} objects are intact"))?);
+        return Ok(());
     }
-    let rows = found.damage.iter().map(|of| {
-        vec![json!(of.topic), json!(of.partition), json!(of.start), json!(of.end), json!(of.reason)]
-    });
-    table(format, &["TOPIC", "PARTITION", "START", "END", "DAMAGE"], &rows.collect::<Vec<_>>())?;
     bail!(
         "{} of {objects} objects are damaged. The brokers restore segments that have another copy by \
          themselves, so verify again in a moment. For other segments, try `strandline tier recover`, \
@@ -119,6 +126,22 @@ pub(super) fn verified(ended: &Operation, format: DataFormat) -> Result<()> {
          tail, which is listed until the older ones expire. Archived objects only need to be restored",
         found.damaged
     );
+}
+
+pub(super) fn show_verification(
+    objects: u64,
+    found: &Verification,
+    format: DataFormat,
+) -> Result<()> {
+    if found.damaged == 0 {
+        // As below, the result is the list of damaged objects.
+        return Ok(report(format, &json!([]), format!("{objects} objects are intact"))?);
+    }
+    let rows = found.damage.iter().map(|it| {
+        vec![json!(it.topic), json!(it.partition), json!(it.start), json!(it.end), json!(it.reason)]
+    });
+    table(format, &["TOPIC", "PARTITION", "START", "END", "DAMAGE"], &rows.collect::<Vec<_>>())?;
+    Ok(())
 }
 
 /// Moves the objects to `url`, or cancels a move without one.
@@ -230,11 +253,7 @@ async fn ls(client: &Client, format: DataFormat, topic: Option<String>) -> Resul
             ]);
         }
     }
-    Ok(table(
-        format,
-        &["TOPIC", "PARTITION", "START", "TIERED-TO", "LOCAL-FROM", "END", "REMOTE-OFFSETS"],
-        &rows,
-    )?)
+    Ok(table(format, &PARTITION_COLUMNS, &rows)?)
 }
 
 async fn show(client: &Client, topic: &str, partition: i32, format: DataFormat) -> Result<()> {

@@ -9,6 +9,8 @@ use strandline_admin_api::types::{DrillReport, StartDrill};
 use strandline_backup::CopyDrill;
 use strandline_log::JournalOptions;
 use strandline_protocol::clock::{Clock, SystemClock};
+use strandline_tiering::store::open_s3_bucket;
+use strandline_tiering::{StoreLocation, StoreOptions};
 
 use super::admin::AdminPort;
 use super::arguments::DataFormat;
@@ -38,6 +40,7 @@ pub(super) async fn of_store(
 ) -> Result<()> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
     let (store, scratch) = (open(url, &clock).await?, tempfile::tempdir()?);
+    Box::pin(warn_of_old_versions(url)).await;
     let dir = scratch.path().join("drill");
     let journal = JournalOptions { direct_io: false, ..JournalOptions::new(dir.clone()) };
     let report = tokio::select! {
@@ -61,6 +64,27 @@ pub(super) async fn of_store(
     Ok(line(format!(
         "To restore it, stop the replication and run: strandline cluster restore --from '{url}' --at {at_ms}"
     ))?)
+}
+
+/// Replication copies neither the deletions of versions nor lifecycle rules. A restore works anyway, so
+/// this does not fail the drill.
+async fn warn_of_old_versions(url: &str) {
+    let Ok(StoreLocation::Bucket(location)) = url.parse() else { return };
+    let keeps = match open_s3_bucket(&location, &StoreOptions::default()).await {
+        Some(bucket) => bucket.keeps_old_versions().await.map_err(|error| error.to_string()),
+        None => Err("that is only supported for s3://".to_owned()),
+    };
+    match keeps {
+        Ok(false) => {}
+        Ok(true) => note(format!(
+            "warning: no lifecycle rule removes the old versions in this bucket. If it is a replica, \
+             it keeps deleted and erased records forever. To add a rule, run: strandline tier setup '{url}'"
+        )),
+        Err(reason) => note(format!(
+            "warning: cannot check whether this bucket keeps erased records as old versions: {reason}. \
+             See \"A second region\" in docs/operations/backup.md."
+        )),
+    }
 }
 
 /// Prints the result of a drill, and fails unless it has passed.

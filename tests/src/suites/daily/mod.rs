@@ -4,10 +4,12 @@
 mod every_command;
 mod files;
 mod help;
+mod history;
 mod incidents;
 mod lag;
 mod partial;
 mod profiles;
+mod protection;
 mod records;
 mod shell;
 mod store;
@@ -33,7 +35,7 @@ pub(crate) const SUITE: Suite = Suite {
 type Check = fn(&Path) -> Result<()>;
 
 /// The longest ones come first.
-const CHECKS: [(&str, Check); 17] = [
+const CHECKS: [(&str, Check); 25] = [
     ("group explain names the cause of each incident", incidents::run),
     ("every command prints JSON", every_command::run),
     ("readers wait for the store, and say so", store::run),
@@ -44,6 +46,14 @@ const CHECKS: [(&str, Check); 17] = [
     ("every command of a cluster takes -b", help::bootstrap),
     ("files become the records that they hold", files::formats),
     ("every end of a load counts its records", files::ends),
+    ("a replica of a bucket needs a rule for old versions", history::old_versions),
+    ("a store is listed and verified without its cluster", history::without_cluster),
+    ("a key is found after partitions were added", history::moved_key),
+    ("a range says what it means and what it lacks", history::ranges),
+    ("filters and the console use the schema of a topic", history::schemas),
+    ("an interrupted member commits what it has printed", history::interrupt),
+    ("a protection keeps the backup and names its retention", protection::warnings),
+    ("a file that lifts a protection deletes nothing", protection::lifted_by_file),
     ("a group skips one record", records::reset),
     ("a login stays with TLS, whatever its files look like", profiles::logins),
     ("a copy has no aborted records", records::copy),

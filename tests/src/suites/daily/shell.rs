@@ -63,6 +63,11 @@ impl Shell {
         Ok(())
     }
 
+    /// The command must succeed. Returns whether its standard error has `text`.
+    pub(super) fn says(&self, words: &str, text: &str) -> Result<bool> {
+        Ok(self.command(words)?.finish()?.succeeded()?.stderr.contains(text))
+    }
+
     /// The command must fail, and name `cause`.
     pub(super) fn refuses(&self, words: &str, cause: &str) -> Result<()> {
         let ended = self.command(words)?.finish()?;

@@ -56,6 +56,22 @@ impl S3Bucket {
         .boxed()
     }
 
+    /// Whether deleted objects stay forever as old versions. It only reads, and fails if it cannot tell.
+    pub fn keeps_old_versions(&self) -> Answer<'_, bool> {
+        async move {
+            match self.versioning().await {
+                Ok(Versioning::Off) | Err(BucketError::Unsupported { .. }) => return Ok(false),
+                versioning => versioning?,
+            };
+            let lifecycle = self.lifecycle(Body::default()).await?;
+            let rules = Ok(lifecycle.iter().flat_map(|it| it.rules()).filter_map(rule).collect());
+            let bucket =
+                Configuration { rules, ..Configuration::missing(self.prefix.clone(), self.is_aws) };
+            Ok(bucket.old_version_days().is_none())
+        }
+        .boxed()
+    }
+
     async fn delete_nothing(&self, key: &str) -> Part<()> {
         let (key, id) = (key.to_owned(), "null".to_owned());
         self.delete(&Version { key, id, is_marker: true, ..Version::default() }).await

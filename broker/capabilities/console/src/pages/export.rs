@@ -61,7 +61,7 @@ pub(crate) async fn export(cx: &Context<'_>) -> Result<Response> {
             ("jsonl", lines.collect::<Result<_, _>>().map_err(anyhow::Error::from)?)
         }
     };
-    let part = if is_complete && coverage != Coverage::First { "" } else { "-incomplete" };
+    let part = if is_complete && coverage == Coverage::AsAsked { "" } else { "-incomplete" };
     Ok(attachment(&format!("{}{part}.{ending}", search.topic), text.into_bytes()))
 }
 

@@ -80,7 +80,10 @@ impl Record {
 pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
     let warnings = match cx.given("copy") {
         Some(copy) => produce_again::fill_in(cx, copy).await?,
-        None => html! {},
+        None => {
+            fill_in_subjects(cx);
+            html! {}
+        }
     };
     let encodings = Encoding::ALL.map(|encoding| (encoding.name(), encoding.name()));
     let fields = html! {
@@ -99,6 +102,17 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
     );
     let command = Record::read(cx).ok().and_then(|record| record.command(cx));
     Ok(page.below(cx.required("topic")?, &address(cx, "/records")).command(command))
+}
+
+/// Offers the topic's schemas, unless the user has chosen others or none.
+fn fill_in_subjects(cx: &Context<'_>) {
+    for (part, [.., field]) in Part::BOTH.into_iter().zip(FIELDS) {
+        if cx.given(field).is_none()
+            && let Some(subject) = cx.subject_to_produce(cx.text("topic"), part)
+        {
+            cx.fill_in(field, &subject);
+        }
+    }
 }
 
 /// The bytes to send, encoded if the form names a subject for them.

@@ -24,13 +24,12 @@ pub(super) const PARTITIONS_MAX: usize = 1_000;
 const TEXT_BYTES_MAX: usize = 256;
 
 /// The parameters that describe a search, and not how far it has come.
-pub(super) const PARAMETERS: [&str; 12] = [
+pub(super) const PARAMETERS: [&str; 11] = [
     "topic",
     "start",
     "at",
     "before",
     "partition",
-    "everywhere",
     "is",
     "where",
     "key",
@@ -60,7 +59,7 @@ const FILTERS: [(&str, &str); 5] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Coverage {
     AsAsked,
-    /// Those to which common clients send the key.
+    /// Those to which common clients send the key now, because there are too many.
     OfKey(BTreeSet<i32>),
     /// Partition 0, because there are too many.
     First,
@@ -131,15 +130,13 @@ pub(super) async fn search<'a>(
     let (only, target, filter) = (partition_of(cx, topic)?, target(cx)?, filter(cx)?);
     let all = || topic.partitions.iter().map(|of| of.partition_index).collect();
     let of_key = filter.partitions_of_key(topic.partitions.len());
-    let of_key =
-        of_key.filter(|of| of.len() < topic.partitions.len() && cx.text("everywhere").is_empty());
     let (partitions, coverage): (BTreeSet<i32>, _) = match (only, of_key) {
         (Some(only), _) => ([only].into(), Coverage::AsAsked),
+        _ if topic.partitions.len() <= PARTITIONS_MAX => (all(), Coverage::AsAsked),
         (None, Some(of_key)) if !has_key_schema(cx).await => {
             (of_key.clone(), Coverage::OfKey(of_key))
         }
-        _ if topic.partitions.len() > PARTITIONS_MAX => ([0].into(), Coverage::First),
-        _ => (all(), Coverage::AsAsked),
+        _ => ([0].into(), Coverage::First),
     };
     let mut starts: BTreeMap<_, _> = partitions.iter().map(|of| (*of, target)).collect();
     let mut floors = BTreeMap::new();
@@ -177,12 +174,7 @@ pub(super) fn command(cx: &Context<'_>) -> Command {
     if !before.is_empty() {
         command = command.option("--until-timestamp", before).flag("--all-in-range");
     }
-    command = match cx.text("partition").trim() {
-        "" if !cx.text("everywhere").is_empty() && !cx.text("is").is_empty() => {
-            command.flag("--all-partitions")
-        }
-        partition => command.optional("--partition", partition),
-    };
+    command = command.optional("--partition", cx.text("partition").trim());
     match start(cx) {
         "" if !is_filtered && before.is_empty() => {
             command.option("--from-offset", &format!("-{ROWS_MAX}"))

@@ -68,7 +68,7 @@ async fn results(cx: &Context<'_>, topic: &MetadataResponseTopic) -> Result<(Mar
         html! { td.muted colspan=(COLUMNS.len()) { "Records arrive too fast: " (count(step.left)) " offsets were skipped here." } }
     });
     let markup = html! {
-        (limits(cx, &coverage))
+        (limits(&coverage))
         div #search {
             (table("Records", &COLUMNS, rows.chain(skipped)))
             @if is_live { (tail(cx, &step, &id)) }
@@ -82,7 +82,7 @@ async fn results(cx: &Context<'_>, topic: &MetadataResponseTopic) -> Result<(Mar
     Ok((markup, step.found.iter().any(|record| record.is_decoded)))
 }
 
-fn limits(cx: &Context<'_>, coverage: &Coverage) -> Markup {
+fn limits(coverage: &Coverage) -> Markup {
     match coverage {
         Coverage::AsAsked => html! {},
         Coverage::First => notice(
@@ -92,11 +92,11 @@ fn limits(cx: &Context<'_>, coverage: &Coverage) -> Markup {
             },
         ),
         Coverage::OfKey(partitions) => notice(
-            "plain",
+            "warn",
             html! {
                 "Searching only partition " (joined(&Vec::from_iter(partitions.iter().copied()))) ", where common clients put this key. "
                 "If its producer has a custom partitioner, or partitions were added later, "
-                a href={ (cx.url_of(&PARAMETERS)) "&everywhere=on" } { "search all partitions" } "."
+                "use strandline consume, which searches all partitions."
             },
         ),
     }

@@ -8,7 +8,7 @@ use strandline_admin_api::{Client, Result};
 
 #[derive(Debug, Serialize)]
 pub struct RestorePoints {
-    restore_points: Vec<RestorePoint>,
+    pub restore_points: Vec<RestorePoint>,
 }
 
 impl RestorePoints {

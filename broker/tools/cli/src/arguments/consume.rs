@@ -43,9 +43,8 @@ pub(crate) struct Consume {
     pub(crate) group: Option<String>,
     #[command(flatten)]
     pub(crate) filter: Filter,
-    /// With --key, read all partitions, for keys from a custom partitioner or from before partitions
-    /// were added
-    #[arg(long, requires = "key", conflicts_with = "partition")]
+    /// Accepted for compatibility; --key always reads all partitions
+    #[arg(long, hide = true, requires = "key", conflicts_with = "partition")]
     pub(crate) all_partitions: bool,
     /// With --key, print only its newest committed record; fails if there is none, or it is a
     /// tombstone
@@ -77,12 +76,12 @@ pub(crate) struct Consume {
     /// timestamp, %k key, %K key length, %s value, %S value length, %h headers, and \n, \t
     #[arg(long, value_name = "TEXT", value_parser = RecordFormat::parse, conflicts_with_all = ["verbose", "output"])]
     pub(crate) format: Option<RecordFormat>,
-    /// Print keys and values that have a schema id as JSON; filters then search that text. Except
+    /// Print keys and values that have a schema id as JSON, which is what filters search. Except
     /// with --output json, also print binary data of 4, 8 or 16 bytes as an integer or a UUID
     #[arg(long)]
     pub(crate) decode: bool,
     /// Admin port of any broker, for schemas [default: found through -b, or 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", requires = "decode")]
+    #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
 }
 

@@ -5,8 +5,7 @@ use strandline_admin::record_filter::{Criteria, RecordFilter};
 
 #[derive(Debug, Args)]
 pub(crate) struct Filter {
-    /// Only records with exactly this key, which may be text, an integer or a UUID. Reads only the
-    /// partitions to which the Java client, librdkafka and Sarama send it
+    /// Only records with exactly this key, which may be text, an integer or a UUID
     #[arg(long, short, allow_hyphen_values = true)]
     pub(crate) key: Option<String>,
     /// Only records whose key contains this text
@@ -32,6 +31,21 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
+    /// The options as they can be typed again, each after a space.
+    pub(crate) fn options(&self) -> String {
+        let texts = [
+            ("key", &self.key),
+            ("key-contains", &self.key_contains),
+            ("value-contains", &self.value_contains),
+            ("with-header", &self.with_header),
+            ("where", &self.condition),
+        ];
+        let given = texts
+            .into_iter()
+            .filter_map(|(name, text)| Some(format!(" --{name} {:?}", text.as_ref()?)));
+        given.chain(self.ignore_case.then(|| " --ignore-case".to_owned())).collect()
+    }
+
     pub(crate) fn build(&self) -> anyhow::Result<RecordFilter> {
         let all = [&self.key_contains, &self.value_contains, &self.with_header, &self.condition];
         let [key_contains, value_contains, header, condition] =

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
+use super::filter::Filter;
 use super::{Bootstrap, Output};
 use crate::timestamp::timestamp;
 
@@ -23,6 +24,8 @@ pub(crate) struct Replay {
     /// Stop before this offset, or take the records before this time [default: the current end]
     #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Bound::parse)]
     pub(crate) to: Option<Bound>,
+    #[command(flatten)]
+    pub(crate) filter: Filter,
     /// Speed relative to the rate at which the records were written, such as 1x or 10x; max replays
     /// without pauses
     #[arg(long, value_name = "SPEED", default_value = "max", value_parser = speed)]
@@ -34,6 +37,12 @@ pub(crate) struct Replay {
     /// Write to this file, as `consume --output json` prints records
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
+    /// With --out, write keys and values that have a schema id as JSON
+    #[arg(long, conflicts_with = "into")]
+    pub(crate) decode: bool,
+    /// Admin port of any broker, for schemas [default: found through -b, or 127.0.0.1:9644]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) admin: Option<String>,
     /// Start over instead of resuming an interrupted replay
     #[arg(long)]
     pub(crate) restart: bool,

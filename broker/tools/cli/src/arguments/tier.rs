@@ -21,6 +21,9 @@ pub(crate) enum TierCommand {
     /// Show how much of each partition is in the object store
     #[command(visible_alias = "list")]
     Ls {
+        /// Show the newest restore point of this store, without a broker
+        #[arg(long, value_name = "URL")]
+        from: Option<String>,
         /// Only this topic
         topic: Option<String>,
     },
@@ -38,6 +41,9 @@ pub(crate) enum TierCommand {
     /// records on its disk. Brokers also run this check automatically, once per
     /// tier.scrub.interval.
     Verify {
+        /// Verify the objects of the newest restore point in this store, without a broker
+        #[arg(long, value_name = "URL", conflicts_with = "admin")]
+        from: Option<String>,
         /// Only this topic
         topic: Option<String>,
         /// Admin port of the broker [default: found through -b, or 127.0.0.1:9644]
@@ -165,6 +171,9 @@ pub(crate) enum TierCommand {
     },
     /// List the restore points that `cluster restore` can use
     Snapshots {
+        /// List those in this store, without a broker
+        #[arg(long, value_name = "URL", conflicts_with = "admin")]
+        from: Option<String>,
         /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,

@@ -23,7 +23,15 @@ pub(super) async fn search(
     let (topic, partitions) = (&arguments.topic, Vec::from_iter(starts.keys().copied()));
     let query = OffsetQuery { isolation: Isolation::ReadCommitted, ..OffsetQuery::at(LATEST) };
     let ends = client.offsets(topic, &partitions, query).await?;
+    // The key is probably where common clients put it. Elsewhere, only newer records then matter.
+    let likely = printer.selector.filter.partitions_of_key(starts.len()).unwrap_or_default();
+    let mut starts = Vec::from_iter(starts);
+    starts.sort_by_key(|(partition, _)| !likely.contains(partition));
     for (partition, mut start) in starts {
+        if let Some(time @ 0..) = printer.newest_timestamp() {
+            let Some(newer) = client.offset_at(topic, partition, time).await? else { continue };
+            start = start.max(newer);
+        }
         let end = ends.get(&partition);
         let end = end.with_context(|| {
             format!("the broker returned no end offset for {topic}-{partition}")

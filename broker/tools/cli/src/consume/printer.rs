@@ -6,15 +6,15 @@ use std::io::{self, IsTerminal as _, Write as _};
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin::encoding::number_or_uuid;
 use strandline_admin::json_record::{JsonRecord, Uncommitted};
-use strandline_admin::record_filter::RecordFilter;
 use strandline_client::Fetched;
 use strandline_protocol::record_batch::RecordView;
+use tokio_util::sync::CancellationToken;
 
 use crate::arguments::{Consume, DataFormat};
 use crate::output::note;
 use crate::progress::Progress;
 use crate::record_format::RecordFormat;
-use crate::schema::Decoding;
+use crate::selector::Selector;
 
 /// Maximum size of a decompressed batch.
 const BATCH_BYTES_MAX: usize = 256 << 20;
@@ -57,11 +57,12 @@ pub(crate) struct Printer<W> {
     topic: String,
     style: Style,
     until: Until,
-    pub(super) filter: RecordFilter,
+    pub(super) selector: Selector,
     /// Number of records that may still be printed.
     pub(super) left: u64,
     progress: Progress,
-    pub(super) decoding: Option<Decoding>,
+    /// Once it is cancelled, no further record is printed.
+    pub(super) interrupt: CancellationToken,
     /// Whether to say so once if transactions occur, because their outcome is not checked.
     warns_of_transactions: bool,
     /// Whether records that are not committed are printed with a mark instead.
@@ -105,7 +106,7 @@ impl Printer<io::Stdout> {
                 offset: arguments.until_offset,
                 timestamp: arguments.until_timestamp.filter(|_| !arguments.all_in_range),
             },
-            filter,
+            selector: Selector::new(filter, arguments.decode),
             left: arguments.max_records.unwrap_or(u64::MAX),
             warns_of_transactions: is_unspecified && !marks_transactions,
             marks_transactions,
@@ -123,10 +124,10 @@ impl<W: io::Write> Printer<W> {
             topic: String::new(),
             style: Style::Values,
             until: Until::default(),
-            filter: RecordFilter::default(),
+            selector: Selector::default(),
             left,
             progress: Progress::new(true),
-            decoding: None,
+            interrupt: CancellationToken::new(),
             warns_of_transactions: false,
             marks_transactions: false,
             newest: None,
@@ -141,6 +142,11 @@ impl<W: io::Write> Printer<W> {
     /// With `--current`, whether a record or tombstone of the key was found in a partition.
     pub(super) fn has_newest(&self, partition: i32) -> bool {
         self.newest.as_ref().is_some_and(|newest| newest.contains_key(&partition))
+    }
+
+    /// With `--current`, the latest timestamp among the records that were found.
+    pub(super) fn newest_timestamp(&self) -> Option<i64> {
+        self.newest.as_ref()?.values().map(|record| record.timestamp).max()
     }
 
     /// Prints records from `from` on, except those that the response names as aborted.
@@ -184,26 +190,22 @@ impl<W: io::Write> Printer<W> {
                     continue;
                 }
                 let is_finished = self.until.is_reached(&record);
-                if is_finished || self.left == 0 {
+                if is_finished || self.left == 0 || self.interrupt.is_cancelled() {
                     out.flush()?;
                     return Ok(Printed { next: record.offset, is_finished, has_missed });
                 }
-                has_missed = !self.filter.includes_time(record.timestamp);
+                has_missed = !self.selector.filter.includes_time(record.timestamp);
                 if has_missed {
                     continue;
                 }
-                let [key, value] = match &mut self.decoding {
-                    Some(decoding) => decoding.decode(partition, &record).await?,
-                    None => [None, None],
+                let Some([key, value]) = self.selector.select(partition, &record).await? else {
+                    continue;
                 };
                 let record = record.showing(key.as_deref(), value.as_deref());
-                if !self.filter.selects(&record) {
-                    continue;
-                }
                 self.left -= 1;
                 self.progress.add(1);
                 // JSON output must give the same bytes when it is produced again.
-                let guesses = self.decoding.is_some() && !matches!(self.style, Style::Json);
+                let guesses = self.selector.shows_decoded && !matches!(self.style, Style::Json);
                 let [key, value] = [record.key, record.value]
                     .map(|bytes| number_or_uuid(bytes.filter(|_| guesses)?));
                 let record = record.showing(key.as_deref(), value.as_deref());
@@ -235,7 +237,7 @@ impl<W: io::Write> Printer<W> {
             );
             self.out.write_all(&line.unwrap_or_default())?;
         }
-        self.decoding.iter().try_for_each(Decoding::finish)
+        self.selector.finish()
     }
 }
 
@@ -329,5 +331,13 @@ pub(super) mod tests {
             assert_eq!(String::from_utf8(printer.out).unwrap(), text);
             assert_eq!(printed.is_finished, is_finished, "{:?}", printer.until);
         }
+    }
+
+    #[tokio::test]
+    async fn an_interrupt_leaves_the_rest_of_a_response_for_the_next_reader() {
+        let mut printer = printer(9);
+        printer.interrupt.cancel();
+        assert_eq!(printer.print(0, 11, &three_records(10)).await.unwrap().next, 11);
+        assert!(printer.out.is_empty());
     }
 }

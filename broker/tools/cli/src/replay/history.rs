@@ -12,6 +12,7 @@ use strandline_client::{Client, Fetched, Isolation};
 use strandline_protocol::record_batch::RecordBatch;
 
 use super::part::{Part, Selection};
+use crate::selector::Selector;
 use crate::slow_read;
 
 /// The size of a partition's fetch, and of those of all partitions, which fit into one response.
@@ -19,7 +20,7 @@ const FETCH_BYTES: Range<usize> = 64 << 10..4 << 20;
 const BUFFER_BYTES: usize = 32 << 20;
 const FETCH_PARTITIONS_MAX: usize = BUFFER_BYTES / FETCH_BYTES.start;
 
-/// The committed records of a topic within some offsets and times.
+/// The committed records of a topic within some offsets that a filter selects.
 pub(super) struct History<'a> {
     source: Source<'a>,
     partitions: Vec<PartitionHistory>,
@@ -32,7 +33,7 @@ pub(super) struct History<'a> {
 struct Source<'a> {
     client: &'a Client,
     topic: &'a str,
-    times: Option<Range<i64>>,
+    selector: &'a mut Selector,
     fetch_bytes: i32,
 }
 
@@ -43,7 +44,7 @@ struct PartitionHistory {
     position: i64,
     batches: VecDeque<RecordBatch>,
     current: Option<Selection>,
-    /// Whether the last batch had no wanted record.
+    /// Whether the last batch had no record of the wanted offsets and times.
     has_missed: bool,
 }
 
@@ -52,7 +53,7 @@ impl<'a> History<'a> {
         client: &'a Client,
         topic: &'a str,
         offsets: BTreeMap<i32, Range<i64>>,
-        times: Option<Range<i64>>,
+        selector: &'a mut Selector,
     ) -> Self {
         let fetch_bytes =
             (BUFFER_BYTES / offsets.len().max(1)).clamp(FETCH_BYTES.start, FETCH_BYTES.end);
@@ -66,7 +67,7 @@ impl<'a> History<'a> {
             has_missed: false,
         };
         Self {
-            source: Source { client, topic, times, fetch_bytes },
+            source: Source { client, topic, selector, fetch_bytes },
             unknown: (0..offsets.len()).collect(),
             partitions: offsets.into_iter().map(history).collect(),
             next: BinaryHeap::new(),
@@ -80,7 +81,7 @@ impl<'a> History<'a> {
             if self.partitions[index].needs_fetch() {
                 self.fetch_all(index).await?;
             }
-            let timestamp = self.partitions[index].advance(&self.source).await?;
+            let timestamp = self.partitions[index].advance(&mut self.source).await?;
             self.next.extend(timestamp.map(|timestamp| Reverse((timestamp, index))));
         }
         let Some(Reverse((_, index))) = self.next.pop() else {
@@ -128,14 +129,15 @@ impl PartitionHistory {
     }
 
     /// Reads up to the next wanted record, and returns its time; `None` at the end.
-    async fn advance(&mut self, source: &Source<'_>) -> Result<Option<i64>> {
+    async fn advance(&mut self, source: &mut Source<'_>) -> Result<Option<i64>> {
         loop {
             if let Some(timestamp) = self.current.as_ref().and_then(Selection::timestamp) {
                 return Ok(Some(timestamp));
             }
             if let Some(batch) = self.batches.pop_front() {
-                let selection = Selection::new(batch, &self.offsets, source.times.as_ref())?;
-                self.has_missed = selection.timestamp().is_none();
+                let selection =
+                    Selection::new(self.partition, batch, &self.offsets, source.selector).await?;
+                self.has_missed = !selection.is_in_range;
                 self.current = Some(selection);
             } else if self.position >= self.offsets.end {
                 self.current = None;
@@ -151,7 +153,7 @@ impl PartitionHistory {
     /// Moves past the records that the broker knows to have other times.
     async fn skip(&mut self, source: &Source<'_>) -> Result<()> {
         let Source { client, topic, .. } = *source;
-        if let Some(times) = source.times.clone() {
+        if let Some(times) = source.selector.filter.times.clone() {
             let next =
                 TimeRange { client, topic, times }.skip(self.partition, self.position).await?;
             self.position = next.unwrap_or(self.offsets.end);

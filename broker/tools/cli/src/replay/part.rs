@@ -9,6 +9,8 @@ use strandline_protocol::record_batch::{
     DecodedRecords, RecordBatch, RecordBatchBuilder, RecordView, TimestampType, patch_base_offset,
 };
 
+use crate::selector::{Decoded, Selector};
+
 /// Maximum size of a decompressed batch.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
@@ -16,8 +18,15 @@ const BATCH_BYTES_MAX: usize = 256 << 20;
 pub(super) struct Selection {
     batch: RecordBatch,
     records: DecodedRecords,
-    /// Their offsets and timestamps.
-    wanted: VecDeque<(i64, i64)>,
+    wanted: VecDeque<Wanted>,
+    /// Whether any record has the wanted offsets and times, whatever it contains.
+    pub(super) is_in_range: bool,
+}
+
+struct Wanted {
+    offset: i64,
+    timestamp: i64,
+    decoded: Decoded,
 }
 
 /// Records of one batch that are written together.
@@ -26,52 +35,59 @@ pub(super) struct Part {
     /// Time of the first record.
     pub(super) timestamp: i64,
     /// In order, and at least one.
-    offsets: Vec<i64>,
+    wanted: Vec<Wanted>,
     batch: RecordBatch,
     records: DecodedRecords,
 }
 
 impl Selection {
-    /// The records at `offsets` that have one of `times`.
-    pub(super) fn new(
+    /// The records at `offsets` that `selector` selects.
+    pub(super) async fn new(
+        partition: i32,
         batch: RecordBatch,
         offsets: &Range<i64>,
-        times: Option<&Range<i64>>,
+        selector: &mut Selector,
     ) -> Result<Self> {
-        let (records, mut wanted) = (batch.records(BATCH_BYTES_MAX)?, VecDeque::new());
+        let records = batch.records(BATCH_BYTES_MAX)?;
+        let mut wanted = VecDeque::new();
+        let mut is_in_range = false;
         for record in &records {
-            let RecordView { offset, timestamp, .. } = record?;
-            if offsets.contains(&offset) && times.is_none_or(|times| times.contains(&timestamp)) {
-                wanted.push_back((offset, timestamp));
+            let record = record?;
+            let RecordView { offset, timestamp, .. } = record;
+            if offsets.contains(&offset) && selector.filter.includes_time(timestamp) {
+                is_in_range = true;
+                if let Some(decoded) = selector.select(partition, &record).await? {
+                    wanted.push_back(Wanted { offset, timestamp, decoded });
+                }
             }
         }
-        Ok(Self { batch, records, wanted })
+        Ok(Self { batch, records, wanted, is_in_range })
     }
 
     /// The time of the next record; `None` if there is none.
     pub(super) fn timestamp(&self) -> Option<i64> {
-        self.wanted.front().map(|(_, timestamp)| *timestamp)
+        self.wanted.front().map(|record| record.timestamp)
     }
 
     /// Takes the next record, and those after it that are at most `span_ms` later.
     pub(super) fn take(&mut self, partition: i32, span_ms: i64) -> Option<Part> {
         let timestamp = self.timestamp()?;
-        let is_due = |(_, time): &&(i64, i64)| time.saturating_sub(timestamp) <= span_ms;
+        let is_due = |record: &&Wanted| record.timestamp.saturating_sub(timestamp) <= span_ms;
         let count = self.wanted.iter().take_while(is_due).count();
-        let offsets = self.wanted.drain(..count).map(|(offset, _)| offset).collect();
+        let wanted = self.wanted.drain(..count).collect();
         let (batch, records) = (self.batch.clone(), self.records.clone());
-        Some(Part { partition, timestamp, offsets, batch, records })
+        Some(Part { partition, timestamp, wanted, batch, records })
     }
 }
 
 impl Part {
     pub(super) fn records(&self) -> u64 {
-        self.offsets.len() as u64
+        self.wanted.len() as u64
     }
 
     /// The offset after its last record.
     pub(super) fn end_offset(&self) -> i64 {
-        self.offsets.last().map_or(0, |last| last + 1)
+        self.wanted.last().map_or(0, |last| last.offset + 1)
     }
 
     /// The records as a batch of a producer. Timestamps, keys and headers stay.
@@ -96,16 +112,18 @@ impl Part {
         Ok(BytesMut::from(&batch.build()?[..]))
     }
 
-    /// Calls `see` with each record.
+    /// Calls `see` with each record, which is decoded if the user has asked for that.
     pub(super) fn for_each(
         &self,
         mut see: impl FnMut(&RecordView<'_>) -> Result<()>,
     ) -> Result<()> {
-        let mut wanted = self.offsets.iter().peekable();
+        let mut wanted = self.wanted.iter().peekable();
         for record in &self.records {
             let record = record?;
-            if wanted.next_if_eq(&&record.offset).is_some() {
-                see(&record)?;
+            if let Some(Wanted { decoded: [key, value], .. }) =
+                wanted.next_if(|it| it.offset == record.offset)
+            {
+                see(&record.showing(key.as_deref(), value.as_deref()))?;
             }
             if wanted.peek().is_none() {
                 break;

@@ -12,6 +12,7 @@ use strandline_client::{Client, EARLIEST, LATEST, OffsetQuery};
 use crate::arguments::{Bound, Position, Replay};
 use crate::group::note_nearest;
 use crate::output::{note, printable};
+use crate::range_notes::{note_deleted, note_range};
 
 /// How long a replay waits for open transactions. Most producers' transactions time out by then.
 const TRANSACTION_WAIT: Duration = Duration::from_secs(75);
@@ -28,6 +29,9 @@ pub(super) struct Request {
     topic_ids: Vec<String>,
     from: Option<Bound>,
     to: Option<Bound>,
+    /// The filters and `--decode`.
+    #[serde(default)]
+    options: String,
 }
 
 impl Request {
@@ -45,7 +49,8 @@ impl Request {
             let found = client.metadata(Some(&[name])).await?.topics;
             topic_ids.extend(found.iter().map(|topic| topic.topic_id.to_string()));
         }
-        Ok(Self { topic: topic.clone(), topic_ids, from: from.clone(), to: to.clone() })
+        let options = arguments.filter.options() + if arguments.decode { " --decode" } else { "" };
+        Ok(Self { topic: topic.clone(), topic_ids, from: from.clone(), to: to.clone(), options })
     }
 
     pub(super) fn to_json(&self) -> Result<String> {
@@ -78,7 +83,25 @@ impl Request {
             bound.as_ref().map(|it| format!(" --{name} {}", it.text)).unwrap_or_default()
         };
         let (from, to) = (option("from", &self.from), option("to", &self.to));
-        printable(&format!("replay {}{from}{to}", self.topic))
+        printable(&format!("replay {}{from}{to}{}", self.topic, self.options))
+    }
+
+    /// Says how the range was understood, and which of its records may be gone.
+    pub(super) async fn explain(
+        &self,
+        client: &Client,
+        offsets: &BTreeMap<i32, Range<i64>>,
+    ) -> Result<()> {
+        let [from, to] = [&self.from, &self.to].map(|bound| bound.as_ref().map(|it| it.position));
+        note_range(from, to);
+        let from_ms = match from {
+            // An offset that a partition no longer has was reported when it was looked up.
+            Some(Position::Offset(_)) => return Ok(()),
+            Some(Position::Time(ms)) => ms,
+            None => 0,
+        };
+        let firsts = offsets.iter().map(|(partition, range)| (*partition, range.start)).collect();
+        note_deleted(client, &self.topic, from_ms, &firsts).await
     }
 
     /// The timestamps of the wanted records; `None` for all, also those without a timestamp.

@@ -5,71 +5,18 @@ use std::borrow::Cow;
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin::configs::topic_value;
 use strandline_input::{CellType, Record};
-use strandline_protocol::record_batch::RecordView;
 use strandline_registry::client::{Client, Encoder, RemoteDecoder};
 use strandline_schema::Part;
 use strandline_schema::rows::{Member, Shape};
 use strandline_settings::SchemaValidation;
 use strandline_settings::topic_settings::CONFLUENT_SCHEMA_CONTEXT;
 
-use crate::arguments::{Bootstrap, Consume, Encoding};
+use crate::arguments::{Bootstrap, Encoding};
 use crate::command_config::check_same_cluster;
-
-use crate::output::note;
-
-/// The values that do not decode and are named one by one.
-const NAMED_FAILURES_MAX: u64 = 10;
-
-#[derive(Debug)]
-pub(crate) struct Decoding {
-    decoder: RemoteDecoder,
-    /// The values with a schema id that do not decode.
-    failures: u64,
-}
 
 /// For keys and for values.
 #[derive(Debug, Default)]
 pub(crate) struct Encoders([Option<Encoder>; 2]);
-
-impl Decoding {
-    pub(crate) async fn open(
-        kafka: &strandline_client::Client,
-        arguments: &Consume,
-    ) -> Result<Self> {
-        let registry = connect(kafka, arguments.admin.clone(), &arguments.bootstrap).await?;
-        Ok(Self { decoder: decoder(kafka, &registry, &arguments.topic).await?, failures: 0 })
-    }
-
-    /// The key and the value as JSON, each if it has a schema.
-    pub(crate) async fn decode(
-        &mut self,
-        partition: i32,
-        record: &RecordView<'_>,
-    ) -> Result<[Option<String>; 2]> {
-        // A binary key, such as a number, often only looks like a schema id.
-        let key = self.decoder.decode(record, Part::Key).await?.and_then(Result::ok);
-        let value = self.decoder.decode(record, Part::Value).await?;
-        if let Some(Err(error)) = &value {
-            self.failures += 1;
-            if self.failures <= NAMED_FAILURES_MAX {
-                note(format!(
-                    "cannot decode offset {} of partition {partition}: {error}",
-                    record.offset
-                ));
-            }
-        }
-        Ok([key, value.and_then(Result::ok)])
-    }
-
-    pub(crate) fn finish(&self) -> Result<()> {
-        ensure!(
-            self.failures == 0,
-            "values that did not decode and were left as they are: {}",
-            self.failures
-        );
-        Ok(())
-    }
-}
 
 impl Encoders {
     pub(crate) async fn open(
@@ -79,8 +26,7 @@ impl Encoders {
     ) -> Result<Self> {
         let mut encoders = Self::default();
         if arguments.schema.is_some() || arguments.key_schema.is_some() {
-            let registry = connect(kafka, arguments.admin.clone(), bootstrap).await?;
-            let topic = decoder(kafka, &registry, topic).await?;
+            let topic = open_decoder(kafka, arguments.admin.clone(), bootstrap, topic).await?;
             if let Some(subject) = &arguments.key_schema {
                 encoders.0[0] = Some(topic.encoder(Part::Key, (subject, "latest"), None).await?);
             }
@@ -139,11 +85,13 @@ impl Encoders {
     }
 }
 
-async fn decoder(
+pub(crate) async fn open_decoder(
     kafka: &strandline_client::Client,
-    registry: &Client,
+    admin: Option<String>,
+    bootstrap: &Bootstrap,
     topic: &str,
 ) -> Result<RemoteDecoder> {
+    let registry = connect(kafka, admin, bootstrap).await?;
     let context = topic_value(kafka, topic, CONFLUENT_SCHEMA_CONTEXT.name).await?;
     Ok(registry.decoder(topic, context.as_deref().map_or("", SchemaValidation::context_named)))
 }

@@ -28,8 +28,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let (api, local) = (node.api_of(split(&name).0)?, split(&name).1);
     persist(|| {
         let (records, ranges) = read(world, &name, &topic, &key)?;
-        let words =
-            format!("consume {local} --key {key} --all-partitions --isolation read_committed");
+        let words = format!("consume {local} --key {key} --isolation read_committed");
         let printed = world.client_of(&name, &words)?.args(["--format", "%p %o\n"]).output()?;
         let mut found: Vec<_> = printed.lines().collect();
         found.sort_unstable();
