@@ -1,7 +1,7 @@
 //! A bounded pool of bytes. Any allocation whose size depends on a client or on the store takes a
 //! reservation first (I25).
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -20,6 +20,12 @@ pub struct Budget {
 pub struct Reservation {
     _permit: OwnedSemaphorePermit,
     _share: Option<Box<Self>>,
+}
+
+/// Counts as one of those who divide a [`Budget`] among them, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Membership {
+    _budget: Weak<Semaphore>,
 }
 
 impl Budget {
@@ -52,6 +58,15 @@ impl Budget {
             None => None,
         };
         Some(Reservation { _share: share, ..self.try_reserve(bytes)? })
+    }
+
+    pub(crate) fn join(&self) -> Membership {
+        Membership { _budget: Arc::downgrade(&self.units) }
+    }
+
+    /// The capacity divided by the number of members.
+    pub(crate) fn bytes_per_member(&self) -> usize {
+        self.capacity() / Arc::weak_count(&self.units).max(1)
     }
 
     /// Bytes in use.

@@ -1,6 +1,6 @@
 //! CRC-32C, the checksum of everything the tier writes.
 
-pub(crate) use strandline_checksum::{Crc32c, combine, crc32c};
+pub(crate) use strandline_checksum::{Crc32c, crc32c};
 
 /// Checksums of consecutive blocks of a stream.
 pub(crate) struct BlockChecksums {

@@ -87,10 +87,6 @@ pub struct TierOptions {
     pub page_cache_bytes: usize,
     /// Memory for GETs in flight and chunks read ahead, in bytes, all readers together.
     pub read_ahead_bytes: usize,
-    /// Largest single GET of a sequential reader, in bytes; it starts at one chunk and doubles.
-    pub read_ahead_max_bytes: usize,
-    /// GETs in flight per sequential reader.
-    pub read_ahead_gets: usize,
     /// Entries that wait in the metadata before they are folded into a page.
     pub tail_entries_max: usize,
     /// Entries of one manifest page.
@@ -181,8 +177,6 @@ impl TierOptions {
             footer_cache_bytes: 16 * MIB,
             page_cache_bytes: 16 * MIB,
             read_ahead_bytes: 64 * MIB,
-            read_ahead_max_bytes: 8 * MIB,
-            read_ahead_gets: 3,
             tail_entries_max: 16,
             page_entries_max: 1024,
             trash_retention: Duration::from_secs(24 * 3600),

@@ -385,7 +385,7 @@ impl Tier {
 
     /// A share of the memory for reading ahead, for [`Self::read_within`].
     pub fn read_ahead_share(&self, percent: u64) -> Budget {
-        Budget::new(self.reader.chunks().ahead_capacity() / 100 * percent as usize)
+        Budget::new(self.reader.chunks().ahead_budget().capacity() / 100 * percent as usize)
     }
 
     /// As [`Self::read`], but what is read ahead also has to fit into `share`.

@@ -18,6 +18,7 @@ use foyer::{
 use strandline_protocol::Uuid;
 
 use super::{Chunk, ChunkCache, ChunkCacheStats, ChunkKey};
+use crate::checksum::crc32c;
 use crate::error::TierError;
 use crate::options::{CHUNK_BYTES, ChunkCacheOptions};
 
@@ -51,7 +52,7 @@ impl Code for Chunk {
         let length = u32::try_from(self.data().len()).expect("a chunk is at most 1 MiB");
         writer.write_all(&VALUE_MAGIC.to_be_bytes()).map_err(Error::io_error)?;
         writer.write_all(&length.to_be_bytes()).map_err(Error::io_error)?;
-        writer.write_all(&self.checksum().to_be_bytes()).map_err(Error::io_error)?;
+        writer.write_all(&crc32c(self.data()).to_be_bytes()).map_err(Error::io_error)?;
         writer.write_all(self.data()).map_err(Error::io_error)
     }
 
@@ -67,7 +68,7 @@ impl Code for Chunk {
         }
         let mut data = vec![0; length];
         reader.read_exact(&mut data).map_err(Error::io_error)?;
-        Self::verified(Bytes::from(data), checksum).ok_or_else(|| {
+        (crc32c(&data) == checksum).then(|| Self::new(Bytes::from(data))).ok_or_else(|| {
             Error::new(ErrorKind::Parse, "a cached chunk does not match its checksum")
         })
     }
@@ -191,13 +192,11 @@ impl ChunkCache for FoyerChunkCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checksum::crc32c;
 
     fn chunk(seed: u8, length: usize) -> Chunk {
         let data: Bytes =
             (0..length).map(|i| (i as u8).wrapping_mul(31).wrapping_add(seed)).collect();
-        let checksum = crc32c(&data);
-        Chunk::new(data, checksum)
+        Chunk::new(data)
     }
 
     fn key(chunk: u32) -> ChunkKey {

@@ -2,7 +2,7 @@
 //!
 //! A cache may lose anything at any time, so [`ChunkCache`] treats a failure, a dropped entry and a
 //! damaged entry as misses. What it does return is checked twice: a value from the device carries
-//! its own CRC-32C, and the reader compares that checksum with the one in the object's footer, so
+//! its own CRC-32C, and the reader compares it with the checksums in the object's footer, so
 //! neither a flipped bit nor a value under a wrong key is ever served.
 //!
 //! Keys are (object id, chunk number). Objects are immutable and ids are never used twice, so
@@ -18,8 +18,6 @@ use strandline_protocol::Uuid;
 
 pub use foyer_cache::{FoyerChunkCache, remove_if_larger};
 
-use crate::checksum::crc32c;
-
 /// Names a chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ChunkKey {
@@ -29,37 +27,19 @@ pub struct ChunkKey {
     pub chunk: u32,
 }
 
-/// A chunk with its checksum.
+/// The original bytes of a chunk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Chunk {
-    data: Bytes,
-    checksum: u32,
-}
+pub struct Chunk(Bytes);
 
 impl Chunk {
-    /// Takes bytes whose checksum is known to be right.
-    pub fn new(data: Bytes, checksum: u32) -> Self {
-        debug_assert_eq!(
-            crc32c(&data),
-            checksum,
-            "the checksum of a chunk is verified by the caller"
-        );
-        Self { data, checksum }
-    }
-
-    /// Takes bytes from a place that may be damaged; `None` if they do not match.
-    pub fn verified(data: Bytes, checksum: u32) -> Option<Self> {
-        (crc32c(&data) == checksum).then_some(Self { data, checksum })
+    /// Takes bytes that match their checksums.
+    pub fn new(data: Bytes) -> Self {
+        Self(data)
     }
 
     /// The bytes.
     pub fn data(&self) -> &Bytes {
-        &self.data
-    }
-
-    /// Their CRC-32C.
-    pub fn checksum(&self) -> u32 {
-        self.checksum
+        &self.0
     }
 }
 

@@ -1,6 +1,7 @@
 //! The blocks of an object as they are stored: each is either original bytes, or one zstd frame.
 
 use std::cell::RefCell;
+use std::io::Cursor;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -201,7 +202,7 @@ impl Blocks {
             out.extend_from_slice(stored);
             return Some(());
         }
-        with_decompressed(stored, length, |original| out.extend_from_slice(original))
+        decompress_onto(stored, length, out)
     }
 
     fn original_len(&self, block: usize) -> usize {
@@ -253,23 +254,36 @@ impl StoredChecksums {
     }
 
     fn close_frame(&mut self) -> Option<u32> {
-        let checksum = with_decompressed(&self.frame, self.blocks.original_len(self.block), crc32c);
+        thread_local! {
+            /// A new buffer for each block would need new pages.
+            static ORIGINAL: RefCell<Vec<u8>> = RefCell::default();
+        }
+        let checksum = ORIGINAL.with_borrow_mut(|original| {
+            original.clear();
+            decompress_onto(&self.frame, self.blocks.original_len(self.block), original)?;
+            Some(crc32c(original))
+        });
         self.frame.clear();
         checksum
     }
 }
 
-/// Passes the `length` bytes of a frame to `see`; `None` if it has others. Each thread keeps its
-/// context and buffer, because new ones would have to be cleared for every block.
-fn with_decompressed<T>(frame: &[u8], length: usize, see: impl FnOnce(&[u8]) -> T) -> Option<T> {
+/// Appends the `length` bytes of a frame to `out`; `None` if it has others. Each thread keeps its
+/// context, because a new one would have to be cleared for every block.
+fn decompress_onto(frame: &[u8], length: usize, out: &mut Vec<u8>) -> Option<()> {
     thread_local! {
-        static ZSTD: RefCell<(zstd::bulk::Decompressor<'static>, Vec<u8>)> = RefCell::default();
+        static ZSTD: RefCell<zstd::bulk::Decompressor<'static>> = RefCell::default();
     }
-    ZSTD.with_borrow_mut(|(zstd, original)| {
-        original.clear();
-        original.reserve_exact(length);
-        (zstd.decompress_to_buffer(frame, original).ok()? == length).then(|| see(original))
-    })
+    let start = out.len();
+    out.reserve_exact(length);
+    let mut end = Cursor::new(&mut *out);
+    end.set_position(start as u64);
+    let written = ZSTD.with_borrow_mut(|zstd| zstd.decompress_to_buffer(frame, &mut end));
+    if written.ok() != Some(length) {
+        out.truncate(start);
+        return None;
+    }
+    Some(())
 }
 
 /// The numbers in an array of `uint32`.

@@ -79,7 +79,8 @@ impl ObjectHandle {
         Ok(ProducersAtEnd { snapshot, open_transaction_offset })
     }
 
-    async fn read_once(
+    /// As [`Self::read_chunks`], without a second attempt.
+    pub(crate) async fn read_once(
         self: &Arc<Self>,
         store: &dyn ObjectStore,
         chunks: Range<u32>,
@@ -102,12 +103,17 @@ impl ObjectHandle {
         self.footer.blocks().covering(&(position(chunks.start)..position(chunks.end)))
     }
 
-    fn verified(&self, chunk: u32, data: &Bytes) -> Result<Chunk, TierError> {
-        Chunk::verified(data.clone(), self.footer.chunk_checksum(chunk)).ok_or_else(|| {
-            let block = self.footer.damaged_block(chunk, data);
-            let what =
-                block.map_or_else(|| format!("chunk {chunk}"), |block| format!("block {block}"));
-            TierError::corrupt(what, &self.key, "it does not match the footer's checksum")
-        })
+    /// Compares the original bytes of a chunk with the footer.
+    ///
+    /// # Errors
+    /// `Corrupt` if they do not match.
+    pub(crate) fn verified(&self, chunk: u32, data: &Bytes) -> Result<Chunk, TierError> {
+        let range = self.footer.chunk_range(chunk);
+        let what = match self.footer.damaged_block(chunk, data) {
+            Some(block) => format!("block {block}"),
+            None if data.len() as u64 != range.end - range.start => format!("chunk {chunk}"),
+            None => return Ok(Chunk::new(data.clone())),
+        };
+        Err(TierError::corrupt(what, &self.key, "it does not match the footer's checksum"))
     }
 }

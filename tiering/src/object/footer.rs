@@ -4,7 +4,7 @@ use bytes::Bytes;
 use object_store::path::Path;
 
 use super::blocks::{Blocks, words};
-use crate::checksum::{Crc32c, combine};
+use crate::checksum::Crc32c;
 use crate::error::TierError;
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
 use crate::format::{
@@ -187,22 +187,7 @@ impl Footer {
         start.min(self.data_bytes())..(start + CHUNK_BYTES as u64).min(self.data_bytes())
     }
 
-    /// Checksum that a chunk must have.
-    pub(crate) fn chunk_checksum(&self, chunk: u32) -> u32 {
-        let block_bytes = self.record.block_bytes as u64;
-        let per_chunk = (CHUNK_BYTES as u64 / block_bytes) as usize;
-        let first = chunk as usize * per_chunk;
-        let blocks = self.block_checksums.iter().enumerate().skip(first).take(per_chunk);
-        blocks.fold(0, |before, (block, checksum)| {
-            if block == first {
-                return *checksum;
-            }
-            let start = block as u64 * block_bytes;
-            combine(before, *checksum, (self.data_bytes() - start).min(block_bytes))
-        })
-    }
-
-    /// The first block of a chunk whose bytes do not match, for the error.
+    /// The first block of a chunk whose bytes do not match.
     pub(crate) fn damaged_block(&self, chunk: u32, data: &[u8]) -> Option<usize> {
         let block_bytes = self.record.block_bytes as usize;
         let first = chunk as usize * (CHUNK_BYTES / block_bytes);

@@ -144,7 +144,8 @@ async fn read_range(
         let detail = format!("{} bytes instead of {object_bytes}", result.meta.size);
         return Err(TierError::corrupt("length", key, detail));
     }
-    let mut stream = result.into_stream();
+    let body_bytes = (result.range.end - result.range.start) as usize;
+    let mut stream = crate::store::body(result, std::iter::once(body_bytes));
     let mut at = start;
     while let Some(piece) = stream.next().await {
         let piece = piece.map_err(|error| classify("get", key, error))?;

@@ -1,19 +1,20 @@
-//! Reads chunks of objects: from requests in flight, from the cache, or with one GET for adjacent
-//! chunks.
+//! Reads chunks of objects: from what other reads have requested, from the cache, or with one GET
+//! for adjacent chunks.
 
-use std::collections::HashMap;
+use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use futures::FutureExt;
+use bytes::Bytes;
+use futures::future::{join_all, try_join_all};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
-use strandline_protocol::Uuid;
 use strandline_supervisor::spawn_owned;
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, Semaphore, oneshot};
 
-use super::single_flight::Flight;
+use super::bounded_cache::BoundedCache;
+use super::slot::{Slot, Slots};
 use crate::budget::{Budget, Reservation};
 use crate::cache::{
     Chunk, ChunkCache, ChunkCacheStats, ChunkKey, FoyerChunkCache, remove_directory,
@@ -21,48 +22,25 @@ use crate::cache::{
 use crate::error::TierError;
 use crate::object::ObjectHandle;
 use crate::options::{CHUNK_BYTES, ChunkCacheOptions};
-use crate::store::StoreJob;
+use crate::store::{StoreJob, get_parts};
 
 /// What a GET counts at least. It stands for the buffers of its connection, and so limits the
 /// number of concurrent requests for small objects.
 const GET_BYTES_MIN: usize = 128 << 10;
 
-/// Neighbouring chunks that came, or will come, with one GET.
-#[derive(Debug)]
-pub(crate) struct Fetched {
-    chunks: Vec<Chunk>,
-    /// Held by read-ahead data until it is read or dropped. An on-demand read reserves memory only
-    /// during the GET: its reader already has a reservation for the response, and two readers must
-    /// not wait for each other.
-    _reservation: Option<Reservation>,
-}
+/// The most chunks that are remembered for having passed the cache by. They take about 10 MB.
+const PASSED_MAX: usize = 1 << 16;
 
-/// A group of chunks that is being fetched or has arrived.
-#[derive(Clone)]
-pub(crate) struct Group {
-    pub(crate) object_id: Uuid,
-    pub(crate) range: Range<u32>,
-    /// `None` if the chunks are in the cache: nothing to wait for, and nothing held.
-    flight: Option<Flight<Arc<Fetched>>>,
-}
-
-impl Group {
-    /// Waits for one of its chunks.
-    pub(crate) async fn chunk(&self, chunk: u32) -> Result<Chunk, TierError> {
-        let Some(flight) = self.flight.clone() else {
-            return Err(TierError::Closed);
-        };
-        let fetched = flight.await?;
-        let at = (chunk - self.range.start) as usize;
-        fetched.chunks.get(at).cloned().ok_or(TierError::Closed)
-    }
-}
-
-/// The chunks that a sequential reader already holds or has requested.
-#[derive(Clone, Default)]
-pub(crate) struct Nearby {
-    pub(crate) groups: Vec<Group>,
-    pub(crate) current: Vec<(ChunkKey, Chunk)>,
+/// What a GET is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    /// A read waits for it. It takes memory only while it runs, so that two readers never wait for
+    /// each other.
+    Demand,
+    /// A small object that a reader will soon look for in the cache.
+    Cache,
+    /// A sequential reader holds the chunks, which stay compressed until it gets near them.
+    Stream,
 }
 
 /// Counters of a chunk reader.
@@ -88,7 +66,12 @@ struct Inner {
     options: ChunkCacheOptions,
     /// Replaced when the cache is discarded.
     cache: Mutex<Arc<CacheCell>>,
-    flights: Mutex<HashMap<ChunkKey, Group>>,
+    slots: Mutex<Slots>,
+    /// Chunks that were read ahead once, and not cached. Most replays never come back, and would
+    /// only displace what others use, and write to the journal's disk.
+    passed: Mutex<BoundedCache<ChunkKey, ()>>,
+    /// Limits the threads that decompress for sequential readers.
+    decoders: Semaphore,
     /// Demand and read-ahead have separate budgets, so that abandoned read-ahead never blocks a
     /// reader.
     demand: Budget,
@@ -110,11 +93,15 @@ impl ChunkReader {
         options: ChunkCacheOptions,
         budget_bytes: usize,
     ) -> Self {
+        let cached_chunks = options.memory_bytes.saturating_add(options.disk_bytes) / CHUNK_BYTES;
+        let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let inner = Inner {
             store,
             options,
             cache: Mutex::default(),
-            flights: Mutex::default(),
+            slots: Mutex::default(),
+            passed: Mutex::new(BoundedCache::new(cached_chunks.min(PASSED_MAX))),
+            decoders: Semaphore::new(cores),
             demand: Budget::new(budget_bytes / 2),
             ahead: Budget::new(budget_bytes / 2),
             stats: ChunkReaderStats::default(),
@@ -134,86 +121,121 @@ impl ChunkReader {
         &self,
         object: &Arc<ObjectHandle>,
         range: Range<u32>,
-        nearby: impl Fn() -> Nearby,
     ) -> Result<Vec<Chunk>, TierError> {
         let cache = self.cache().await;
-        let mut found: Vec<Found> = Vec::with_capacity(range.len());
-        let at_hand = nearby();
+        // Holding what was found keeps it in the table.
+        let mut found = Vec::with_capacity(range.len());
         for chunk in range.clone() {
-            found.push(self.lookup(object, chunk, &at_hand, cache.as_deref()).await);
-        }
-        // During the cache lookup, read-ahead may have started to fetch the same chunks.
-        let at_hand = nearby();
-        for (chunk, slot) in range.clone().zip(&mut found) {
-            if matches!(slot, Found::Missing)
-                && let Some(near) = self.at_hand(object, chunk, &at_hand)
-            {
-                *slot = near;
-            }
-        }
-        self.fetch_missing(object, range.start, &mut found);
-        let mut chunks = Vec::with_capacity(found.len());
-        for (chunk, found) in range.zip(found) {
-            chunks.push(match found {
-                Found::Here(chunk) => chunk,
-                Found::Coming(group) => group.chunk(chunk).await?,
-                Found::Missing => return Err(TierError::Closed),
+            let slot = self.inner.slots.lock().get(&key_of(object, chunk));
+            found.extend(match slot {
+                Some(slot) => Some(slot),
+                None => self.lookup(object, chunk, cache.as_deref()).await,
             });
         }
-        Ok(chunks)
+        let mut all = Vec::with_capacity(range.len());
+        {
+            let mut slots = self.inner.slots.lock();
+            while let Some(chunk) = range.clone().nth(all.len()) {
+                let get = |chunk| slots.get(&key_of(object, chunk));
+                if let Some(slot) = get(chunk) {
+                    all.push(slot);
+                    continue;
+                }
+                let end = (chunk + 1..range.end).find(|it| get(*it).is_some()).unwrap_or(range.end);
+                all.extend(self.request(&mut slots, object, chunk..end, Purpose::Demand));
+            }
+        }
+        try_join_all(all.iter().map(|slot| slot.chunk())).await
     }
 
-    /// Starts to fetch what is missing of `range` ahead of its reader, as far as the budget allows.
-    /// Returns what has to be kept until it is read, and false if the budget was empty.
-    pub(crate) fn prefetch(
+    /// Adds the chunks of `range` that are not in the cache to `held`, and requests the missing
+    /// ones in GETs of `get_chunks`. Those at the end of the range wait until they fill a GET.
+    /// False if the memory ran out.
+    pub(super) fn read_ahead(
         &self,
         object: &Arc<ObjectHandle>,
         range: Range<u32>,
+        get_chunks: u32,
         share: Option<&Budget>,
-    ) -> (Vec<Group>, bool) {
+        held: &mut Vec<Arc<Slot>>,
+    ) -> bool {
         let cache = self.inner.opened_cache();
-        let mut groups = Vec::new();
-        let mut at = range.start;
-        while at < range.end {
-            let key = ChunkKey { object_id: object.entry.object_id, chunk: at };
-            if let Some(group) = self.inner.flights.lock().get(&key).cloned() {
-                at = group.range.end;
-                groups.push(group);
+        let is_cached =
+            |chunk| cache.as_ref().is_some_and(|it| it.contains(&key_of(object, chunk)));
+        let reserve = |chunk| self.reserve_chunk(object, chunk, share);
+        let mut slots = self.inner.slots.lock();
+        let mut chunk = range.start;
+        while chunk < range.end {
+            let get = |chunk| slots.get(&key_of(object, chunk));
+            if let Some(slot) = get(chunk) {
+                if !slot.reserve(|| reserve(chunk)) {
+                    return false;
+                }
+                held.push(slot);
+            } else if !is_cached(chunk) {
+                let most = (chunk + get_chunks).min(object.footer.chunks());
+                let is_near = |chunk: &u32| get(*chunk).is_some() || is_cached(*chunk);
+                let end = (chunk + 1..most).find(is_near).unwrap_or(most);
+                if end > range.end {
+                    break;
+                }
+                let Some(memory) = (chunk..end).map(reserve).collect::<Option<Vec<_>>>() else {
+                    return false;
+                };
+                let requested = self.request(&mut slots, object, chunk..end, Purpose::Stream);
+                for (slot, memory) in requested.into_iter().zip(memory) {
+                    slot.reserve(|| Some(memory));
+                    held.push(slot);
+                }
+                chunk = end;
                 continue;
             }
-            if cache.as_ref().is_some_and(|cache| cache.contains(&key)) {
-                let range = at..at + 1;
-                groups.push(Group { object_id: key.object_id, range, flight: None });
-                at += 1;
-                continue;
-            }
-            let mut end = at + 1;
-            while end < range.end && !self.is_near(object, end, cache.as_deref()) {
-                end += 1;
-            }
-            let bytes =
-                object.footer.chunk_range(end - 1).end - object.footer.chunk_range(at).start;
-            let Some(reservation) = self.reserve_get(share, bytes as usize) else {
-                return (groups, false);
-            };
-            groups.push(self.start(object, at..end, Some(reservation)));
-            at = end;
+            chunk += 1;
         }
-        (groups, true)
+        true
     }
 
-    /// Takes memory for what a reader keeps for its next read, if it is free now.
-    pub(crate) fn reserve_ahead(
+    /// Starts to fetch the only chunk of an object into the cache. False without memory for that.
+    pub(super) fn prefetch_small(
         &self,
+        object: &Arc<ObjectHandle>,
         share: Option<&Budget>,
-        bytes: usize,
+    ) -> bool {
+        let key = key_of(object, 0);
+        let is_cached = self.inner.opened_cache().is_some_and(|cache| cache.contains(&key));
+        let mut slots = self.inner.slots.lock();
+        if is_cached || slots.get(&key).is_some() {
+            return true;
+        }
+        self.reserve_chunk(object, 0, share).is_some_and(|memory| {
+            self.request(&mut slots, object, 0..1, Purpose::Cache)[0].reserve(|| Some(memory))
+        })
+    }
+
+    /// A slot for a chunk in which a reader continues, if there is memory. The cache may evict it.
+    pub(super) fn keep(
+        &self,
+        object: &ObjectHandle,
+        number: u32,
+        chunk: Chunk,
+        share: Option<&Budget>,
+    ) -> Option<Arc<Slot>> {
+        let slot = self.slot_of(key_of(object, number), chunk);
+        slot.reserve(|| self.reserve_chunk(object, number, share)).then_some(slot)
+    }
+
+    fn reserve_chunk(
+        &self,
+        object: &ObjectHandle,
+        chunk: u32,
+        share: Option<&Budget>,
     ) -> Option<Reservation> {
-        self.inner.ahead.try_reserve_in(share, bytes)
+        self.reserve_get(share, length(&object.footer.chunk_range(chunk)))
     }
 
     /// Takes memory for a GET ahead of its reader, if it is free now.
     pub(crate) fn reserve_get(&self, share: Option<&Budget>, bytes: usize) -> Option<Reservation> {
-        self.reserve_ahead(share, bytes.max(GET_BYTES_MIN))
+        self.inner.ahead.try_reserve_in(share, bytes.max(GET_BYTES_MIN))
     }
 
     /// Waits for the memory of a GET that a reader needs now.
@@ -234,9 +256,9 @@ impl ChunkReader {
         }
     }
 
-    /// The size of the budget for reading ahead.
-    pub(crate) fn ahead_capacity(&self) -> usize {
-        self.inner.ahead.capacity()
+    /// The memory for reading ahead.
+    pub(crate) fn ahead_budget(&self) -> &Budget {
+        &self.inner.ahead
     }
 
     /// Counters of the cache, if it was opened.
@@ -296,153 +318,172 @@ impl ChunkReader {
         &self,
         object: &ObjectHandle,
         chunk: u32,
-        nearby: &Nearby,
         cache: Option<&dyn ChunkCache>,
-    ) -> Found {
-        let key = ChunkKey { object_id: object.entry.object_id, chunk };
-        if let Some(near) = self.at_hand(object, chunk, nearby) {
-            return near;
-        }
+    ) -> Option<Arc<Slot>> {
+        let key = key_of(object, chunk);
         let stats = &self.inner.stats;
         if let Some(cache) = cache
             && let Some(found) = cache.get(&key).await
         {
-            let expected = object.footer.chunk_range(chunk);
-            let whole = found.data().len() as u64 == expected.end - expected.start;
-            if whole && found.checksum() == object.footer.chunk_checksum(chunk) {
+            if let Ok(found) = object.verified(chunk, found.data()) {
                 stats.cache_hits.fetch_add(1, Ordering::Relaxed);
-                return Found::Here(found);
+                return Some(self.slot_of(key, found));
             }
             stats.cache_damaged.fetch_add(1, Ordering::Relaxed);
         }
         stats.cache_misses.fetch_add(1, Ordering::Relaxed);
-        Found::Missing
+        None
     }
 
-    /// Finds a chunk without a cache lookup, if the reader holds it or it is being fetched.
-    fn at_hand(&self, object: &ObjectHandle, chunk: u32, nearby: &Nearby) -> Option<Found> {
-        let key = ChunkKey { object_id: object.entry.object_id, chunk };
-        if let Some((_, data)) = nearby.current.iter().find(|(current, _)| *current == key) {
-            return Some(Found::Here(data.clone()));
-        }
-        let covers = |group: &&Group| {
-            group.flight.is_some()
-                && group.object_id == key.object_id
-                && group.range.contains(&chunk)
-        };
-        let kept = nearby.groups.iter().find(covers).cloned();
-        let group = kept.or_else(|| self.inner.flights.lock().get(&key).cloned())?;
-        Some(Found::Coming(group))
+    fn slot_of(&self, key: ChunkKey, chunk: Chunk) -> Arc<Slot> {
+        let mut slots = self.inner.slots.lock();
+        slots.get(&key).unwrap_or_else(|| {
+            let slot = slots.insert(key, std::future::ready(Ok(chunk)));
+            slot.set_received(true);
+            slot
+        })
     }
 
-    /// Starts one GET for each run of missing chunks.
-    fn fetch_missing(&self, object: &Arc<ObjectHandle>, first: u32, found: &mut [Found]) {
-        let mut at = 0;
-        while at < found.len() {
-            if !matches!(found[at], Found::Missing) {
-                at += 1;
-                continue;
-            }
-            let run =
-                found[at..].iter().take_while(|found| matches!(found, Found::Missing)).count();
-            let start = first + u32::try_from(at).unwrap_or(u32::MAX);
-            let group = self.start(object, start..start + u32::try_from(run).unwrap_or(0), None);
-            for (i, slot) in found[at..at + run].iter_mut().enumerate() {
-                // Another reader may have started a flight for a part of the run meanwhile: join
-                // it.
-                let chunk = start + u32::try_from(i).unwrap_or(u32::MAX);
-                let key = ChunkKey { object_id: object.entry.object_id, chunk };
-                let joined = self.inner.flights.lock().get(&key).cloned();
-                *slot = Found::Coming(joined.unwrap_or_else(|| group.clone()));
-            }
-            at += run;
-        }
-    }
-
-    fn is_near(&self, object: &ObjectHandle, chunk: u32, cache: Option<&dyn ChunkCache>) -> bool {
-        let key = ChunkKey { object_id: object.entry.object_id, chunk };
-        self.inner.flights.lock().contains_key(&key)
-            || cache.is_some_and(|cache| cache.contains(&key))
-    }
-
-    fn start(
+    /// Starts one GET. It has a task of its own, and so continues when a fetch times out.
+    fn request(
         &self,
+        slots: &mut Slots,
         object: &Arc<ObjectHandle>,
         range: Range<u32>,
-        reservation: Option<Reservation>,
-    ) -> Group {
-        let mut flights = self.inner.flights.lock();
-        let key = |chunk| ChunkKey { object_id: object.entry.object_id, chunk };
-        if let Some(group) = flights.get(&key(range.start))
-            && group.range == range
-        {
-            return group.clone();
-        }
-        let guard = FlightGuard {
-            inner: Arc::clone(&self.inner),
-            object_id: object.entry.object_id,
-            range: range.clone(),
+        purpose: Purpose,
+    ) -> Vec<Arc<Slot>> {
+        let get = Get {
+            reader: Arc::clone(&self.inner),
+            object: Arc::clone(object),
+            cache: self.inner.opened_cache().as_ref().map(Arc::downgrade),
+            job: StoreJob::current(),
+            purpose,
         };
-        let (object_of_task, range_of_task) = (Arc::clone(object), range.clone());
-        let cache = self.inner.opened_cache().as_ref().map(Arc::downgrade);
-        let task = spawn_owned(StoreJob::current().run(async move {
-            let guard = guard;
-            fetch(&guard.inner, &object_of_task, range_of_task, reservation, cache).await
-        }));
-        let flight: Flight<Arc<Fetched>> =
-            async move { task.await.unwrap_or(Err(TierError::Closed)) }.boxed().shared();
-        let group =
-            Group { object_id: object.entry.object_id, range: range.clone(), flight: Some(flight) };
-        for chunk in range {
-            flights.entry(key(chunk)).or_insert_with(|| group.clone());
+        let mut requested = Vec::with_capacity(range.len());
+        let mut pending = Vec::with_capacity(range.len());
+        for chunk in range.clone() {
+            let (sender, stored) = oneshot::channel();
+            let slot = slots.insert(key_of(object, chunk), get.clone().chunk(chunk, stored));
+            requested.push(Arc::clone(&slot));
+            pending.push(Pending { slot, sender });
         }
-        group
+        spawn_owned(get.job.run(get.run(range, pending)));
+        requested
     }
 }
 
-enum Found {
-    Here(Chunk),
-    Coming(Group),
-    Missing,
+fn key_of(object: &ObjectHandle, chunk: u32) -> ChunkKey {
+    ChunkKey { object_id: object.entry.object_id, chunk }
 }
 
-/// Takes a group out of the flights when its task ends, however it ends.
-struct FlightGuard {
-    inner: Arc<Inner>,
-    object_id: Uuid,
-    range: Range<u32>,
+fn length(range: &Range<u64>) -> usize {
+    (range.end - range.start) as usize
 }
 
-impl Drop for FlightGuard {
-    fn drop(&mut self) {
-        let mut flights = self.inner.flights.lock();
-        for chunk in self.range.clone() {
-            let key = ChunkKey { object_id: self.object_id, chunk };
-            if flights.get(&key).is_some_and(|group| group.range == self.range) {
-                flights.remove(&key);
-            }
-        }
+/// The stored bytes of a chunk.
+type Stored = Result<Bytes, TierError>;
+
+/// A chunk that the store has not sent yet.
+struct Pending {
+    slot: Arc<Slot>,
+    sender: oneshot::Sender<Stored>,
+}
+
+impl Pending {
+    fn finish(self, stored: Stored) {
+        self.slot.set_received(stored.is_ok());
+        // The slot has the receiver.
+        let _ = self.sender.send(stored);
     }
 }
 
-async fn fetch(
-    inner: &Inner,
-    object: &Arc<ObjectHandle>,
-    range: Range<u32>,
-    reservation: Option<Reservation>,
+/// One GET for adjacent chunks.
+#[derive(Clone)]
+struct Get {
+    reader: Arc<Inner>,
+    object: Arc<ObjectHandle>,
+    /// The cache when it began, so that nothing gets into the new one after an erasure.
     cache: Option<Weak<dyn ChunkCache>>,
-) -> Result<Arc<Fetched>, TierError> {
-    let _in_flight = match reservation {
-        Some(_) => None,
-        None => Some(inner.demand.reserve(range.len() * CHUNK_BYTES).await),
-    };
-    let chunks = object.read_chunks(inner.store.as_ref(), &range).await?;
-    let stored = object.stored_range(&range);
-    inner.stats.fetched_bytes.fetch_add(stored.end - stored.start, Ordering::Relaxed);
-    if let Some(cache) = cache.as_ref().and_then(Weak::upgrade) {
-        for (chunk, value) in range.zip(&chunks) {
-            cache.insert(ChunkKey { object_id: object.entry.object_id, chunk }, value.clone());
+    job: StoreJob,
+    purpose: Purpose,
+}
+
+impl Get {
+    async fn run(self, range: Range<u32>, pending: Vec<Pending>) {
+        let Self { reader, object, purpose, .. } = self;
+        let _memory = match purpose {
+            Purpose::Demand => Some(reader.demand.reserve(range.len() * CHUNK_BYTES).await),
+            Purpose::Cache | Purpose::Stream => None,
+        };
+        let cached: Vec<_> = match purpose {
+            Purpose::Stream => Vec::new(),
+            _ => pending.iter().map(|it| Arc::clone(&it.slot)).collect(),
+        };
+        let start = object.stored_range(&range).start;
+        let lengths =
+            range.map(|chunk| length(&object.stored_range(&(chunk..chunk + 1)))).collect();
+        let mut pending = pending.into_iter();
+        let deliver = |stored: Bytes| {
+            reader.stats.fetched_bytes.fetch_add(stored.len() as u64, Ordering::Relaxed);
+            if let Some(chunk) = pending.next() {
+                chunk.finish(Ok(stored));
+            }
+        };
+        if let Err(error) = get_parts(&*reader.store, &object.key, start, lengths, deliver).await {
+            pending.for_each(|chunk| chunk.finish(Err(error.clone())));
         }
+        join_all(cached.iter().map(|slot| slot.chunk())).await;
     }
-    Ok(Arc::new(Fetched { chunks, _reservation: reservation }))
+
+    async fn chunk(
+        self,
+        chunk: u32,
+        stored: oneshot::Receiver<Stored>,
+    ) -> Result<Chunk, TierError> {
+        let stored = stored.await.unwrap_or(Err(TierError::Closed))?;
+        // In a task, because a read that gives up must not keep a decoder's turn.
+        let decoding = spawn_owned(self.job.run(self.decode(chunk, stored)));
+        decoding.await.unwrap_or(Err(TierError::Closed))
+    }
+
+    async fn decode(self, number: u32, stored: Bytes) -> Result<Chunk, TierError> {
+        let chunk = match self.decompress(number, stored).await {
+            // The bytes may have been damaged in transit.
+            Err(TierError::Corrupt { .. }) => {
+                let again =
+                    Box::pin(self.object.read_once(&*self.reader.store, number..number + 1));
+                again.await?.pop().ok_or(TierError::Closed)?
+            }
+            other => other?,
+        };
+        let key = key_of(&self.object, number);
+        if let Some(cache) = self.cache.as_ref().and_then(Weak::upgrade)
+            && (self.purpose != Purpose::Stream || self.has_passed_before(key))
+        {
+            cache.insert(key, chunk.clone());
+        }
+        Ok(chunk)
+    }
+
+    async fn decompress(&self, chunk: u32, stored: Bytes) -> Result<Chunk, TierError> {
+        let object = Arc::clone(&self.object);
+        if stored.len() == length(&object.footer.chunk_range(chunk)) {
+            return object.verified(chunk, &stored);
+        }
+        let _turn = match self.purpose {
+            Purpose::Stream => self.reader.decoders.acquire().await.ok(),
+            Purpose::Demand | Purpose::Cache => None,
+        };
+        let from = object.stored_range(&(chunk..chunk + 1)).start;
+        // It takes a millisecond, for which a request on the same thread must not wait.
+        let decoding = tokio::task::spawn_blocking(move || object.chunk_in(chunk, &stored, from));
+        decoding.await.unwrap_or(Err(TierError::Closed))
+    }
+
+    fn has_passed_before(&self, key: ChunkKey) -> bool {
+        let mut passed = self.reader.passed.lock();
+        let has_passed = passed.get(&key).is_some();
+        passed.insert(key, (), 1);
+        has_passed
+    }
 }

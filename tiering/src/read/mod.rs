@@ -4,7 +4,7 @@
 //! RemoteReader::read(tp, offset)
 //!   ManifestReader   state -> tail entry | root page -> leaf page -> entry     pages cached, single flight
 //!   FooterReader     entry -> footer (index, checksums)                        footers cached, single flight
-//!   ChunkReader      footer + position -> chunks                               cache, flights, one GET per group
+//!   ChunkReader      footer + position -> chunks                               slots, cache, one GET per run
 //!   small objects    the next entries -> footer and chunk with one GET each     concurrently; one read spans many
 //!   Streams          sequential readers and their read-ahead                   bounded by a budget
 //! ```
@@ -17,9 +17,12 @@ mod bounded_cache;
 mod chunk_reader;
 mod footer_reader;
 mod manifest_reader;
+mod read_ahead;
+mod read_ahead_window;
 mod remote_reader;
 mod scan;
 mod single_flight;
+mod slot;
 mod small_objects;
 mod streams;
 mod timestamps;

@@ -9,14 +9,13 @@ use strandline_log::AbortedTransaction;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Records;
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_supervisor::spawn_owned;
 use tokio::sync::watch;
 
-use super::chunk_reader::{ChunkReader, Nearby};
+use super::chunk_reader::ChunkReader;
 use super::footer_reader::FooterReader;
 use super::manifest_reader::ManifestReader;
 use super::scan::{Scan, ScanStep, Wanted, Window, records};
-use super::streams::{Frontier, Reached, SharedStream, Streams};
+use super::streams::{Place, Streams};
 use crate::budget::Budget;
 use crate::cache::ChunkCache;
 use crate::error::{StoreFaultClass, TierError};
@@ -43,7 +42,7 @@ struct Inner {
     manifests: Arc<ManifestReader>,
     footers: FooterReader,
     chunks: ChunkReader,
-    streams: Streams,
+    streams: Mutex<Streams>,
     /// Every running read holds a receiver, so that its end can be awaited.
     reads: Mutex<watch::Sender<()>>,
 }
@@ -69,7 +68,7 @@ impl RemoteReader {
             manifests: Arc::new(ManifestReader::new(store(), keys, log, options.page_cache_bytes)),
             footers: FooterReader::new(store(), keys, chunks.clone(), options.footer_cache_bytes),
             chunks,
-            streams: Streams::new(),
+            streams: Mutex::default(),
             reads: Mutex::default(),
             options: options.clone(),
             clock,
@@ -104,7 +103,12 @@ impl RemoteReader {
 
     /// Sequential readers remembered.
     pub(crate) fn streams(&self) -> usize {
-        self.inner.streams.len()
+        self.inner.streams.lock().len()
+    }
+
+    /// Frees the memory of readers that have stopped; true if there was one.
+    pub(super) fn drop_idle_streams(&self) -> bool {
+        self.inner.streams.lock().drop_idle(self.inner.clock.monotonic())
     }
 
     /// Counts a read as running until the result is dropped.
@@ -114,14 +118,11 @@ impl RemoteReader {
 
     /// See [`crate::Tier::clear_cache`].
     pub(crate) async fn clear_cache(&self) -> std::io::Result<()> {
-        // A running read may have a manifest that is gone. Before it ends, it may start to read
-        // ahead, which the second round waits for.
-        for _ in 0..2 {
-            let earlier = std::mem::take(&mut *self.inner.reads.lock());
-            earlier.closed().await;
-        }
+        // A running read may have a manifest that is gone.
+        let earlier = std::mem::take(&mut *self.inner.reads.lock());
+        earlier.closed().await;
         self.inner.footers.settle().await;
-        self.inner.streams.clear();
+        self.inner.streams.lock().clear();
         self.inner.chunks.discard_cache().await
     }
 
@@ -133,7 +134,7 @@ impl RemoteReader {
     ) -> Result<Records, TierError> {
         let _running = self.begin_read();
         let manifest = self.inner.manifests.manifest(tp)?;
-        match self.read_at(&manifest, wanted).await {
+        let read = match self.read_at(&manifest, wanted).await {
             // The manifest may have been replaced since it was read, and its objects deleted.
             Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => {
                 let newer = self.inner.manifests.manifest(tp)?;
@@ -144,7 +145,8 @@ impl RemoteReader {
                 }
             }
             other => other,
-        }
+        };
+        read.inspect_err(|_| self.inner.streams.lock().fail(tp, wanted.offset))
     }
 
     /// The object that holds `offset`, which must be tiered and retained.
@@ -215,32 +217,33 @@ impl RemoteReader {
     async fn read_at(&self, manifest: &Manifest, wanted: Wanted) -> Result<Records, TierError> {
         check_tiered(manifest, wanted.offset)?;
         let wanted = Wanted { max_bytes: wanted.max_bytes.clamp(1, READ_BYTES_MAX), ..wanted };
-        let stream = self.inner.streams.take(manifest.tp, wanted.offset);
-        let small = self.open_ahead(manifest, wanted, stream.is_some()).await?;
+        let now = || self.inner.clock.monotonic();
+        let cursor = self.inner.streams.lock().begin(manifest.tp, wanted.offset, now());
+        let small = self.open_ahead(manifest, wanted, cursor.is_sequential()).await?;
         let mut offset = wanted.offset;
         // A range may end without a batch, because the log has gaps where records were removed.
         // Continue with the next object then.
         while offset < manifest.tiered_end_offset.min(wanted.limit_offset) {
             let entry = self.entry(manifest, offset).await?;
             let object = self.inner.footers.open(manifest.tp, &entry).await?;
-            let found = self.scan(&object, Wanted { offset, ..wanted }, stream.as_ref()).await?;
+            let known = cursor.position_in(&object, offset);
+            let scan = Scan::new(&object, Wanted { offset, ..wanted }, known);
+            let needed = chunk_of(scan.position())..chunk_of(scan.expected_end() - 1) + 1;
+            self.read_ahead(manifest, &cursor, &object, &needed);
+            let found = self.scan(&object, scan).await?;
             // A reader whose next batch is too large for this read keeps its stream.
             if !found.slices.is_empty() || !found.at_end {
                 let found = self.join_small(manifest, wanted, &small, found).await;
-                let reached = Reached {
-                    object: &found.object,
-                    chunk: chunk_of(found.end),
-                    position: found.end,
+                self.keep_rest(manifest, &cursor, &found);
+                let records = records(found.slices).detached(CHUNK_BYTES);
+                let place = Place {
+                    object_id: found.object.entry.object_id,
                     offset: found.next_offset,
-                    data: found.current,
+                    position: found.end,
+                    read_bytes: records.len(),
                 };
-                let now = self.inner.clock.monotonic();
-                let next = found.next_offset;
-                let reserve = |bytes| self.inner.chunks.reserve_ahead(self.share.as_ref(), bytes);
-                let streams = &self.inner.streams;
-                let stream = streams.put(manifest.tp, next, stream, reached, reserve, now);
-                self.fill(manifest.tp, stream);
-                return Ok(records(found.slices).detached(CHUNK_BYTES));
+                self.inner.streams.lock().end(manifest.tp, wanted.offset, &cursor, place, now());
+                return Ok(records);
             }
             offset = entry.end_offset;
         }
@@ -255,17 +258,12 @@ impl RemoteReader {
     pub(super) async fn scan(
         &self,
         object: &Arc<ObjectHandle>,
-        wanted: Wanted,
-        stream: Option<&SharedStream>,
+        mut scan: Scan,
     ) -> Result<FoundBatches, TierError> {
-        let known = stream.and_then(|stream| stream.lock().position_in(object, wanted.offset));
-        let mut scan = Scan::new(object, wanted, known);
-        let first = chunk_of(scan.position());
-        let mut window = Window::new(first);
-        let mut need = scan.position() + wanted.max_bytes as u64;
+        let mut window = Window::new(chunk_of(scan.position()));
+        let mut need = scan.expected_end();
         loop {
-            let nearby = || stream.map_or_else(Nearby::default, |stream| stream.lock().nearby());
-            self.load(object, &mut window, need, nearby).await?;
+            self.load(object, &mut window, need).await?;
             match scan.step(object, &window)? {
                 ScanStep::Need(position) => need = position,
                 ScanStep::Done { start, end, next_offset } => {
@@ -288,109 +286,14 @@ impl RemoteReader {
         object: &Arc<ObjectHandle>,
         window: &mut Window,
         position: u64,
-        nearby: impl Fn() -> Nearby,
     ) -> Result<(), TierError> {
         let last = position.min(object.footer.data_bytes()).saturating_sub(1);
         let range: Range<u32> =
             window.end_chunk()..(chunk_of(last) + 1).min(object.footer.chunks());
         if !range.is_empty() {
-            window.extend(self.inner.chunks.chunks(object, range, nearby).await?);
+            window.extend(self.inner.chunks.chunks(object, range).await?);
         }
         Ok(())
-    }
-
-    /// Fetches ahead of a stream: within the object at once, beyond it in a task, because the next
-    /// footer may have to be read first.
-    fn fill(&self, tp: TopicPartition, stream: SharedStream) {
-        if !self.fill_object(&stream) || std::mem::replace(&mut stream.lock().filling, true) {
-            return;
-        }
-        let (reader, running) = (self.clone(), self.begin_read());
-        spawn_owned(async move {
-            let _running = running;
-            let result = reader.fill_beyond(tp, &stream).await;
-            stream.lock().filling = false;
-            if let Err(error) = result {
-                // The read that needs the data will get the error itself.
-                tracing::debug!(%tp, %error, "failed to read ahead");
-            }
-        });
-    }
-
-    /// Starts GETs up to the stream's target or the end of the object. True if the next object has
-    /// to be found.
-    fn fill_object(&self, stream: &SharedStream) -> bool {
-        let options = &self.inner.options;
-        loop {
-            let mut inner = stream.lock();
-            if inner.ahead_chunks() >= inner.target_chunks(options) {
-                return false;
-            }
-            let Some(frontier) = inner.frontier.clone() else {
-                return false;
-            };
-            let chunks = frontier.object.footer.chunks();
-            if frontier.chunk >= chunks {
-                return true;
-            }
-            let most = self.share.as_ref().map_or(usize::MAX, |of| of.capacity() / CHUNK_BYTES);
-            let get_chunks = inner.get_chunks(options).min(most.max(1));
-            let get_chunks = u32::try_from(get_chunks).unwrap_or(u32::MAX);
-            let end = frontier.chunk.saturating_add(get_chunks).min(chunks);
-            let (groups, complete) = self.inner.chunks.prefetch(
-                &frontier.object,
-                frontier.chunk..end,
-                self.share.as_ref(),
-            );
-            let reached = groups.last().map_or(frontier.chunk, |group| group.range.end);
-            inner.push(groups);
-            inner.frontier =
-                Some(Frontier { chunk: if complete { end } else { reached }, ..frontier });
-            drop(inner);
-            if !complete && !self.inner.streams.drop_idle(self.inner.clock.monotonic()) {
-                return false;
-            }
-        }
-    }
-
-    async fn fill_beyond(
-        &self,
-        tp: TopicPartition,
-        stream: &SharedStream,
-    ) -> Result<(), TierError> {
-        loop {
-            let Some(frontier) = stream.lock().frontier.clone() else {
-                return Ok(());
-            };
-            let Some(next) = self.next_object(tp, &frontier.object).await? else {
-                return Ok(());
-            };
-            {
-                let mut inner = stream.lock();
-                let unmoved = inner.frontier.as_ref().is_some_and(|now| {
-                    now.chunk == frontier.chunk && Arc::ptr_eq(&now.object, &frontier.object)
-                });
-                if !unmoved {
-                    return Ok(());
-                }
-                inner.frontier = Some(Frontier { object: next, chunk: 0 });
-            }
-            if !self.fill_object(stream) {
-                return Ok(());
-            }
-        }
-    }
-
-    async fn next_object(
-        &self,
-        tp: TopicPartition,
-        object: &ObjectHandle,
-    ) -> Result<Option<Arc<ObjectHandle>>, TierError> {
-        let manifest = self.inner.manifests.manifest(tp)?;
-        match self.inner.manifests.entry_at(&manifest, object.entry.end_offset).await? {
-            Some(entry) => Ok(Some(self.inner.footers.open(tp, &entry).await?)),
-            None => Ok(None),
-        }
     }
 }
 

@@ -173,6 +173,11 @@ impl Scan {
         self.position
     }
 
+    /// Position that a read of the wanted size reaches, before the first step.
+    pub(crate) fn expected_end(&self) -> u64 {
+        self.position + self.wanted.max_bytes as u64
+    }
+
     /// Advances as far as the window allows.
     pub(crate) fn step(
         &mut self,

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use futures::FutureExt;
 use tokio::time::{Instant, timeout_at};
 
 use super::footer_reader::{is_small, opening_bytes};
 use super::remote_reader::{FoundBatches, RemoteReader};
-use super::scan::Wanted;
+use super::scan::{Scan, Wanted};
 use crate::error::TierError;
 use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
@@ -40,13 +39,11 @@ impl RemoteReader {
         let mut left = i64::try_from(ahead.max(wanted.max_bytes)).unwrap_or(i64::MAX);
         let (mut opened, mut next) = (Vec::new(), wanted.offset);
         while left > 0 && opened.len() < AHEAD_MAX && next < wanted.limit_offset {
-            let lookup = self.manifests().entry_at(manifest, next);
-            // This read needs only the first page, so it must not wait for a later one. The request
-            // for that continues, and the read that needs it reports its failure.
+            // This read needs only the first page, so it must not wait for a later one.
             let entry = if opened.is_empty() {
-                lookup.await?
+                self.manifests().entry_at(manifest, next).await?
             } else {
-                lookup.now_or_never().and_then(Result::ok).flatten()
+                self.known_entry(manifest, next)
             };
             let Some(entry) = entry.filter(|entry| self.request(manifest, entry)) else { break };
             (next, left) = (entry.end_offset, left - entry.data_bytes);
@@ -80,7 +77,7 @@ impl RemoteReader {
             };
             let read = async {
                 let object = self.footers().open(manifest.tp, entry).await?;
-                self.scan(&object, rest, None).await
+                self.scan(&object, Scan::new(&object, rest, None)).await
             };
             let Ok(Ok(mut more)) = timeout_at(deadline, read).await else {
                 break;
@@ -98,10 +95,10 @@ impl RemoteReader {
     }
 
     /// Requests what a read of the object begins with. False if there is no memory for that.
-    fn request(&self, manifest: &Manifest, entry: &SegmentEntry) -> bool {
+    pub(super) fn request(&self, manifest: &Manifest, entry: &SegmentEntry) -> bool {
         match self.footers().cached(entry) {
             Some(_) if !is_small(entry) => true,
-            Some(object) => self.chunks().prefetch(&object, 0..1, self.share()).1,
+            Some(object) => self.chunks().prefetch_small(&object, self.share()),
             None => {
                 let memory = self.chunks().reserve_get(self.share(), opening_bytes(entry));
                 memory.map(|it| self.footers().start(manifest.tp, entry, Some(it))).is_some()

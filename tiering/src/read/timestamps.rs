@@ -7,7 +7,6 @@ use std::sync::Arc;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::RecordBatch;
 
-use super::chunk_reader::Nearby;
 use super::remote_reader::{RemoteReader, chunk_of};
 use super::scan::Window;
 use crate::error::TierError;
@@ -70,15 +69,14 @@ impl RemoteReader {
         let mut position = by_time.max(object.footer.position_before(from));
         let mut window = Window::new(chunk_of(position));
         while position < object.footer.data_bytes() {
-            self.load(object, &mut window, position + BATCH_HEADER_BYTES as u64, Nearby::default)
-                .await?;
+            self.load(object, &mut window, position + BATCH_HEADER_BYTES as u64).await?;
             let Some(header) = window.batch(object, position)? else {
                 return Err(TierError::Closed);
             };
             let end = position + header.total_len() as u64;
             let may_match = header.max_timestamp >= timestamp || header.lacks_max_timestamp();
             if may_match && header.last_offset() >= from {
-                self.load(object, &mut window, end, Nearby::default).await?;
+                self.load(object, &mut window, end).await?;
                 let batch = window.joined(position, end);
                 let batch = RecordBatch::parse(&batch).map_err(|error| {
                     let what = format!("batch at offset {}", header.base_offset);

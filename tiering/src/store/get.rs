@@ -3,16 +3,20 @@
 //! A request that stalls is dropped and resumed from where it stopped, so that one hanging
 //! connection delays a reader by seconds, and not until the store counts as unavailable.
 
+use std::collections::VecDeque;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::ops::Range;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
+use futures::stream::{self, BoxStream};
 use object_store::path::Path;
-use object_store::{GetOptions, GetResult, ObjectStore};
+use object_store::{GetOptions, GetResult, GetResultPayload, ObjectStore};
 
 use super::classify::classify;
 use crate::error::{StoreFault, StoreFaultClass, TierError};
+use crate::options::CHUNK_BYTES;
 
 /// How long each attempt waits for the next piece of the response. Later attempts give a slow store
 /// more time.
@@ -39,9 +43,28 @@ pub async fn get_exact(
 ) -> Result<Vec<Bytes>, TierError> {
     let wanted = usize::try_from(range.end - range.start)
         .map_err(|_| TierError::Invalid("range too long".into()))?;
-    let mut buffers = Buffers::new(wanted, buffer_bytes);
+    let mut buffers = Vec::new();
+    let lengths = split(wanted, buffer_bytes).collect();
+    get_parts(store, key, range.start, lengths, |buffer| buffers.push(buffer)).await?;
+    Ok(buffers)
+}
+
+/// Reads consecutive parts with these `lengths` from the position `start` on, with one request.
+/// `deliver` gets each part as soon as it is whole.
+///
+/// # Errors
+/// As [`get_exact`]. Some parts may have been delivered before.
+pub(crate) async fn get_parts(
+    store: &dyn ObjectStore,
+    key: &Path,
+    start: u64,
+    lengths: VecDeque<usize>,
+    mut deliver: impl FnMut(Bytes) + Send,
+) -> Result<(), TierError> {
+    let wanted = lengths.iter().sum();
+    let mut buffers = Buffers { wanted, received: 0, missing: lengths, current: BytesMut::new() };
     for timeout in STALL_TIMEOUTS {
-        let rest = range.start + buffers.received as u64..range.end;
+        let rest = start + buffers.received as u64..start + wanted as u64;
         if rest.is_empty() {
             break;
         }
@@ -52,12 +75,14 @@ pub async fn get_exact(
         if result.range != rest {
             return Err(wrong_length(key, &format!("asked for {rest:?}, got {:?}", result.range)));
         }
-        let mut stream = result.into_stream();
+        let is_file = matches!(result.payload, GetResultPayload::File(..));
+        let mut stream = body(result, buffers.missing.iter().copied());
         while let Ok(piece) = tokio::time::timeout(timeout, stream.next()).await {
             let Some(piece) = piece else {
                 return buffers.finish(key);
             };
-            buffers.push(key, piece.map_err(|error| classify("get", key, error))?)?;
+            let piece = piece.map_err(|error| classify("get", key, error))?;
+            buffers.push(key, piece, is_file, &mut deliver)?;
         }
     }
     if buffers.received == wanted {
@@ -113,53 +138,86 @@ async fn begin(
     }
 }
 
-/// Pieces of a body in buffers of one size.
+/// Lengths of at most `most` that add up to `total`.
+fn split(total: usize, most: usize) -> impl Iterator<Item = usize> {
+    (0..total).step_by(most).map(move |start| most.min(total - start))
+}
+
+/// The body of a response. A directory store's file is read in parts of these `lengths`, because
+/// `object_store` would change threads for every 8 KiB.
+pub(crate) fn body(
+    result: GetResult,
+    lengths: impl Iterator<Item = usize>,
+) -> BoxStream<'static, object_store::Result<Bytes>> {
+    let start = result.range.start;
+    let file = match result.payload {
+        GetResultPayload::File(file, _) => file,
+        GetResultPayload::Stream(stream) => return stream,
+    };
+    let lengths: Vec<_> = lengths.flat_map(|length| split(length, CHUNK_BYTES)).collect();
+    let pieces = stream::try_unfold((file, start, lengths.into_iter()), |state| async move {
+        let (mut file, position, mut lengths) = state;
+        let Some(length) = lengths.next() else { return Ok(None) };
+        let read = tokio::task::spawn_blocking(move || {
+            let mut piece = Vec::with_capacity(length);
+            file.seek(SeekFrom::Start(position))?;
+            let end = position + (&file).take(length as u64).read_to_end(&mut piece)? as u64;
+            std::io::Result::Ok(Some((Bytes::from(piece), (file, end, lengths))))
+        });
+        read.await.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
+            object_store::Error::Generic { store: "LocalFileSystem", source: error.into() }
+        })
+    });
+    pieces.boxed()
+}
+
+/// Collects the pieces of a body in one buffer for each part.
 struct Buffers {
     wanted: usize,
     received: usize,
-    buffer_bytes: usize,
-    full: Vec<Bytes>,
+    /// What each part still lacks, from the current one on.
+    missing: VecDeque<usize>,
     current: BytesMut,
 }
 
 impl Buffers {
-    fn new(wanted: usize, buffer_bytes: usize) -> Self {
-        Self {
-            wanted,
-            received: 0,
-            buffer_bytes,
-            full: Vec::with_capacity(wanted.div_ceil(buffer_bytes.max(1))),
-            current: BytesMut::with_capacity(wanted.min(buffer_bytes)),
-        }
-    }
-
-    fn push(&mut self, key: &Path, mut piece: Bytes) -> Result<(), TierError> {
+    /// A piece that `has_own_buffer` pins no other bytes, so it can be a part without a copy.
+    fn push(
+        &mut self,
+        key: &Path,
+        mut piece: Bytes,
+        has_own_buffer: bool,
+        deliver: &mut impl FnMut(Bytes),
+    ) -> Result<(), TierError> {
         if piece.len() > self.wanted - self.received {
             let detail = format!("asked for {} bytes, got more", self.wanted);
             return Err(wrong_length(key, &detail));
         }
-        while !piece.is_empty() {
-            let take = piece.len().min(self.buffer_bytes - self.current.len());
-            self.received += take;
-            self.current.extend_from_slice(&piece.split_to(take));
-            if self.current.len() == self.buffer_bytes {
-                let rest = (self.wanted - self.received).min(self.buffer_bytes);
-                let next = BytesMut::with_capacity(rest);
-                self.full.push(std::mem::replace(&mut self.current, next).freeze());
+        self.received += piece.len();
+        while !piece.is_empty()
+            && let Some(missing) = self.missing.pop_front()
+        {
+            if has_own_buffer && self.current.is_empty() && piece.len() == missing {
+                deliver(piece);
+                break;
+            }
+            let taken = piece.split_to(piece.len().min(missing));
+            self.current.reserve(missing);
+            self.current.extend_from_slice(&taken);
+            match missing - taken.len() {
+                0 => deliver(std::mem::take(&mut self.current).freeze()),
+                missing => self.missing.push_front(missing),
             }
         }
         Ok(())
     }
 
-    fn finish(mut self, key: &Path) -> Result<Vec<Bytes>, TierError> {
+    fn finish(&self, key: &Path) -> Result<(), TierError> {
         if self.received != self.wanted {
             let detail = format!("asked for {} bytes, got {}", self.wanted, self.received);
             return Err(wrong_length(key, &detail));
         }
-        if !self.current.is_empty() {
-            self.full.push(self.current.freeze());
-        }
-        Ok(self.full)
+        Ok(())
     }
 }
 

@@ -45,6 +45,7 @@ pub(crate) use clients::open_versions;
 pub use credentials::ChainCredentials;
 pub use current_bucket::CurrentBucket;
 pub use fault::InjectedFault;
+pub(crate) use get::{body, get_parts};
 pub use get::{get_all, get_exact};
 pub use job_counts::JobRequests;
 pub use location::StoreLocation;

@@ -124,7 +124,8 @@ async fn what_a_reader_keeps_for_its_next_read_is_reserved() {
     let second = read(0).await;
     assert_eq!(reserved(), 0, "nobody knows whether it goes on");
     let third = read(second).await;
-    assert_eq!(reserved(), CHUNK_BYTES as u64);
+    let kept = reserved();
+    assert!((log.expected(0, i64::MAX).len()..=CHUNK_BYTES).contains(&(kept as usize)));
     read(third).await;
-    assert_eq!(reserved(), CHUNK_BYTES as u64, "one for each reader");
+    assert_eq!(reserved(), kept, "one for each reader");
 }

@@ -25,6 +25,7 @@ mod minio;
 mod model;
 mod mount;
 mod parallel;
+mod read_ahead;
 mod repair;
 mod retention;
 mod support;

@@ -14,13 +14,6 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
-/// CRC-32C of two parts of which the second is `second_bytes` long.
-#[inline(never)]
-#[must_use]
-pub fn combine(first: u32, second: u32, second_bytes: u64) -> u32 {
-    crc_fast::checksum_combine(ALGORITHM, u64::from(first), u64::from(second), second_bytes) as u32
-}
-
 /// CRC-32C of bytes that come piece by piece.
 #[derive(Debug)]
 pub struct Crc32c(Digest);
@@ -50,9 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_value_and_combination() {
+    fn known_value() {
         assert_eq!(crc32c(b"123456789"), 0xe306_9283);
-        let (left, right) = b"123456789".split_at(4);
-        assert_eq!(combine(crc32c(left), crc32c(right), right.len() as u64), 0xe306_9283);
     }
 }
