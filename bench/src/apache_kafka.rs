@@ -47,6 +47,10 @@ impl ApacheKafka {
     fn server(&self, dir: &Path) -> Command {
         let mut command = self.java(dir, &JAVA_OPTIONS);
         command.args(["kafka.Kafka", "server.properties"]);
+        // A warm-up writes more than the disk holds, so deleted records must go at once.
+        for setting in ["log.retention.check.interval.ms=500", "log.segment.delete.delay.ms=0"] {
+            command.args(["--override", setting]);
+        }
         if self.flushes {
             command.args(["--override", "log.flush.interval.messages=1"]);
         }

@@ -82,9 +82,11 @@ fn ratios(rows: &[Row], other: &str) -> String {
     }
     for (at, (row, factor)) in bars.into_iter().enumerate() {
         let (y, color) = (58.0 + 18.0 * at as f64, if factor >= 1.0 { OURS } else { THEIRS });
+        let (color, label) =
+            if row.is_tie() { ("gray", "a tie".to_owned()) } else { (color, number(factor)) };
         canvas.text((490.0, y + 4.0), "end", "black", &row.metric);
         canvas.line(&[(x(1.0), y), (x(factor), y)], color, 12);
-        canvas.text((x(factor.max(1.0)) + 5.0, y + 4.0), "start", color, &number(factor));
+        canvas.text((x(factor.max(1.0)) + 5.0, y + 4.0), "start", color, &label);
     }
     canvas.finish(bottom + 10.0)
 }

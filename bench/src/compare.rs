@@ -4,14 +4,15 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
 
 use crate::apache_kafka::ApacheKafka;
-use crate::machine::Prepared;
+use crate::machine::KernelSetting;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
-    headline, history, idle, latency, link, partitions, perf_test, produce, production, rebalance,
-    recovery, recovery_point, replay, replication, schemas, soak, start, tables, tails, tenants,
-    tls, transactions, upsert,
+    headline, history, idle, latency, link, packet_loss, partitions, perf_test, produce,
+    production, rebalance, recovery, recovery_point, replay, replication, schemas, soak, start,
+    tables, tails, tenants, tls, transactions, upsert,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -44,7 +45,7 @@ impl Options {
         }
         self.all
             || ["production", "headline"].contains(&group)
-            || (group == "cloud" && self.against.is_none())
+            || (["production-tls", "cloud"].contains(&group) && self.against.is_none())
     }
 }
 
@@ -53,9 +54,11 @@ pub(crate) struct Run {
     pub(crate) strandline: Strandline,
     /// Apache Kafka, or another build.
     pub(crate) other: Box<dyn System>,
-    /// Apache Kafka with `flush.messages=1`, unless `other` is another build.
+    /// Apache Kafka with `flush.messages=1`, unless `other` is another build or the run is quick.
     flushed: Option<ApacheKafka>,
     pub(crate) dir: PathBuf,
+    /// For the files with which free memory is filled.
+    pub(crate) memory: TempDir,
     pub(crate) quick: bool,
 }
 
@@ -63,6 +66,15 @@ impl Run {
     /// Rounds of one metric. With a single one, the same system would always be first.
     pub(crate) fn rounds(&self) -> usize {
         if self.quick { 2 } else { 3 }
+    }
+
+    /// The same for systems that keep running, whose rounds cost little.
+    pub(crate) fn warm_rounds(&self) -> usize {
+        if self.quick { 3 } else { 5 }
+    }
+
+    pub(crate) fn empty_directory(&self) -> Result<TempDir> {
+        Ok(tempfile::Builder::new().prefix("bench-").tempdir_in(&self.dir)?)
     }
 
     /// All systems, in the order that [`Rounds`] expects.
@@ -121,7 +133,7 @@ impl Run {
         prepare: impl FnOnce(&Path) -> Result<()>,
         measure: &mut impl FnMut(&dyn System, &Path) -> Result<T>,
     ) -> Result<T> {
-        let dir = tempfile::Builder::new().prefix("bench-").tempdir_in(&self.dir)?;
+        let dir = self.empty_directory()?;
         prepare(dir.path())?;
         eprintln!("  {} ...", system.name());
         measure(system, dir.path()).with_context(|| format!("measuring {}", system.name()))
@@ -133,6 +145,9 @@ type Metric = fn(&Run) -> Result<Vec<Row>>;
 /// Groups of metrics in the order of the table.
 const METRICS: &[(&str, Metric)] = &[
     ("production", production::rows),
+    ("production-tls", production::tls_rows),
+    ("production-small", production::small_rows),
+    ("packet-loss", packet_loss::rows),
     ("headline", headline::rows),
     ("crowd", crowd::rows),
     ("ceilings", production::ceiling_rows),
@@ -146,6 +161,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("consume", consume::rows),
     ("backlog", backlog::rows),
     ("history", history::rows),
+    ("bulk-replay", replay::bulk_rows),
     ("replay", replay::rows),
     ("commands", replay::command_rows),
     ("files", files::rows),
@@ -170,6 +186,9 @@ const METRICS: &[(&str, Metric)] = &[
     ("tenants", tenants::rows),
 ];
 
+/// Groups that measure a new process or its timeouts, and so need no warm Kafka.
+const ABOUT_NEW_PROCESSES: [&str; 4] = ["start", "idle", "recovery", "failover"];
+
 /// Names that `--only` takes.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     METRICS.iter().map(|(name, _)| *name)
@@ -182,7 +201,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(binary) => (Box::new(Strandline::build_of(binary.clone())), None),
         None => {
             let kafka = ApacheKafka::assemble()?;
-            (Box::new(kafka.clone()), Some(kafka.with_flush()))
+            (Box::new(kafka.clone()), (!options.quick).then(|| kafka.with_flush()))
         }
     };
     let run = Run {
@@ -190,15 +209,21 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         other,
         flushed,
         dir: options.dir.clone(),
+        memory: tempfile::Builder::new().prefix("memory-").tempdir_in(&options.dir)?,
         quick: options.quick,
     };
+    // The default on some machines paces loopback.
+    let cubic = || KernelSetting::set("net/ipv4/tcp_congestion_control", "cubic");
     // The recovery point does not depend on the speed of loopback, so the machine can stay as it is.
-    let _prepared = (options.only != ["recovery-point"]).then(Prepared::new).transpose()?;
+    let _prepared = (options.only != ["recovery-point"]).then(cubic).transpose()?;
     let (mut rows, mut failed) = (Vec::new(), Vec::new());
     for (name, metric) in METRICS.iter().filter(|(name, _)| options.selects(name)) {
         eprintln!("{name}");
         let started = Instant::now();
         match metric(&run) {
+            Ok(measured) if run.other.is_kafka() && !ABOUT_NEW_PROCESSES.contains(name) => {
+                rows.extend(measured.into_iter().map(Row::without_cold_kafka));
+            }
             Ok(measured) => rows.extend(measured),
             // A run takes an hour: what can be measured is.
             Err(error) => failed.push(format!("metric `{name}`: {error:#}")),

@@ -3,36 +3,34 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::os::fd::AsFd as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use strandline_harness::machine::Network;
 
-const CONGESTION_CONTROL: &str = "/proc/sys/net/ipv4/tcp_congestion_control";
-
-/// Holds the machine's settings changed for as long as it lives, and puts them back.
+/// A setting of the kernel that is changed until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Prepared {
-    congestion_control: String,
+pub(crate) struct KernelSetting {
+    path: PathBuf,
+    former: String,
 }
 
-impl Prepared {
-    /// Sets TCP congestion control to cubic for both systems: the default here paces loopback.
-    ///
+impl KernelSetting {
     /// # Errors
-    /// If it cannot be set; measuring one system under pacing would be worth nothing.
-    pub(crate) fn new() -> Result<Self> {
-        let congestion_control = fs::read_to_string(CONGESTION_CONTROL)?.trim().to_owned();
-        fs::write(CONGESTION_CONTROL, "cubic").context("set TCP congestion control to cubic")?;
-        Ok(Self { congestion_control })
+    /// If it cannot be set.
+    pub(crate) fn set(name: &str, value: &str) -> Result<Self> {
+        let path = Path::new("/proc/sys").join(name);
+        let former = fs::read_to_string(&path)?;
+        fs::write(&path, value).with_context(|| format!("set {name} to {value}"))?;
+        Ok(Self { path, former })
     }
 }
 
-impl Drop for Prepared {
+impl Drop for KernelSetting {
     fn drop(&mut self) {
         // The machine's setting is put back on a best effort; nothing depends on it.
-        let _ = fs::write(CONGESTION_CONTROL, &self.congestion_control);
+        let _ = fs::write(&self.path, self.former.trim());
     }
 }
 

@@ -22,6 +22,7 @@ mod rounds;
 mod row;
 mod server;
 mod system;
+mod warm;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -40,7 +41,7 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Runs the systems in alternating order and prints a table. By default it measures the groups `production`,
-    /// `headline` and `cloud`, the last not with `--against`.
+    /// `headline`, `production-tls` and `cloud`, the last two not with `--against`.
     Compare {
         /// Only these groups of metrics, separated by commas.
         #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(compare::names()))]
@@ -48,7 +49,7 @@ enum Command {
         /// All groups of metrics, which takes hours.
         #[arg(long, conflicts_with = "only")]
         all: bool,
-        /// Two rounds with less data.
+        /// Fewer rounds with less data, and no Kafka with `flush.messages=1`.
         #[arg(long)]
         quick: bool,
         /// Compare with this binary of Strandline instead of Apache Kafka.

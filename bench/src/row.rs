@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 /// The factor by which Strandline must be better than Kafka with `flush.messages=1`.
 const FLUSHED_ADVANTAGE_MIN: f64 = 1.5;
 
+/// Ratios that differ from 1 by less are ties, even if a few rounds agree.
+const NOISE: f64 = 0.1;
+
 /// What a ratio or value must be for the row to be met.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target<'a> {
@@ -108,6 +111,11 @@ pub(crate) struct Row {
     pub(crate) curve: Option<(String, usize)>,
     /// Absent where Kafka with `flush.messages=1` was not measured.
     pub(crate) flushed: Option<Flushed>,
+    /// Kafka was shown to be warm for this workload.
+    #[serde(default)]
+    pub(crate) is_warm: bool,
+    /// Why Kafka's figure is absent although it was measured.
+    withheld: Option<String>,
 }
 
 /// The comparison with Kafka with `flush.messages=1`, which has a target of its own.
@@ -147,6 +155,8 @@ impl Row {
             is_more_better: target.is_more_better(),
             curve: None,
             flushed: None,
+            is_warm: false,
+            withheld: None,
         };
         Self { met: target.is_met(&row), ..row }
     }
@@ -161,6 +171,30 @@ impl Row {
     ) -> Self {
         let column = |all: &[T]| all.iter().map(&figure).collect::<Vec<_>>();
         Self::new(metric, unit, &column(ours), &column(theirs), target)
+    }
+
+    /// The same row without Kafka's figures, unless it was warm.
+    pub(crate) fn without_cold_kafka(self) -> Self {
+        if self.is_warm || self.kafka.is_none() {
+            return self;
+        }
+        let withheld = Some("not warm".to_owned());
+        Self {
+            kafka: None,
+            ratio: None,
+            ratio_range: None,
+            flushed: None,
+            met: false,
+            withheld,
+            ..self
+        }
+    }
+
+    /// Whether each system was better in some round, or the difference is too small to trust.
+    pub(crate) fn is_tie(&self) -> bool {
+        self.ratio.zip(self.ratio_range).is_some_and(|(ratio, (lowest, highest))| {
+            (lowest..=highest).contains(&1.0) || (ratio - 1.0).abs() < NOISE
+        })
     }
 
     /// The same row as a point of a curve.
@@ -234,15 +268,16 @@ fn cells(row: &Row) -> [Option<String>; 11] {
         None => number(limit),
     };
     let flushed = row.flushed.as_ref();
+    let tie = if row.is_tie() { ", a tie" } else { "" };
     [
         Some(row.metric.clone()),
         Some(row.unit.clone()),
         Some(number(row.strandline)),
-        row.kafka.map(number),
-        row.ratio.zip(row.ratio_range).map(ranged),
+        row.kafka.map(number).or_else(|| row.withheld.clone()),
+        row.ratio.zip(row.ratio_range).map(|ratio| ranged(ratio) + tie),
         row.raw_limit.map(limit),
         Some(row.target.clone()),
-        Some(verdict(row.met)),
+        row.withheld.is_none().then(|| verdict(row.met)),
         flushed.map(|flushed| number(flushed.kafka)),
         flushed.map(|flushed| ranged((flushed.advantage, flushed.advantage_range))),
         flushed.map(|flushed| verdict(flushed.met)),
@@ -297,6 +332,15 @@ mod tests {
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[2].ends_with("| 2.00 | 2.00 (2.00-2.00) | yes |"), "{text}");
         assert!(lines[3].ends_with("| 2.00 | 0.50 (0.50-0.50) | **no** |"), "{text}");
+    }
+
+    #[test]
+    fn a_cold_kafka_has_no_ratio_and_noise_is_a_tie() {
+        let cold = Row::new("m", "u", &[1.0, 3.0, 3.0], &[2.0; 3], Target::RatioAtLeast(1.0));
+        let warm = Row { is_warm: true, ..cold.clone() };
+        let text = table(&[cold, warm].map(Row::without_cold_kafka), "Apache Kafka");
+        assert!(text.contains("| 3.00 | not warm | - | - | ratio >= 1.00 | - |"), "{text}");
+        assert!(text.contains("| 2.00 | 1.50 (0.50-1.50), a tie |"), "{text}");
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub(crate) trait System {
         network: &mut Network,
     ) -> Result<Broker>;
 
-    /// Starts such a broker for the first time, with encrypted replication and the object store at `url`, if any. `dir`
+    /// Starts such a broker for the first time, with encrypted replication, a zone of its own and the object store at `url`, if any. `dir`
     /// has the files of [`Strandline::create_certificates`].
     fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker>;
 
@@ -274,6 +274,7 @@ impl System for Strandline {
     fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker> {
         let Node { bootstrap, mut settings, diagnostics, .. } = node_settings(dir, node)?;
         settings.extend(url.map(|url| format!("tier.url={url}")));
+        settings.push(format!("broker.rack=zone-{node}"));
         // As much as Kafka's heap.
         settings.push("memory=1GiB".to_owned());
         start(self.server(&settings), &diagnostics, bootstrap)

@@ -14,8 +14,9 @@ pub(crate) fn json_events(
     random: &mut SmallRng,
     times_ms: Range<i64>,
     count: i64,
+    codec: Codec,
 ) -> Result<Bytes> {
-    let (mut builder, span) = (RecordBatchBuilder::new(Codec::None), times_ms.end - times_ms.start);
+    let (mut builder, span) = (RecordBatchBuilder::new(codec), times_ms.end - times_ms.start);
     for time in (0..count).map(|number| times_ms.start + number * span / count) {
         let event = serde_json::json!({
             "time": time,

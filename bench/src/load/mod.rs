@@ -22,7 +22,7 @@ pub(crate) use producer::{ProduceLoad, Produced, batch, check, frame, produce, p
 pub(crate) use sink::generator_limit;
 pub(crate) use stream::{Events, Stream};
 pub(crate) use topic::{
-    create_led_topic, create_replicated_topic, create_topic, end_offsets, offsets_at,
-    set_topic_config, wait_until_served,
+    create_led_topic, create_replicated_topic, create_topic, delete_records, end_offsets,
+    offsets_at, set_topic_config, wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

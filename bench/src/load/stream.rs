@@ -7,6 +7,7 @@ use bytes::Bytes;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::clock::{Clock as _, SystemClock};
+use strandline_protocol::compression::Codec;
 
 use super::consumer::consume_between;
 use super::events::json_events;
@@ -26,18 +27,24 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    pub(crate) fn new(per_batch: i64) -> Result<Self> {
+    pub(crate) fn new(per_batch: i64, codec: Codec) -> Result<Self> {
         let (mut random, now) = (SmallRng::seed_from_u64(0), SystemClock::default().unix_millis());
         let (mut batches, mut bytes) = (Vec::new(), 0);
         while bytes < DISTINCT_BYTES {
-            let batch = json_events(&mut random, now - 1_000..now, per_batch)?;
-            bytes += batch.len();
-            batches.push(batch);
+            bytes +=
+                json_events(&mut random.clone(), now - 1_000..now, per_batch, Codec::None)?.len();
+            batches.push(json_events(&mut random, now - 1_000..now, per_batch, codec)?);
         }
         Ok(Self { batches, per_batch })
     }
 
-    /// The number of batches that make up `bytes`.
+    /// The size of the batches that hold `bytes` of uncompressed ones.
+    pub(crate) fn compressed(&self, bytes: usize) -> usize {
+        self.batches_in(bytes) * self.batches.iter().map(Bytes::len).sum::<usize>()
+            / self.batches.len()
+    }
+
+    /// The number of batches that make up `bytes` before compression.
     pub(crate) fn batches_in(&self, bytes: usize) -> usize {
         bytes * self.batches.len() / DISTINCT_BYTES
     }

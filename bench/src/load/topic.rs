@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use strandline_harness::wire::Wire;
 use strandline_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -84,6 +85,7 @@ pub(crate) fn create_replicated_topic(
     brokers: &[Broker],
     name: &str,
     partitions: i32,
+    configs: &[(&str, &str)],
 ) -> Result<()> {
     let bootstrap = &brokers[0].bootstrap;
     let assignment = |partition_index: i32| {
@@ -91,16 +93,17 @@ pub(crate) fn create_replicated_topic(
         broker_ids.rotate_left(partition_index.unsigned_abs() as usize % brokers.len());
         CreatableReplicaAssignment { partition_index, broker_ids }
     };
-    let config = CreatableTopicConfig {
-        name: "min.insync.replicas".into(),
-        value: Some(brokers.len().min(2).to_string().into()),
+    let config = |&(name, value): &(&str, &str)| CreatableTopicConfig {
+        name: name.into(),
+        value: Some(value.into()),
     };
+    let in_sync = config(&("min.insync.replicas", &brokers.len().min(2).to_string()));
     let topic = CreatableTopic {
         name: name.into(),
         num_partitions: -1,
         replication_factor: -1,
         assignments: (0..partitions).map(assignment).collect(),
-        configs: vec![config],
+        configs: configs.iter().map(config).chain([in_sync]).collect(),
     };
     create(bootstrap, topic, partitions, brokers.len())?;
     for (first, broker) in (0..partitions).zip(brokers) {
@@ -136,6 +139,20 @@ fn create(bootstrap: &str, topic: CreatableTopic, partitions: i32, replicas: usi
             "only {led} of the {partitions} partitions of {name} have a leader"
         );
     }
+}
+
+/// Deletes all records of a topic whose partitions the brokers lead in turn.
+pub(crate) fn delete_records(brokers: &[Broker], name: &str, partitions: i32) -> Result<()> {
+    std::thread::scope(|scope| {
+        // Kafka answers only after the next fetch of its followers.
+        let deleting = (0..partitions).zip(brokers.iter().cycle()).map(|(partition, broker)| {
+            scope.spawn(move || {
+                Wire::connect(&broker.bootstrap)?.delete_records(name, partition, LATEST)
+            })
+        });
+        let deleting: Vec<_> = deleting.collect();
+        deleting.into_iter().try_for_each(|it| it.join().expect("no request panics").map(drop))
+    })
 }
 
 /// Changes one setting of a topic.

@@ -78,7 +78,7 @@ fn latency(run: &Run, system: &dyn System, dir: &Path, disk: &SlowDisk) -> Resul
     let brokers = cluster::spawn_with(cluster::NODES, |node| {
         system.spawn_cloud_node(dir, node, disk, &mut network)
     })?;
-    create_replicated_topic(&brokers, TOPIC, 1)?;
+    create_replicated_topic(&brokers, TOPIC, 1, &[])?;
     let time = |seconds| Duration::from_secs(seconds) / if run.quick { 4 } else { 1 };
     let write_from = |clients, time| {
         Crowd::connect_in_turn(&brokers[0].bootstrap, clients)?.produce((TOPIC, 1), None, time)

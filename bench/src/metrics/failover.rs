@@ -76,7 +76,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 
 fn measure(system: &dyn System, dir: &Path, faults: &[Fault]) -> Result<Pauses> {
     let mut brokers = cluster::spawn(system, dir)?;
-    create_replicated_topic(&brokers, TOPIC, 1)?;
+    create_replicated_topic(&brokers, TOPIC, 1, &[])?;
     let addresses: Vec<String> = brokers.iter().map(|broker| broker.bootstrap.clone()).collect();
     let topic = Topic { bootstrap: addresses.join(","), name: TOPIC.to_owned() };
     let start = |client: Client| client.produce_with_defaults(&topic, client.name(), RATE);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3Builder;
-use object_store::{ObjectMeta, ObjectStore as _, ObjectStoreExt as _};
+use object_store::{GetOptions, ObjectMeta, ObjectStore as _};
 use strandline_harness::http::get_ok;
 use strandline_harness::minio::{ACCESS_KEY, Minio, SECRET_KEY};
 use strandline_harness::wait::wait_until;
@@ -32,9 +32,9 @@ pub(super) const CONFIGS: [(&str, &str); 4] = [
 /// `ListOffsets`: the first offset on the local disk.
 const EARLIEST_LOCAL: i64 = -4;
 
-/// What the raw reader asks for at once, and how often for each partition: as the broker reads ahead.
+/// What the raw reader asks for at once, and the numbers of parallel GETs that it tries.
 const RANGE_BYTES: u64 = 8 << 20;
-pub(super) const GETS: usize = 3;
+const GETS: [usize; 3] = [8, 16, 48];
 
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 
@@ -63,8 +63,12 @@ fn store(minio: &Minio) -> String {
 }
 
 impl Tiered {
-    /// Without a cache on the disk: a second replay comes from the store like the first.
+    /// With empty caches, also if `data` was used before.
     pub(super) fn start(run: &Run, data: &Path, url: &str, more: &[&str]) -> Result<Self> {
+        let cache = data.join("chunk-cache");
+        if cache.exists() {
+            std::fs::remove_dir_all(cache)?;
+        }
         let [bootstrap, admin] =
             [free_port()?, free_port()?].map(|port| format!("127.0.0.1:{port}"));
         let settings = [
@@ -73,7 +77,6 @@ impl Tiered {
             format!("admin.listener={admin}"),
             format!("tier.url={url}"),
             "tier.create.bucket=true".to_owned(),
-            "tier.cache.size=0".to_owned(),
         ];
         let command = run.strandline.command().arg("server");
         let settings = settings.iter().map(String::as_str).chain(more.iter().copied());
@@ -127,8 +130,8 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
     } else {
         (2_000_000_000, 10_000_000_000, 1 << 30)
     };
-    let tiered = Tiered::start(run, &dir.join("data"), &store(minio), &[])?;
-    let bootstrap = &tiered.broker.bootstrap;
+    let start = || Tiered::start(run, &dir.join("data"), &store(minio), &[]);
+    let mut tiered = start()?;
     let mut rows = Vec::new();
     for (topic, partitions, bytes) in [("one", 1, one), ("four", 4, four)] {
         let connections = usize::try_from(partitions)?;
@@ -142,7 +145,11 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
         )?;
         let (mut ours, mut raw) = (Vec::new(), Vec::new());
         for _ in 0..run.rounds() {
-            raw.push(raw_gets(&minio.endpoint(), &tiered.segments(topic)?, connections * GETS)?);
+            raw.push(raw_gets(&minio.endpoint(), &tiered.segments(topic)?)?);
+            tiered.broker.kill()?;
+            tiered = start()?;
+            let bootstrap = &tiered.broker.bootstrap;
+            wait_until_served(bootstrap, topic, (0..partitions).collect())?;
             ours.push(consume(bootstrap, topic, partitions)?.megabytes_per_second());
         }
         // The share is asked for with four partitions only.
@@ -152,6 +159,7 @@ fn replay(run: &Run, dir: &Path, minio: &Minio) -> Result<Vec<Row>> {
             Row::new(metric, "MB/s", &ours, &[], Target::AtLeast(share * raw)).with_raw_limit(raw),
         );
     }
+    let bootstrap = &tiered.broker.bootstrap;
     let clone = |number| {
         let (name, started) = (format!("clone-{number}"), Instant::now());
         run.strandline
@@ -206,8 +214,13 @@ pub(super) fn beside_replays(
     })
 }
 
+/// The store's best rate for these objects, in MB/s.
+pub(super) fn raw_gets(endpoint: &str, keys: &[String]) -> Result<f64> {
+    GETS.iter().try_fold(0.0, |best, gets| Ok(parallel_gets(endpoint, keys, *gets)?.max(best)))
+}
+
 /// Megabytes a second with which the objects come in ranges, `gets` at a time, and nothing is done with them.
-pub(super) fn raw_gets(endpoint: &str, keys: &[String], gets: usize) -> Result<f64> {
+fn parallel_gets(endpoint: &str, keys: &[String], gets: usize) -> Result<f64> {
     let store = AmazonS3Builder::new()
         .with_endpoint(endpoint)
         .with_allow_http(true)
@@ -231,11 +244,12 @@ pub(super) fn raw_gets(endpoint: &str, keys: &[String], gets: usize) -> Result<f
             starts.map(move |start| (&object.location, start..object.size.min(start + RANGE_BYTES)))
         });
         let started = Instant::now();
-        let reads = stream::iter(ranges).map(|(key, range)| store.get_range(key, range));
-        let bytes = reads
-            .buffer_unordered(gets)
-            .try_fold(0, async |sum, read| Ok(sum + read.len()))
-            .await?;
+        let reads = stream::iter(ranges).map(async |(key, range)| {
+            let body = store.get_opts(key, GetOptions::new().with_range(Some(range))).await?;
+            body.into_stream().try_fold(0, async |sum, piece| Ok(sum + piece.len())).await
+        });
+        let bytes =
+            reads.buffer_unordered(gets).try_fold(0, async |sum, read| Ok(sum + read)).await?;
         Ok(bytes as f64 / 1e6 / started.elapsed().as_secs_f64())
     })
 }

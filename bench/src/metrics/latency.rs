@@ -41,7 +41,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 fn measure(system: &dyn System, dir: &Path, window: Duration) -> Result<Vec<Vec<f64>>> {
     rustix::fs::sync();
     let brokers = cluster::spawn(system, dir)?;
-    create_replicated_topic(&brokers, TOPIC, i32::try_from(brokers.len())?)?;
+    create_replicated_topic(&brokers, TOPIC, i32::try_from(brokers.len())?, &[])?;
     let leaders = brokers.iter().map(|broker| broker.bootstrap.as_str());
     let paced = |(partition, leader)| Paced { leader, topic: TOPIC, partition, offset: 0 };
     let mut partitions: Vec<_> = (0..).zip(leaders).map(paced).collect();

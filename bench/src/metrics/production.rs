@@ -1,32 +1,24 @@
-//! The configuration that people run: three replicas with `acks=all`, an MTU of 1,500, the store of the cloud profile,
-//! JSON events, and a consumer that follows. Kafka encrypts its replication too, and has no uploads.
+//! The configuration that people run: three replicas in three zones with `acks=all`, an MTU of 1,500, the store of the
+//! cloud profile, JSON events, and a consumer that follows. Kafka has no uploads. Bytes count before compression.
 
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::wait::wait_until;
+use strandline_protocol::compression::Codec;
 
-use super::{TOPIC, cluster};
+use super::cluster;
 use crate::cloud::Store;
 use crate::compare::Run;
-use crate::connection::Connection;
-use crate::load::{Events, Stream, create_replicated_topic, set_topic_config};
-use crate::machine::{prefault_free, with_ethernet_mtu};
-use crate::process::{cpu_time, thread_cpu_time};
-use crate::rounds::order;
+use crate::load::{Events, Stream, create_replicated_topic, delete_records};
+use crate::machine::with_ethernet_mtu;
+use crate::process::thread_cpu_time;
 use crate::row::{Row, Target};
-use crate::system::{Broker, System, node_admin_address};
+use crate::system::{System, node_admin_address};
+use crate::warm::{self, Pass, Running};
 
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(300);
-
-/// The tail cache has its full size after this, with the memory that [`System::spawn_encrypted_node`] allows.
-const WARM_UP_BYTES: usize = 1_200 << 20;
-
-/// Kafka compiles for minutes on two cores. It is warm when a pass takes at least this share of the CPU time of the
-/// one before.
-const WARM_SHARE: f64 = 0.9;
 
 /// The threads through which all bytes of a broker pass. On a larger machine, `bulk` has several.
 const STAGES: [&str; 3] = ["journal-writer", "journal-disk", "bulk"];
@@ -36,202 +28,253 @@ const STAGES: [&str; 3] = ["journal-writer", "journal-disk", "bulk"];
 pub(super) struct Shape {
     name: &'static str,
     pub(super) partitions: i32,
-    pub(super) events_per_batch: i64,
+    events_per_batch: i64,
+    codec: Codec,
 }
 
 pub(super) const LARGE: Shape =
-    Shape { name: "64 KiB batches", partitions: 12, events_per_batch: 480 };
-const SMALL: Shape =
-    Shape { name: "1 KiB batches in 200 partitions", partitions: 200, events_per_batch: 7 };
+    Shape { name: "64 KiB batches", partitions: 12, events_per_batch: 480, codec: Codec::None };
+pub(super) const LZ4: Shape = Shape { name: "64 KiB batches with lz4", codec: Codec::Lz4, ..LARGE };
+const SMALL: Shape = Shape {
+    name: "1 KiB batches in 200 partitions",
+    partitions: 200,
+    events_per_batch: 7,
+    ..LARGE
+};
 
-#[derive(Clone, Copy)]
-struct Setup<'a> {
-    system: &'a dyn System,
-    brokers: usize,
-    has_store: bool,
+impl Shape {
+    pub(super) fn events(self) -> Result<Events> {
+        Events::new(self.events_per_batch, self.codec)
+    }
 }
 
-/// Round by round.
-#[derive(Default)]
-struct Measured {
-    megabytes_per_second: Vec<f64>,
-    cpu_seconds_per_gigabyte: Vec<f64>,
-    /// The age of the oldest record that was only on the disks when the load ended.
-    recovery_point_seconds: Vec<f64>,
-    /// The MB/s that a broker would write if one of [`STAGES`] had a whole core.
-    ceilings: [Vec<f64>; STAGES.len()],
-}
-
+/// Against Kafka's default, which replicates in plaintext.
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
-    let setup = |system, brokers, has_store| Setup { system, brokers, has_store };
-    let (ours, other) = (&run.strandline as &dyn System, &*run.other);
-    let three = [setup(ours, 3, true), setup(ours, 3, false), setup(other, 3, !other.is_kafka())];
-    let [with, without, theirs] = three;
-    let [with, without, theirs, one_with, one] = measure_all(
-        run,
-        LARGE,
-        [with, without, theirs, setup(ours, 1, true), setup(ours, 1, false)],
-    )?;
-    let mut rows = compared(LARGE, [&with, &without, &theirs]);
-    let per_replica: Vec<f64> =
-        without.cpu_seconds_per_gigabyte.iter().map(|cpu| cpu / 3.0).collect();
-    let against_one = |metric: &str, cpu: &[f64], most| {
-        let target = Target::OfLimitAtMost(most, &one.cpu_seconds_per_gigabyte);
-        Row::new(format!("production, {metric}"), "CPU-s/GB", cpu, &[], target)
-    };
-    rows.push(against_one(
-        "one broker with uploads, against none",
-        &one_with.cpu_seconds_per_gigabyte,
-        3.0,
-    ));
-    rows.push(against_one("each of three replicas, against one broker", &per_replica, 1.7));
-    rows.extend(compared(SMALL, measure_all(run, SMALL, three)?.each_ref()));
-    Ok(rows)
+    compare(run, "production", false, &[LARGE, LZ4])
+}
+
+pub(crate) fn tls_rows(run: &Run) -> Result<Vec<Row>> {
+    compare(run, "production against TLS", true, &[LARGE, LZ4])
+}
+
+pub(crate) fn small_rows(run: &Run) -> Result<Vec<Row>> {
+    compare(run, "production", false, &[SMALL])
 }
 
 /// The limits of a large machine, from each serial stage's own CPU time. `--dir` should be on tmpfs.
 pub(crate) fn ceiling_rows(run: &Run) -> Result<Vec<Row>> {
+    with_ethernet_mtu(|| {
+        let ours = start(run, &run.strandline, true, None)?;
+        let times = || STAGES.map(|stage| thread_cpu_time(ours.brokers[0].pid(), stage));
+        let mut rows = Vec::new();
+        for shape in [LARGE, SMALL] {
+            let mut load = Load::new(run, &ours, shape, None)?;
+            // The first passes fill the tail cache.
+            (0..2).try_for_each(|_| load.pass().map(drop))?;
+            let before = times();
+            let megabytes = load.pass()?.work * 1e3;
+            for ((stage, before), after) in STAGES.iter().zip(before).zip(times()) {
+                let metric = format!("ceiling of one thread `{stage}`, {}", shape.name);
+                let ceiling = megabytes / after?.saturating_sub(before?).as_secs_f64();
+                rows.push(Row::new(metric, "MB/s", &[ceiling], &[], Target::AtLeast(1_000.0)));
+            }
+        }
+        Ok(rows)
+    })
+}
+
+fn compare(run: &Run, group: &str, has_tls: bool, shapes: &[Shape]) -> Result<Vec<Row>> {
+    with_ethernet_mtu(|| {
+        let store = Store::start()?;
+        let other_store = (!run.other.is_kafka()).then(Store::start).transpose()?;
+        let ours = start(run, &run.strandline, true, Some(&store))?;
+        let other = start(run, &*run.other, has_tls, other_store.as_ref())?;
+        let mut rows = Vec::new();
+        for &shape in shapes {
+            let mut loads = vec![
+                Load::new(run, &ours, shape, Some(&store))?,
+                Load::new(run, &ours, shape, None)?,
+                Load::new(run, &other, shape, other_store.as_ref())?,
+            ];
+            if !other.is_kafka {
+                loads.push(Load::new(run, &other, shape, None)?);
+            }
+            rows.extend(measure(run, &format!("{group}, {}", shape.name), &mut loads)?);
+        }
+        Ok(rows)
+    })
+}
+
+/// The loads are ours with and without uploads, and then the other system's.
+fn measure(run: &Run, name: &str, loads: &mut [Load<'_>]) -> Result<Vec<Row>> {
+    eprintln!("  {name}");
+    let systems: Vec<_> = loads.iter().map(|load| load.system).collect();
+    let clean_ups: Vec<_> = loads.iter().map(Load::clean_up).collect();
+    let between_zones = || sum(systems[0], "strandline_zone_traffic_bytes_total", "replication");
+    let before = between_zones()?;
+    let all = warm::measure(run, &systems, |at| loads[at].pass(), |at| clean_ups[at]())?;
+    let copied = 2.0 * (loads[0].sent_bytes + loads[1].sent_bytes) as f64;
+    let zone_share = (between_zones()? - before) / copied;
     let mut rows = Vec::new();
-    for shape in [LARGE, SMALL] {
-        let [measured] = measure_all(
-            run,
-            shape,
-            [Setup { system: &run.strandline, brokers: 3, has_store: false }],
-        )?;
-        rows.extend(STAGES.iter().zip(&measured.ceilings).map(|(stage, ceilings)| {
-            let metric = format!("ceiling of one thread `{stage}`, {}", shape.name);
-            Row::new(metric, "MB/s", ceilings, &[], Target::AtLeast(1_000.0))
-        }));
+    for (ours, theirs, kind, cpu_max) in
+        [(&all[0], &all[2..3], "with", 0.8), (&all[1], &all[all.len() - 1..], "without", 0.6)]
+    {
+        let metric = format!("{name}, {kind} uploads");
+        rows.push(ours.row(theirs, &metric, "MB/s", |it| &it.figures, Target::RatioAtLeast(1.25)));
+        let metric = format!("{name}, CPU {kind} uploads");
+        rows.push(ours.row(
+            theirs,
+            &metric,
+            "CPU-s/GB",
+            |it| &it.cpu,
+            Target::RatioAtMost(cpu_max),
+        ));
     }
+    let metric = format!("{name}, bytes between zones per replicated byte");
+    let most = if loads[0].shape.codec == Codec::None { 0.3 } else { 1.01 };
+    rows.push(Row::new(metric, "ratio", &[zone_share], &[], Target::AtMost(most)));
+    // The default of `tier.tail.interval`.
+    let metric = format!("{name}, recovery point");
+    rows.push(Row::new(metric, "s", &loads[0].recovery_points, &[], Target::AtMost(30.0)));
     Ok(rows)
 }
 
-fn compared(shape: Shape, [with, without, theirs]: [&Measured; 3]) -> Vec<Row> {
-    let name = |metric: &str| format!("production, {}, {metric}", shape.name);
-    let rate = |metric, ours: &Measured| {
-        let (ours, theirs) = (&ours.megabytes_per_second, &theirs.megabytes_per_second);
-        Row::new(name(metric), "MB/s", ours, theirs, Target::RatioAtLeast(1.0))
-    };
-    let cpu = |metric, ours: &Measured, most| {
-        let (ours, theirs) = (&ours.cpu_seconds_per_gigabyte, &theirs.cpu_seconds_per_gigabyte);
-        Row::new(name(metric), "CPU-s/GB", ours, theirs, Target::RatioAtMost(most))
-    };
-    let (ours, theirs) = (&with.recovery_point_seconds, &theirs.recovery_point_seconds);
-    vec![
-        rate("with uploads", with),
-        rate("without uploads", without),
-        cpu("CPU with uploads", with, 1.0),
-        cpu("CPU without uploads", without, 0.5),
-        // The default of `tier.tail.interval`.
-        Row::new(name("recovery point"), "s", ours, theirs, Target::AtMost(30.0)),
-    ]
-}
-
-fn measure_all<const N: usize>(
+/// Starts three brokers. Only Kafka can do without TLS between them.
+pub(super) fn start(
     run: &Run,
-    shape: Shape,
-    setups: [Setup<'_>; N],
-) -> Result<[Measured; N]> {
-    let (mut all, events) =
-        (setups.map(|_| Measured::default()), Events::new(shape.events_per_batch)?);
-    let memory = tempfile::Builder::new().prefix("memory-").tempdir_in(&run.dir)?;
-    for at in order(N, run.rounds()) {
-        rustix::fs::sync();
-        prefault_free(memory.path())?;
-        with_ethernet_mtu(|| {
-            run.on_empty_cluster(setups[at].system, &mut |_, dir| {
-                measure(run, setups[at], dir, (shape, &events), &mut all[at])
-            })
-        })?;
-    }
-    Ok(all)
-}
-
-fn measure(
-    run: &Run,
-    Setup { system, brokers, has_store }: Setup<'_>,
-    dir: &Path,
-    (shape, events): (Shape, &Events),
-    measured: &mut Measured,
-) -> Result<()> {
-    let store = Store::start()?;
-    let url = has_store.then(|| store.url());
-    run.strandline.create_certificates(dir)?;
-    let brokers = cluster::spawn_with(brokers, |node| {
-        system.spawn_encrypted_node(dir, node, url.as_deref())
-    })?;
-    create_replicated_topic(&brokers, TOPIC, shape.partitions)?;
-    let pass_bytes: usize = if run.quick { 384 << 20 } else { 768 << 20 };
-    let partition_bytes = pass_bytes / shape.partitions.unsigned_abs() as usize;
-    if has_store {
-        // Each pass seals one segment of every partition, shortly before it ends. So every byte is uploaded twice, in
-        // a tail and in a segment, as with the default size and hours of load.
-        let (mut connection, bytes) =
-            (Connection::open(&brokers[0].bootstrap)?, partition_bytes * 98 / 100);
-        set_topic_config(&mut connection, TOPIC, "segment.bytes", &bytes.to_string())?;
-    }
-    let mut streams = streams(&brokers, shape.partitions);
-    let cpu = || brokers.iter().map(|broker| cpu_time(broker.pid())).sum::<Result<Duration>>();
-    let tiered = if has_store { 0..brokers.len() } else { 0..0 };
-    let admins = tiered.map(|node| node_admin_address(dir, node)).collect::<Result<Vec<_>>>()?;
-    let mut last_cpu = f64::INFINITY;
-    for pass in 1.. {
-        let (before, stages_before, started) = (cpu()?, stage_times(&brokers[0])?, Instant::now());
-        let bytes = run_all(&mut streams, events, events.batches_in(partition_bytes))? as f64;
-        let rate = bytes / 1e6 / started.elapsed().as_secs_f64();
-        let behind = highest(&admins, "strandline_tier_recovery_point_seconds")?;
-        wait_until("all sealed segments are uploaded", UPLOAD_TIMEOUT, || {
-            let sealed = pass * shape.partitions.unsigned_abs() as usize;
-            let backlog = || highest(&admins, "strandline_tier_upload_debt_bytes");
-            Ok(!has_store || (store.uploaded().segments >= sealed && backlog()? == 0.0))
-        })?;
-        let cpu = (cpu()? - before).as_secs_f64() / (bytes / 1e9);
-        let stored = store.uploaded().bytes as f64 / bytes / pass as f64;
-        eprintln!(
-            "    {} brokers, {rate:.0} MB/s, {cpu:.1} CPU-s/GB, {stored:.3} in segments",
-            brokers.len()
-        );
-        if pass * pass_bytes > WARM_UP_BYTES && cpu >= WARM_SHARE * last_cpu {
-            measured.megabytes_per_second.push(rate);
-            measured.cpu_seconds_per_gigabyte.push(cpu);
-            measured.recovery_point_seconds.extend(has_store.then_some(behind));
-            let times = stage_times(&brokers[0])?.into_iter().zip(stages_before);
-            for (ceilings, (after, before)) in measured.ceilings.iter_mut().zip(times) {
-                ceilings.push(bytes / 1e6 / after.saturating_sub(before).as_secs_f64());
-            }
-            break;
+    system: &dyn System,
+    has_tls: bool,
+    store: Option<&Store>,
+) -> Result<Running> {
+    let dir = run.empty_directory()?;
+    system.prepare_cluster(dir.path())?;
+    run.strandline.create_certificates(dir.path())?;
+    let brokers = cluster::spawn_with(cluster::NODES, |node| {
+        if system.is_kafka() && !has_tls {
+            return system.spawn_node(dir.path(), node);
         }
-        last_cpu = cpu;
+        system.spawn_encrypted_node(dir.path(), node, store.map(Store::url).as_deref())
+    })?;
+    Ok(Running { name: system.name(), is_kafka: system.is_kafka(), brokers, dir })
+}
+
+/// The producers and consumers of one topic.
+pub(super) struct Load<'a> {
+    run: &'a Run,
+    system: &'a Running,
+    shape: Shape,
+    store: Option<&'a Store>,
+    topic: String,
+    events: Events,
+    /// What each partition gets in a pass, before compression.
+    partition_bytes: usize,
+    passes: usize,
+    sent_bytes: u64,
+    /// The age of the oldest record that was only on the disks, when each pass had written all.
+    recovery_points: Vec<f64>,
+}
+
+impl<'a> Load<'a> {
+    pub(super) fn new(
+        run: &'a Run,
+        system: &'a Running,
+        shape: Shape,
+        store: Option<&'a Store>,
+    ) -> Result<Self> {
+        let events = shape.events()?;
+        let pass_bytes: usize = if run.quick { 384 << 20 } else { 768 << 20 };
+        let partition_bytes = pass_bytes / shape.partitions.unsigned_abs() as usize;
+        // Each pass seals one segment of every partition, shortly before it ends. So bytes are uploaded twice, in a
+        // tail and in a segment, as with the default size and hours of load.
+        let segment_bytes = (events.compressed(partition_bytes) * 98 / 100).to_string();
+        let (kind, configs) = match store {
+            Some(_) => (
+                "tiered",
+                vec![("segment.bytes", &*segment_bytes), ("local.retention.ms", "60000")],
+            ),
+            None => ("local", vec![("remote.storage.enable", "false")]),
+        };
+        let topic = format!("{kind}-{}", shape.name.replace(' ', "-"));
+        create_replicated_topic(&system.brokers, &topic, shape.partitions, &configs)?;
+        let recovery_points = Vec::new();
+        Ok(Self {
+            run,
+            system,
+            shape,
+            store,
+            topic,
+            events,
+            partition_bytes,
+            passes: 0,
+            sent_bytes: 0,
+            recovery_points,
+        })
     }
-    Ok(())
+
+    /// The gigabytes and the MB/s. The time ends when the segments are in the store, because a lasting
+    /// load has to share the machine with their uploads.
+    pub(super) fn pass(&mut self) -> Result<Pass> {
+        let partitions = self.shape.partitions.unsigned_abs() as usize;
+        let sealed = self.store.map_or(0, |store| store.uploaded().segments) + partitions;
+        let started = Instant::now();
+        self.sent_bytes += self.write()?;
+        self.passes += 1;
+        if let Some(store) = self.store {
+            let behind = values(self.system, "strandline_tier_recovery_point_seconds", "")?;
+            self.recovery_points.extend(behind.into_iter().reduce(f64::max));
+            wait_until("all sealed segments are uploaded", UPLOAD_TIMEOUT, || {
+                Ok(store.uploaded().segments >= sealed
+                    && sum(self.system, "strandline_tier_upload_debt_bytes", "")? == 0.0)
+            })?;
+        }
+        let bytes = (self.partition_bytes * partitions) as f64;
+        let figure = bytes / 1e6 / started.elapsed().as_secs_f64();
+        if self.store.is_some() {
+            // The last tails belong to the CPU time of this pass.
+            let admin = node_admin_address(self.system.dir.path(), 0)?;
+            self.run.strandline.command().args(["tier", "snapshot", "--admin", &admin]).output()?;
+        }
+        Ok(Pass { work: bytes / 1e9, figure })
+    }
+
+    /// Returns a function that frees the disks of the records that are not uploaded.
+    pub(super) fn clean_up(&self) -> impl Fn() -> Result<()> + use<'a> {
+        let Self { system, shape, store, .. } = *self;
+        let topic = self.topic.clone();
+        move || match store {
+            Some(_) => Ok(()),
+            None => delete_records(&system.brokers, &topic, shape.partitions),
+        }
+    }
+
+    /// Returns the bytes of the batches.
+    fn write(&self) -> Result<u64> {
+        let Self { events, topic, .. } = self;
+        let brokers = &self.system.brokers;
+        let batches = events.batches_in(self.partition_bytes);
+        let written = self.passes * batches;
+        std::thread::scope(|scope| {
+            let streams = (0..).zip(brokers).map(|(first, broker)| {
+                let partitions = (first..self.shape.partitions).step_by(brokers.len()).collect();
+                let mut stream = Stream { leader: &broker.bootstrap, topic, partitions, written };
+                scope.spawn(move || stream.run(events, batches))
+            });
+            let streams: Vec<_> = streams.collect();
+            streams.into_iter().map(|stream| stream.join().expect("no stream panics")).sum()
+        })
+    }
 }
 
-fn stage_times(broker: &Broker) -> Result<Vec<Duration>> {
-    STAGES.iter().map(|stage| thread_cpu_time(broker.pid(), stage)).collect()
+/// The sum of [`values`].
+pub(super) fn sum(system: &Running, metric: &str, label: &str) -> Result<f64> {
+    Ok(values(system, metric, label)?.iter().sum())
 }
 
-fn streams(brokers: &[Broker], partitions: i32) -> Vec<Stream<'_>> {
-    let stream = |(first, leader)| {
-        let partitions = (first..partitions).step_by(brokers.len()).collect();
-        Stream { leader, topic: TOPIC, partitions, written: 0 }
+/// Each broker's value of a metric, for the labels that contain `label`.
+fn values(system: &Running, metric: &str, label: &str) -> Result<Vec<f64>> {
+    let value = |node| {
+        let admin = node_admin_address(system.dir.path(), node)?;
+        Ok(metric_sum(&get_ok(&admin, "/metrics")?, metric, &[label]))
     };
-    (0..).zip(brokers.iter().map(|broker| &*broker.bootstrap)).map(stream).collect()
-}
-
-/// Returns the bytes of all streams.
-fn run_all(streams: &mut [Stream<'_>], events: &Events, batches: usize) -> Result<u64> {
-    std::thread::scope(|scope| {
-        let running: Vec<_> = streams
-            .iter_mut()
-            .map(|stream| scope.spawn(move || stream.run(events, batches)))
-            .collect();
-        running.into_iter().map(|stream| stream.join().expect("no stream panics")).sum()
-    })
-}
-
-/// The highest value of a metric among the brokers with these admin addresses.
-fn highest(admins: &[String], metric: &str) -> Result<f64> {
-    admins.iter().try_fold(0.0, |most: f64, admin| {
-        Ok(most.max(metric_sum(&get_ok(admin, "/metrics")?, metric, &[])))
-    })
+    (0..system.brokers.len()).map(value).collect()
 }

@@ -13,16 +13,19 @@ use rand::rngs::SmallRng;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 use strandline_protocol::clock::{Clock as _, SystemClock};
+use strandline_protocol::compression::Codec;
 use tempfile::TempDir;
 
-use super::history::{CONFIGS, GETS, Tiered, beside_replays, raw_gets};
+use super::history::{CONFIGS, Tiered, beside_replays, raw_gets};
 use super::produce::{PARTITIONS, load};
+use super::production::LARGE;
 use super::{TOPIC, grouped, share_of};
 use crate::cloud::Store;
 use crate::compare::Run;
 use crate::load::{
-    ProduceLoad, consume, create_topic, json_events, offsets_at, produce, wait_until_served,
+    ProduceLoad, Stream, consume, create_topic, json_events, offsets_at, produce, wait_until_served,
 };
+use crate::machine::prefault_free;
 use crate::row::{Row, Target, median};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -30,6 +33,7 @@ const HOUR_MS: i64 = 3_600_000;
 const THREE_YEARS: i64 = 3 * 365 * 24;
 
 const HISTORY: &str = "history";
+const EVENTS: &str = "events";
 
 /// Each batch becomes an object, and is then read from the store.
 const HOURLY: [(&str, &str); 4] = [CONFIGS[0], CONFIGS[1], CONFIGS[3], ("segment.ms", "1")];
@@ -70,7 +74,8 @@ impl<'a> Aged<'a> {
         let mut batches = Vec::new();
         for hour in 0..hours {
             let start_ms = hours_ago(hours - hour + 1);
-            let batch = json_events(&mut random, start_ms..start_ms + HOUR_MS, events)?;
+            let batch =
+                json_events(&mut random, start_ms..start_ms + HOUR_MS, events, Codec::None)?;
             for partition in 0..partitions {
                 wire.produce_anywhere(HISTORY, partition, &batch)?;
             }
@@ -119,7 +124,6 @@ fn hours_ago(hours: i64) -> i64 {
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let mut rows = merged(run)?;
     rows.extend([unmerged(run)?, seek(run)?]);
-    rows.extend(bulk(run)?);
     rows.extend(json(run)?);
     Ok(rows)
 }
@@ -212,25 +216,46 @@ fn seek(run: &Run) -> Result<Row> {
     Ok(Row::new(metric, "s", &times, &[], Target::AtMost(3.0)))
 }
 
-fn bulk(run: &Run) -> Result<Vec<Row>> {
-    let (mut aged, bytes) = (Aged::start(run, &[])?, if run.quick { 250 } else { 2_000 } << 20);
-    let all = ProduceLoad::of_64_kib_batches(HISTORY, 0..1, bytes);
+/// Large replays by one consumer that does nothing with the records.
+pub(crate) fn bulk_rows(run: &Run) -> Result<Vec<Row>> {
+    let mut aged = Aged::start(run, &[])?;
+    let bytes: usize = if run.quick { 1_000 } else { 2_000 } << 20;
+    let all = ProduceLoad::of_64_kib_batches(HISTORY, 0..1, bytes as u64);
     aged.tiered.fill(&ProduceLoad { connections: 1, ..all }, 1, &CONFIGS)?;
-    let (mut ours, mut raw) = (Vec::new(), Vec::new());
-    for _ in 0..run.rounds() {
-        aged.restart(1, &[])?;
-        raw.push(raw_gets(&aged.store.endpoint(), &aged.tiered.segments(HISTORY)?, GETS)?);
-        ours.push(consume(aged.bootstrap(), HISTORY, 1)?.megabytes_per_second());
-    }
-    let metric = "bulk replay of one partition against raw range GETs";
-    let rate = Row::new(metric, "MB/s", &ours, &[], Target::AtLeast(0.85 * median(&raw)));
+    let events = LARGE.events()?;
+    Wire::connect(aged.bootstrap())?.create_topic(EVENTS, 1, &CONFIGS)?;
+    wait_until_served(aged.bootstrap(), EVENTS, vec![0])?;
+    Stream { leader: aged.bootstrap(), topic: EVENTS, partitions: vec![0], written: 0 }
+        .run(&events, events.batches_in(bytes))?;
+    aged.tiered.wait_until_evicted(EVENTS, 1)?;
     prepare_producer(&aged)?;
-    let p99 = || aged.produce_p99();
-    let ratio = |_| Ok(beside_replays(aged.bootstrap(), &[(HISTORY, 1)], p99)? / p99()?);
-    let ratios = (0..run.rounds()).map(ratio).collect::<Result<Vec<_>>>()?;
-    let metric = "produce p99 during that replay, against none";
-    let latency = Row::new(metric, "ratio", &ratios, &[], Target::AtMost(1.3));
-    Ok(vec![rate.with_raw_limit(median(&raw)), latency])
+    prefault_free(run.memory.path())?;
+    let [mut random, mut json, mut raw, mut ratios] = [const { Vec::new() }; 4];
+    for _ in 0..run.warm_rounds() {
+        aged.restart(1, &[])?;
+        raw.push(raw_gets(&aged.store.endpoint(), &aged.tiered.segments(HISTORY)?)?);
+        random.push(consume(aged.bootstrap(), HISTORY, 1)?.megabytes_per_second());
+        json.push(consume(aged.bootstrap(), EVENTS, 1)?.megabytes_per_second());
+        aged.restart(1, &[])?;
+        wait_until_served(aged.bootstrap(), TOPIC, (0..PARTITIONS).collect())?;
+        let p99 = || aged.produce_p99();
+        p99()?;
+        ratios.push(beside_replays(aged.bootstrap(), &[(EVENTS, 1)], p99)? / p99()?);
+    }
+    let target = Target::OfLimitAtLeast(0.5, &raw);
+    let metric =
+        |records| format!("replay of one partition of {records}, against the store's best rate");
+    Ok(vec![
+        Row::new(metric("random bytes"), "MB/s", &random, &[], target),
+        Row::new(metric("JSON events"), "MB/s", &json, &[], target),
+        Row::new(
+            "produce p99 during that replay, against none",
+            "ratio",
+            &ratios,
+            &[],
+            Target::AtMost(1.3),
+        ),
+    ])
 }
 
 /// The first gigabyte of a broker is slower.

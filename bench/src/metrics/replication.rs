@@ -57,7 +57,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 fn measure(system: &dyn System, dir: &Path, total_bytes: u64) -> Result<Measured> {
     prefault(dir)?;
     let brokers = cluster::spawn(system, dir)?;
-    create_replicated_topic(&brokers, super::TOPIC, PARTITIONS)?;
+    create_replicated_topic(&brokers, super::TOPIC, PARTITIONS, &[])?;
     // The first pass pays for Kafka's JIT compilation and for files that are not recycled yet.
     produce_to_leaders(&brokers, total_bytes)?;
     let cpu = || -> Result<Duration> { brokers.iter().map(|broker| cpu_time(broker.pid())).sum() };

@@ -17,7 +17,7 @@ use crate::system::single_settings;
 const PARTITION_BYTES: usize = 96 << 20;
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
-    let events = Events::new(LARGE.events_per_batch)?;
+    let events = LARGE.events()?;
     let mut rows = Vec::new();
     for memory in ["1GiB", "4GiB"] {
         let round = |_| {

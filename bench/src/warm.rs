@@ -1,0 +1,182 @@
+//! Measures systems that keep running, and Kafka only when its JVM has compiled the workload.
+//!
+//! Kafka's CPU time per byte falls fivefold over several minutes, in noisy steps. So two similar
+//! passes prove nothing, and neither does a fixed time.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result};
+use tempfile::TempDir;
+
+use crate::compare::Run;
+use crate::load::create_topic;
+use crate::machine::prefault_free;
+use crate::metrics::TOPIC;
+use crate::metrics::produce::PARTITIONS;
+use crate::process::{cpu_time, thread_cpu_time};
+use crate::rounds::order;
+use crate::row::{Row, Target};
+use crate::system::{Broker, System};
+
+/// The kernel keeps 15 characters of a thread's name.
+const COMPILER_THREADS: [&str; 2] = ["C1 CompilerThre", "C2 CompilerThre"];
+
+/// The last passes, which are compared with as many before them.
+const FLAT_PASSES: usize = 3;
+
+/// They must take at least this share of the CPU time of those.
+const FLAT_SHARE: f64 = 0.93;
+
+/// The share of a warm JVM's CPU time that its compilers may take.
+const COMPILER_SHARE_MAX: f64 = 0.05;
+
+/// A Kafka that is not warm by then has no figure.
+const WARM_UP_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The brokers of one system.
+pub(crate) struct Running {
+    pub(crate) name: &'static str,
+    pub(crate) is_kafka: bool,
+    pub(crate) brokers: Vec<Broker>,
+    // After the brokers, which are to end first.
+    pub(crate) dir: TempDir,
+}
+
+impl Running {
+    /// One broker with the usual topic.
+    pub(crate) fn single(run: &Run, system: &dyn System) -> Result<Self> {
+        let dir = run.empty_directory()?;
+        system.prepare(dir.path())?;
+        let mut broker = system.spawn(dir.path(), None)?;
+        broker.wait_until_listening()?;
+        create_topic(&broker.bootstrap, TOPIC, PARTITIONS)?;
+        Ok(Self { name: system.name(), is_kafka: system.is_kafka(), brokers: vec![broker], dir })
+    }
+
+    /// The same for each system of the run.
+    pub(crate) fn singles(run: &Run) -> Result<Vec<Self>> {
+        run.systems().into_iter().map(|system| Self::single(run, system)).collect()
+    }
+
+    pub(crate) fn bootstrap(&self) -> &str {
+        &self.brokers[0].bootstrap
+    }
+
+    /// The CPU seconds of all brokers, and those of their compilers.
+    fn cpu_seconds(&self) -> Result<(f64, f64)> {
+        let mut seconds = (0.0, 0.0);
+        for broker in &self.brokers {
+            seconds.0 += cpu_time(broker.pid())?.as_secs_f64();
+            for name in COMPILER_THREADS {
+                seconds.1 += thread_cpu_time(broker.pid(), name)?.as_secs_f64();
+            }
+        }
+        Ok(seconds)
+    }
+}
+
+/// What one pass of a workload has done. It should take some seconds.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pass {
+    /// In the unit that CPU time is divided by, such as gigabytes.
+    pub(crate) work: f64,
+    pub(crate) figure: f64,
+}
+
+/// The passes of one system.
+#[derive(Debug, Default)]
+pub(crate) struct Series {
+    pub(crate) figures: Vec<f64>,
+    /// CPU seconds per unit of work.
+    pub(crate) cpu: Vec<f64>,
+    compiler_shares: Vec<f64>,
+    is_cold: bool,
+}
+
+impl Series {
+    fn is_warm(&self) -> bool {
+        let Some(start) = self.cpu.len().checked_sub(2 * FLAT_PASSES) else { return false };
+        let (before, last) = self.cpu[start..].split_at(FLAT_PASSES);
+        mean(last) >= FLAT_SHARE * mean(before)
+            && mean(&self.compiler_shares[start + FLAT_PASSES..]) <= COMPILER_SHARE_MAX
+    }
+
+    /// The row that compares one `column` with that of `other`, and of Kafka with fsync.
+    pub(crate) fn row(
+        &self,
+        others: &[Self],
+        metric: &str,
+        unit: &'static str,
+        column: fn(&Self) -> &[f64],
+        target: Target<'_>,
+    ) -> Row {
+        let [theirs, flushed] = [0, 1].map(|at| others.get(at));
+        let mut row = Row::new(metric, unit, column(self), theirs.map_or(&[], column), target);
+        row.is_warm = theirs.is_some_and(|it| !it.is_cold);
+        row.with_flushed(column(self), flushed.filter(|it| !it.is_cold).map_or(&[], column))
+    }
+}
+
+fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / values.len() as f64
+}
+
+/// Warms each of `systems` with `pass`, and then measures that in alternating rounds. `clean_up`
+/// follows each pass, and is not measured. Both get the place of the system in the list.
+pub(crate) fn measure(
+    run: &Run,
+    systems: &[&Running],
+    mut pass: impl FnMut(usize) -> Result<Pass>,
+    clean_up: impl Fn(usize) -> Result<()>,
+) -> Result<Vec<Series>> {
+    let mut turn = |at: usize, series: &mut Series| {
+        let Running { name, .. } = systems[at];
+        let before = systems[at].cpu_seconds()?;
+        let Pass { work, figure } = pass(at).with_context(|| format!("measuring {name}"))?;
+        let after = systems[at].cpu_seconds()?;
+        let cpu = (after.0 - before.0) / work;
+        let compiler_share = (after.1 - before.1).max(0.0) / (after.0 - before.0);
+        eprintln!("    {name}: {figure:.2}, CPU {cpu:.2}, compilers {:.0} %", compiler_share * 1e2);
+        series.figures.push(figure);
+        series.cpu.push(cpu);
+        series.compiler_shares.push(compiler_share);
+        clean_up(at)
+    };
+    let mut all = Vec::new();
+    for (at, system) in systems.iter().enumerate() {
+        let mut warm_up = Series::default();
+        let started = Instant::now();
+        turn(at, &mut warm_up)?;
+        while system.is_kafka && !warm_up.is_warm() && started.elapsed() < WARM_UP_TIMEOUT {
+            turn(at, &mut warm_up)?;
+        }
+        eprintln!("  {} warmed up for {} s", system.name, started.elapsed().as_secs());
+        all.push(Series { is_cold: system.is_kafka && !warm_up.is_warm(), ..Series::default() });
+    }
+    prefault_free(run.memory.path())?;
+    for at in order(systems.len(), run.warm_rounds()) {
+        // The turn before has left pages to write and blocks to free.
+        rustix::fs::sync();
+        turn(at, &mut all[at])?;
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kafka_is_warm_only_with_flat_cpu_time_and_idle_compilers() {
+        let cpu = [154.0, 82.0, 80.0, 48.0, 38.0, 34.0, 33.0, 29.0, 31.0, 30.0, 29.0, 31.0];
+        let first_warm = |compiler_share| {
+            (1..=cpu.len()).find(|passes| {
+                let compiler_shares = vec![compiler_share; *passes];
+                Series { cpu: cpu[..*passes].to_vec(), compiler_shares, ..Series::default() }
+                    .is_warm()
+            })
+        };
+        assert_eq!(first_warm(0.01), Some(11));
+        assert_eq!(first_warm(0.2), None);
+    }
+}
