@@ -74,7 +74,7 @@ package=$(mktemp --suffix .deb)
 curl --fail --silent --show-error --location --retry 10 --retry-connrefused --output "$package" "$PACKAGE_URL"
 echo "$PACKAGE_SHA256  $package" | sha256sum --check --quiet
 chmod 644 "$package"
-# Its configuration is there, so the package starts the broker.
+# Its configuration is there, so the package raises the limits of UDP buffers and starts the broker.
 apt-get install --yes "$package"
 rm "$package"
 # Returns when the broker serves clients, or fails. Nothing comes after it: systemd starts a broker that failed again.

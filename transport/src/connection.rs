@@ -55,9 +55,9 @@ const STREAMS_MAX: u32 = 1_024;
 
 const MIB: u32 = 1 << 20;
 
-/// A receiver of the bulk lane acknowledges after this many packets, or this delay. Records do not
-/// wait for that: their acknowledgements are frames of their own.
-const PACKETS_PER_ACK: u32 = 64;
+/// A receiver of the bulk lane acknowledges after this many packets, or this delay. After losses, a
+/// congestion window has only a few dozen packets, and must not wait for the delay.
+const PACKETS_PER_ACK: u32 = 10;
 const ACK_DELAY_MAX: Duration = Duration::from_millis(2);
 
 /// Larger datagrams stall: ten of them exceed what one UDP send with segmentation can carry.
