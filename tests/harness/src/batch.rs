@@ -28,6 +28,21 @@ pub fn batch_at(timestamp: i64, count: usize, length: usize, seed: u64) -> Bytes
     builder.build().expect("there is a record")
 }
 
+/// A batch of `count` JSON events of about 80 bytes, which compress as real ones do.
+#[must_use]
+pub fn json_batch(count: usize, seed: u64) -> Bytes {
+    let mut rng = SmallRng::seed_from_u64(seed);
+    let mut builder = RecordBatchBuilder::new(Codec::None);
+    for _ in 0..count {
+        let [user, cents] = [rng.next_u32(), rng.next_u32() % 10_000];
+        let event = format!(
+            r#"{{"type":"purchase","user":"{user:08x}","cents":{cents},"currency":"EUR","paid":true}}"#
+        );
+        builder.append(TIMESTAMP, None, Some(event.as_bytes()), &[]).expect("a small record fits");
+    }
+    builder.build().expect("there is a record")
+}
+
 /// A batch of `count` records with a key and a value of `length` zeros, compressed. Its header claims a
 /// time that is later than theirs by one.
 #[must_use]

@@ -173,6 +173,13 @@ settings! {
          cluster keeps its id, and a broker with a different value here does not start." {
             validator: Validator::NonEmpty,
         };
+    CLUSTER_REPLICATION_COMPRESSION: String = BrokerStatic "cluster.replication.compression",
+        "Which followers get records compressed with zstd, from level 7 on: `all`, those in other \
+         `zones` (`broker.rack`), or `none`. Batches that producers have compressed are sent as they \
+         are, and every replica stores the original bytes." {
+            default: Fallback::Text("all"),
+            validator: Validator::OneOf(&["all", "zones", "none"]),
+        };
     CLUSTER_REPLICATION_CONNECTIONS: i32 = BrokerStatic "cluster.replication.connections",
         "Number of connections over which this broker replicates from each other broker. \
          Partitions are spread over them by a hash. It is also the number of threads for \

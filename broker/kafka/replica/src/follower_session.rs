@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use super::follower_stream::FollowerStream;
 use super::leader::SessionId;
 use super::partition::Partition;
+use super::push_compression::PushCompressor;
 
 /// Nothing is sent before the first acknowledgement.
 const NOT_READY: i64 = i64::MAX;
@@ -22,6 +23,8 @@ pub(super) struct FollowerSession {
     pub(super) id: SessionId,
     pub(super) replica: i32,
     pub(super) partition: Arc<Partition>,
+    /// Locked during compression: another follower's thread then waits instead of doing the same.
+    pub(super) compressor: Arc<Mutex<PushCompressor>>,
     stream: Weak<FollowerStream>,
     this: Weak<Self>,
     /// The next offset to send.
@@ -63,6 +66,7 @@ impl FollowerSession {
         Arc::new_cyclic(|this| Self {
             id,
             replica,
+            compressor: partition.compressor(),
             partition,
             stream: Arc::downgrade(stream),
             this: Weak::clone(this),
@@ -210,6 +214,7 @@ impl FollowerSession {
     /// The high watermark to send, `None` if the follower knows it.
     pub(super) fn new_high_watermark(&self) -> Option<i64> {
         let current = self.partition.high_watermark();
+        self.compressor.lock().release_below(current);
         let is_ready = self.next.load(Ordering::Acquire) != NOT_READY;
         let sent = is_ready && self.sent_high_watermark.swap(current, Ordering::AcqRel) != current;
         sent.then_some(current)

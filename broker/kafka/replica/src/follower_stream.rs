@@ -12,7 +12,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -41,6 +41,10 @@ use super::tier::UploadLimit;
 /// Records in one frame; a larger batch has a frame of its own.
 const PUSH_BYTES: usize = 1 << 20;
 
+/// The most original bytes of compressed records in flight. The stream's window could hold
+/// gigabytes of them, and the newest records would wait behind those.
+const COMPRESSED_WINDOW_BYTES: i64 = 16 << 20;
+
 /// Reads of files at once.
 const READS_MAX: usize = 4;
 
@@ -65,6 +69,8 @@ pub(super) struct FollowerStream {
     answers: Mutex<Vec<FollowablePartition>>,
     /// A high watermark has moved that no record carries.
     is_stale: AtomicBool,
+    /// What is used of [`COMPRESSED_WINDOW_BYTES`].
+    compressed_in_flight: AtomicI64,
 }
 
 impl FollowerStream {
@@ -78,6 +84,7 @@ impl FollowerStream {
             ready: Queue::default(),
             answers: Mutex::default(),
             is_stale: AtomicBool::new(false),
+            compressed_in_flight: AtomicI64::new(0),
         });
         let ended = tokio::select! {
             ended = this.receive(receiver) => ended,
@@ -208,6 +215,10 @@ impl FollowerStream {
     }
 
     fn acknowledged(&self, acknowledged: &Acknowledgement) {
+        if acknowledged.decompressed_bytes > 0 {
+            self.compressed_in_flight.fetch_sub(acknowledged.decompressed_bytes, Ordering::Relaxed);
+            self.ready.wake();
+        }
         for partition in &acknowledged.partitions {
             let session = self.sessions.lock().get(&partition.session).cloned();
             let Some(session) = session else {
@@ -247,10 +258,15 @@ impl FollowerStream {
             }
             panics::point("records to followers");
             let partitions = self.gather(&mut reads);
+            let is_compressed = partitions.iter().any(|pushed| pushed.original_bytes > 0);
             if !partitions.is_empty() {
                 sender
                     .send_segments(Frame::Push(Push { partitions }).encode().into_segments())
                     .await?;
+                if is_compressed {
+                    // The connection needs this thread to send them.
+                    tokio::task::yield_now().await;
+                }
                 continue;
             }
             if self.is_stale.load(Ordering::Acquire) && send_stale_at.is_none() {
@@ -286,6 +302,7 @@ impl FollowerStream {
         let mut partitions = Vec::new();
         let mut bytes = 0;
         while bytes < PUSH_BYTES
+            && self.compressed_in_flight.load(Ordering::Relaxed) < COMPRESSED_WINDOW_BYTES
             && let Some(session) = self.ready.pop().or_else(|| reads.next_waiting())
         {
             let mut max_bytes = PUSH_BYTES - bytes;
@@ -343,7 +360,19 @@ impl FollowerStream {
         session.sent(last.end_offset());
         let high_watermark = session.partition.high_watermark();
         session.new_high_watermark();
-        Some(PushedPartition { session: session.id.number, high_watermark, records })
+        let frames = self.replication.compression_for(session.replica).and_then(|saving| {
+            let memory = self.replication.memory();
+            session.compressor.lock().compress(&records, saving, high_watermark, memory)
+        });
+        let compressed = frames.zip(i32::try_from(records.len()).ok());
+        let (records, original_bytes) = compressed.unwrap_or((records, 0));
+        self.compressed_in_flight.fetch_add(original_bytes.into(), Ordering::Relaxed);
+        Some(PushedPartition {
+            session: session.id.number,
+            high_watermark,
+            records,
+            original_bytes,
+        })
     }
 
     fn end(&self, session: &FollowerSession) {
@@ -358,8 +387,11 @@ impl FollowerStream {
         let sessions = self.sessions.lock();
         let moved = sessions.values().filter_map(|session| {
             let high_watermark = session.new_high_watermark()?;
-            let records = Records::default();
-            Some(PushedPartition { session: session.id.number, high_watermark, records })
+            Some(PushedPartition {
+                session: session.id.number,
+                high_watermark,
+                ..Default::default()
+            })
         });
         moved.collect()
     }

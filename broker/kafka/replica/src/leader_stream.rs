@@ -11,6 +11,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,6 +27,7 @@ use tokio::time::Instant;
 use super::epoch_history::Resumption;
 use super::follower_stream::{BEGIN, ENDED};
 use super::partition::{Partition, ReplicateError};
+use super::push_compression::decompress;
 use super::queue::Queue;
 use super::records::{
     AcknowledgedPartition, Acknowledgement, EpochStart, FollowRequest, FollowablePartition,
@@ -36,6 +38,9 @@ use super::tier::UploadLimit;
 
 /// Partitions in one request.
 const REQUEST_PARTITIONS: usize = 1_000;
+
+/// The leader hears of decompressed records in steps of this size, far below its window for them.
+const REPORTED_BYTES: i64 = 1 << 20;
 
 const RECONNECT_BACKOFF_MIN: Duration = Duration::from_millis(20);
 const RECONNECT_BACKOFF_MAX: Duration = Duration::from_secs(1);
@@ -145,9 +150,10 @@ impl LeaderStream {
         stream: Stream,
     ) -> Result<(), LinkError> {
         let sessions = Arc::new(Sessions::default());
+        let decompressed = AtomicI64::new(0);
         let ended = tokio::select! {
-            ended = self.receive(replication, stream.receiver, &sessions) => ended,
-            ended = self.send(replication, stream.sender, &sessions) => ended,
+            ended = self.receive(replication, stream.receiver, &sessions, &decompressed) => ended,
+            ended = self.send(replication, stream.sender, &sessions, &decompressed) => ended,
         };
         for (session, partition) in sessions.lock().drain() {
             partition.end_session(session);
@@ -160,6 +166,7 @@ impl LeaderStream {
         replication: &Replication,
         mut sender: Sender,
         sessions: &Sessions,
+        decompressed: &AtomicI64,
     ) -> Result<(), LinkError> {
         loop {
             // First: what is asked for below is in line with it.
@@ -172,8 +179,10 @@ impl LeaderStream {
                 continue;
             }
             let partitions = Vec::from(self.acknowledged.take());
-            if !partitions.is_empty() {
-                let acknowledged = Frame::Acknowledgement(Acknowledgement { partitions });
+            let decompressed_bytes = decompressed.swap(0, Ordering::Relaxed);
+            if !partitions.is_empty() || decompressed_bytes > 0 {
+                let acknowledged =
+                    Frame::Acknowledgement(Acknowledgement { partitions, decompressed_bytes });
                 sender.send_segments(acknowledged.encode().into_segments()).await?;
                 continue;
             }
@@ -239,7 +248,9 @@ impl LeaderStream {
         replication: &Replication,
         mut receiver: Receiver,
         sessions: &Arc<Sessions>,
+        decompressed: &AtomicI64,
     ) -> Result<(), LinkError> {
+        let mut unreported = 0;
         while let Some(frame) = receiver.receive().await? {
             replication.count_zones(self.leader, frame.len());
             match Frame::decode(frame)? {
@@ -248,7 +259,12 @@ impl LeaderStream {
                 }
                 Frame::Push(push) => {
                     for pushed in push.partitions {
+                        unreported += i64::from(pushed.original_bytes);
                         self.append(replication, pushed, sessions).await;
+                    }
+                    if unreported >= REPORTED_BYTES {
+                        decompressed.fetch_add(std::mem::take(&mut unreported), Ordering::Relaxed);
+                        self.acknowledged.wake();
                     }
                 }
                 Frame::FollowRequest(_) | Frame::Acknowledgement(_) => {
@@ -355,13 +371,14 @@ impl LeaderStream {
         pushed: PushedPartition,
         sessions: &Sessions,
     ) {
-        let PushedPartition { session, high_watermark, records } = pushed;
+        let PushedPartition { session, high_watermark, records, original_bytes } = pushed;
         panics::point("records from leaders");
         let Some(partition) = sessions.lock().get(&session).cloned() else {
             return;
         };
-        self.throttle(replication, &partition, session, records.len());
-        let Some(mut batches) = verified(&records) else {
+        let records = decompress(records, original_bytes);
+        self.throttle(replication, &partition, session, records.as_ref().map_or(0, Records::len));
+        let Some(mut batches) = records.as_ref().and_then(verified) else {
             let (topic, partition) = (&*partition.topic().label(), partition.topic_partition());
             tracing::error!(topic, %partition, leader = self.leader, "received a damaged batch");
             return self.end(session, sessions, ERROR_RETRY_DELAY);

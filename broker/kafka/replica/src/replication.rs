@@ -10,13 +10,16 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use strandline_metadata::records::DisputeLeader;
-use strandline_metadata::{Metadata, ProposeError};
+use strandline_metadata::{Metadata, ProposeError, level};
 use strandline_metrics::ZoneTraffic;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_resources::Pool;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTO_LEADER_REBALANCE_ENABLE, REPLICA_LAG_TIME_MAX_MS};
-use strandline_settings::own_settings::CLUSTER_REPLICATION_CONNECTIONS;
+use strandline_settings::own_settings::{
+    CLUSTER_REPLICATION_COMPRESSION, CLUSTER_REPLICATION_CONNECTIONS,
+};
 use strandline_supervisor::{JobSpec, Phase, Supervisor};
 use strandline_transport::{Link, Service};
 
@@ -25,6 +28,7 @@ use super::follower_stream::FollowerStream;
 use super::leader::{Event, IsrProposal};
 use super::leader_stream::LeaderStream;
 use super::partitions::Partitions;
+use super::push_compression::Saving;
 use super::throttle::Throttles;
 
 /// The service that followers open a stream to.
@@ -41,6 +45,17 @@ const PROPOSALS_MAX: usize = 1_000;
 /// Number of checks for lagging followers per `replica.lag.time.max.ms`.
 const TICKS: u32 = 6;
 
+/// Where replication counts what it uses.
+#[derive(Debug)]
+pub struct ReplicationUsage {
+    /// The disks of all brokers.
+    pub loads: BrokerLoads,
+    /// The bytes between zones.
+    pub zones: ZoneTraffic,
+    /// For compressed records that some follower has not received yet.
+    pub memory: Arc<Pool>,
+}
+
 /// Replication of this broker with all others.
 #[derive(Debug)]
 pub struct Replication {
@@ -53,6 +68,9 @@ pub struct Replication {
     loads: BrokerLoads,
     throttles: Throttles,
     zones: ZoneTraffic,
+    memory: Arc<Pool>,
+    compresses_between_zones: bool,
+    compresses_within_zone: bool,
     /// Number of connections to each leader.
     connections: u8,
     /// By leader and connection.
@@ -69,10 +87,11 @@ impl Replication {
         partitions: Arc<Partitions>,
         metadata: Metadata,
         clock: Arc<dyn Clock>,
-        (loads, zones): (BrokerLoads, ZoneTraffic),
+        ReplicationUsage { loads, zones, memory }: ReplicationUsage,
         supervisor: Supervisor,
     ) -> Arc<Self> {
         let connections = u8::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
+        let compression = settings.get(&CLUSTER_REPLICATION_COMPRESSION);
         let replication = Arc::new(Self {
             node_id: metadata.broker_id(),
             settings,
@@ -83,6 +102,9 @@ impl Replication {
             loads,
             throttles: Throttles::default(),
             zones,
+            memory,
+            compresses_between_zones: compression != "none",
+            compresses_within_zone: compression == "all",
             connections,
             leader_streams: Mutex::default(),
             last_session: AtomicI32::new(0),
@@ -143,14 +165,29 @@ impl Replication {
 
     /// Counts the bytes from a leader, if it is in another rack.
     pub(super) fn count_zones(&self, leader: i32, bytes: usize) {
-        let topology = self.metadata.topology();
-        if topology
-            .rack(leader)
-            .zip(topology.rack(self.node_id))
-            .is_some_and(|(its, own)| its != own)
-        {
+        if self.is_in_other_zone(leader) {
             self.zones.replication.inc_by(bytes as u64);
         }
+    }
+
+    fn is_in_other_zone(&self, broker: i32) -> bool {
+        let topology = self.metadata.topology();
+        topology.rack(broker).zip(topology.rack(self.node_id)).is_some_and(|(its, own)| its != own)
+    }
+
+    /// Why records for a follower are compressed, if they are.
+    pub(super) fn compression_for(&self, follower: i32) -> Option<Saving> {
+        if !level::allows(self.metadata.topology().level, level::SEVENTH) {
+            None
+        } else if self.is_in_other_zone(follower) {
+            self.compresses_between_zones.then_some(Saving::Traffic)
+        } else {
+            self.compresses_within_zone.then_some(Saving::Cpu)
+        }
+    }
+
+    pub(super) fn memory(&self) -> &Arc<Pool> {
+        &self.memory
     }
 
     /// The registered process of a broker.

@@ -12,7 +12,9 @@ use strandline_replica::tier::{
     BrokerTier, DeletedTopics, DiskCache, RecoveryPointMeter, TierInventory, TierMetrics,
     UntieredRetention, lacks_store,
 };
-use strandline_replica::{Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication};
+use strandline_replica::{
+    Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication, ReplicationUsage,
+};
 use strandline_resources::{PoolName, limit_tail_cache};
 use strandline_security::AuditLines;
 use strandline_settings::own_settings::{AUDIT_TOPIC, TIER_TAIL_INTERVAL};
@@ -59,15 +61,12 @@ impl Replicas {
         );
         let replication = joined.link.clone().map(|link| {
             let (settings, clock) = (Arc::clone(settings), Arc::clone(clock));
-            Replication::start(
-                settings,
-                link,
-                all(),
-                metadata(),
-                clock,
-                (loads.clone(), metrics.zones.clone()),
-                supervisor.clone(),
-            )
+            let usage = ReplicationUsage {
+                loads: loads.clone(),
+                zones: metrics.zones.clone(),
+                memory: Arc::clone(process.memory.pool(PoolName::Replication)),
+            };
+            Replication::start(settings, link, all(), metadata(), clock, usage, supervisor.clone())
         });
         // Before any partition needs them.
         let usage_counters = (!process.is_read_only)

@@ -1,4 +1,4 @@
-//! Three brokers, each on a small disk of its own, their network and their object store.
+//! Three brokers, each in its own zone and on a small disk, their network and their object store.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -58,7 +58,14 @@ impl Stage {
             ("journal.prealloc", "64MiB"),
             ("cluster.replication.connections", "3"),
         ];
-        let cluster = Cluster::start(&data, &settings)?;
+        let mut cluster = Cluster::start(&data, &settings)?;
+        // Between zones, even small amounts of records are compressed.
+        for broker in NODES {
+            cluster.stop_one(broker)?;
+            cluster.set(broker, "broker.rack", &format!("zone-{broker}"))?;
+            cluster.start_again(broker)?;
+            cluster.wait_for_live(NODES.len())?;
+        }
         // Brokers need not agree: this one uses a single connection once it is restarted.
         cluster.set(NODES[2], "cluster.replication.connections", "1")?;
         let network = Network::of(&cluster)?;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use strandline_harness::batch::batch;
+use strandline_harness::batch::{batch, content_hash, json_batch};
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::bulk::commit_all;
 use strandline_harness::cluster::NODES;
@@ -14,6 +14,7 @@ use strandline_harness::http::metric_sum;
 use strandline_harness::minio::Minio;
 use strandline_harness::network::Network;
 use strandline_harness::process::Process;
+use strandline_harness::tools::mixed_program;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
@@ -201,5 +202,38 @@ pub(super) fn zone_traffic(dir: &Path) -> Result<()> {
     let costs = costs(&site)?;
     let kinds = costs["items"].as_array().into_iter().flatten();
     ensure!(kinds.filter(|kind| kind["cost"].as_f64() > Some(0.0)).count() == 4, "{costs}");
+    site.cluster.stop()
+}
+
+/// Also for a follower that catches up with more than the window for compressed records.
+pub(super) fn compressed_replication(dir: &Path) -> Result<()> {
+    let mut site = Site::start(dir, &[("broker.rack", "a")])?;
+    site.create(&[("remote.storage.enable", "false")])?;
+    site.cluster.stop_one(3)?;
+    site.cluster.set(3, "broker.rack", "b")?;
+    let mut wire = Wire::connect(&site.cluster.address(1)?)?;
+    for number in 0..100 {
+        if number == 80 {
+            site.cluster.start_again(3)?;
+        }
+        let batch = json_batch([1, 20, 10_000][number % 3], number as u64);
+        site.written.push((wire.produce_anywhere(TOPIC, 0, &batch)?, batch));
+    }
+    site.wait_for_leader()?;
+    let written: usize = site.written.iter().map(|(_, batch)| batch.len()).sum();
+    let metrics = site.cluster.admin(3, "/metrics")?;
+    let sent = metric_sum(&metrics, "strandline_zone_traffic_bytes_total", &["replication"]);
+    let expected = if mixed_program()?.is_some() { 1.0..1.1 } else { 0.05..0.3 };
+    ensure!(expected.contains(&(sent / written as f64)), "sent {sent} for {written} bytes");
+    site.cluster.stop_one(1)?;
+    site.cluster.wait_for_live(2)?;
+    wait_until("a follower leads", TIMEOUT, || Ok(site.wire()?.placements(TOPIC)?[0].leader > 1))?;
+    let leader = site.wire()?.placements(TOPIC)?[0].leader;
+    let mut wire = Wire::connect(&site.cluster.address(leader)?)?;
+    for (offset, batch) in &site.written {
+        wait_until(&format!("a follower has the batch at {offset}"), TIMEOUT, || {
+            Ok(content_hash(&wire.fetch(TOPIC, 0, *offset, 1)?.records) == content_hash(batch))
+        })?;
+    }
     site.cluster.stop()
 }

@@ -51,6 +51,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("recovery point after a restart", backup::recovery_point_after_a_restart),
     ("crowded zone", advice::crowded_zone),
     ("traffic between zones", advice::zone_traffic),
+    ("replication is compressed", advice::compressed_replication),
     ("groups after a recovery", advice::groups_after_a_recovery),
     ("two snapshots", advice::two_snapshots),
     ("silent store", advice::silent_store),

@@ -29,6 +29,7 @@ use super::leader::{Event, IsrProposal, Leader, Leadership};
 use super::leader_stream::LeaderStream;
 use super::partitions::Wakers;
 use super::purgatory::{DelayedFetch, DelayedProduce, FetchPurgatory, ProducePurgatory};
+use super::push_compression::PushCompressor;
 use super::replica::{Acknowledgement, LogEnds, Replica};
 use super::topic::TopicHandle;
 
@@ -76,6 +77,8 @@ struct State {
     /// committed, because the next leader would copy truncated ones again.
     unmetered: VecDeque<(i64, u64)>,
     followers: Vec<Weak<FollowerSession>>,
+    /// It belongs to the sessions, so its memory is freed with the last one.
+    compressor: Weak<Mutex<PushCompressor>>,
     /// A change of the in-sync replicas waits to be proposed.
     isr_changes: bool,
     /// A leadership transfer runs, or waits in the queue.
@@ -653,6 +656,14 @@ impl Partition {
             }
         }
         Some(resumption)
+    }
+
+    /// The compressor that the sessions of its followers share.
+    pub(super) fn compressor(&self) -> Arc<Mutex<PushCompressor>> {
+        let mut state = self.state.lock();
+        let compressor = state.compressor.upgrade().unwrap_or_default();
+        state.compressor = Arc::downgrade(&compressor);
+        compressor
     }
 
     /// Where the logs of all followers start on their disks, with the version of the manifest that

@@ -804,6 +804,7 @@ pub struct PushedPartition {
     pub session: i32,
     pub high_watermark: i64,
     pub records: Records,
+    pub original_bytes: i32,
 }
 
 impl PushedPartition {
@@ -813,7 +814,15 @@ impl PushedPartition {
         s.session = r.i32()?;
         s.high_watermark = r.i64()?;
         s.records = r.records(f, "records")?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.original_bytes = r.i32()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -823,7 +832,10 @@ impl PushedPartition {
         w.i32(s.session);
         w.i64(s.high_watermark);
         w.records(f, &s.records)?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.original_bytes != 0));
+            if s.original_bytes != 0 { w.tagged_field(0, |w| { w.i32(s.original_bytes); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -835,6 +847,7 @@ impl PushedPartition {
         s.session = g.i32();
         s.high_watermark = g.i64();
         s.records = g.records();
+        s.original_bytes = g.i32();
         let _ = (g, v);
         s
     }
@@ -868,6 +881,7 @@ impl Push {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Acknowledgement {
     pub partitions: Vec<AcknowledgedPartition>,
+    pub decompressed_bytes: i64,
 }
 
 impl Acknowledgement {
@@ -875,7 +889,15 @@ impl Acknowledgement {
         let f = true;
         let mut s = Self::default();
         s.partitions = r.array(f, "partitions", |r| Ok(AcknowledgedPartition::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.decompressed_bytes = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -883,7 +905,10 @@ impl Acknowledgement {
         let f = true;
         let s = self;
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.decompressed_bytes != 0));
+            if s.decompressed_bytes != 0 { w.tagged_field(0, |w| { w.i64(s.decompressed_bytes); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -893,6 +918,7 @@ impl Acknowledgement {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.partitions = (0..g.count()).map(|_| AcknowledgedPartition::sample(g, v)).collect();
+        s.decompressed_bytes = g.i64();
         let _ = (g, v);
         s
     }

@@ -125,6 +125,8 @@ impl Node {
             format!("data.dir={}", self.dir.display()),
             format!("listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl}"),
             format!("admin.listener={}", self.ports.admin()),
+            // Between zones, even small batches are replicated with compression.
+            format!("broker.rack=zone-{}", self.id),
             // Brokers need not agree on this number.
             format!("cluster.replication.connections={}", self.id.rem_euclid(3) + 1),
         ];
