@@ -1,13 +1,16 @@
 //! Topics to measure on.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 use strandline_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
+use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
@@ -15,17 +18,19 @@ use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, 
 use strandline_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
 use strandline_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest,
-    ListOffsetsRequest, MetadataRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DescribeConfigsRequest,
+    IncrementalAlterConfigsRequest, ListOffsetsRequest, MetadataRequest,
 };
 
 use crate::address::Address;
 use crate::connection::Connection;
 use crate::system::Broker;
+use crate::warm::Running;
 
 const CREATE_TOPICS_VERSION: i16 = 5;
 const CREATE_PARTITIONS_VERSION: i16 = 2;
 const ALTER_CONFIGS_VERSION: i16 = 1;
+const DESCRIBE_CONFIGS_VERSION: i16 = 1;
 const METADATA_VERSION: i16 = 8;
 const LIST_OFFSETS_VERSION: i16 = 5;
 
@@ -142,16 +147,46 @@ fn create(bootstrap: &str, topic: CreatableTopic, partitions: i32, replicas: usi
 }
 
 /// Deletes all records of a topic whose partitions the brokers lead in turn.
-pub(crate) fn delete_records(brokers: &[Broker], name: &str, partitions: i32) -> Result<()> {
-    std::thread::scope(|scope| {
-        // Kafka answers only after the next fetch of its followers.
-        let deleting = (0..partitions).zip(brokers.iter().cycle()).map(|(partition, broker)| {
-            scope.spawn(move || {
-                Wire::connect(&broker.bootstrap)?.delete_records(name, partition, LATEST)
-            })
+pub(crate) fn delete_records(system: &Running, name: &str, partitions: i32) -> Result<()> {
+    let mut leaders = (0..partitions).zip(system.brokers.iter().cycle());
+    if !system.is_kafka {
+        return leaders.try_for_each(|(partition, leader)| {
+            Wire::connect(&leader.bootstrap)?.delete_records(name, partition, LATEST).map(drop)
         });
-        let deleting: Vec<_> = deleting.collect();
-        deleting.into_iter().try_for_each(|it| it.join().expect("no request panics").map(drop))
+    }
+    // After `DeleteRecords`, Kafka would keep its active segment of up to 1 GiB.
+    let mut connection = Connection::open(system.bootstrap())?;
+    set_topic_config(&mut connection, name, "retention.ms", "1")?;
+    let segments = || anyhow::Ok(segment_bytes(system.dir.path(), name)? == 0);
+    wait_until("Kafka has deleted the records", SERVED_TIMEOUT, segments)?;
+    set_topic_config(&mut connection, name, "retention.ms", "-1")?;
+    // A broker that still has the short retention would delete the next records.
+    let resource = DescribeConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: name.into(),
+        configuration_keys: Some(vec!["retention.ms".into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    system.brokers.iter().try_for_each(|broker| {
+        wait_until("Kafka keeps records again", SERVED_TIMEOUT, || {
+            let answer =
+                Connection::open(&broker.bootstrap)?.call(&request, DESCRIBE_CONFIGS_VERSION)?;
+            Ok(answer.results[0].configs.iter().any(|config| config.value.as_deref() == Some("-1")))
+        })
+    })
+}
+
+/// The size of a topic's segment files in Kafka's directories below `dir`.
+fn segment_bytes(dir: &Path, topic: &str) -> Result<u64> {
+    let name = dir.file_name().unwrap_or_default().to_string_lossy();
+    let is_partition = name.rsplit_once('-').is_some_and(|(name, _)| name == topic);
+    std::fs::read_dir(dir)?.try_fold(0, |sum, entry| {
+        let path = entry?.path();
+        if path.is_dir() {
+            return Ok(sum + segment_bytes(&path, topic)?);
+        }
+        let is_segment = is_partition && path.extension().is_some_and(|it| it == "log");
+        Ok(sum + path.metadata().ok().filter(|_| is_segment).map_or(0, |file| file.len()))
     })
 }
 

@@ -88,7 +88,7 @@ fn batches(run: &Run, systems: &[&Running], bytes: u64) -> Result<Vec<Series>> {
         let produced = produce(systems[at].bootstrap(), &load(bytes))?;
         Ok(Pass { work: produced.bytes as f64 / 1e9, figure: produced.megabytes_per_second() })
     };
-    warm::measure(run, systems, pass, |at| delete_records(&systems[at].brokers, TOPIC, PARTITIONS))
+    warm::measure(run, systems, pass, |at| delete_records(systems[at], TOPIC, PARTITIONS))
 }
 
 /// Both systems have the records in memory.

@@ -243,7 +243,7 @@ impl<'a> Load<'a> {
         let topic = self.topic.clone();
         move || match store {
             Some(_) => Ok(()),
-            None => delete_records(&system.brokers, &topic, shape.partitions),
+            None => delete_records(system, &topic, shape.partitions),
         }
     }
 
