@@ -71,7 +71,7 @@ impl RemoteReader {
             stream.window.wait();
         }
         // A tenant's readers divide its share, so their number does not matter to others.
-        let budget = self.share().unwrap_or(self.chunks().ahead_budget());
+        let budget = self.share().unwrap_or_else(|| self.chunks().ahead_budget());
         stream.membership.get_or_insert_with(|| budget.join());
         // The rest is for footers, small objects and new readers.
         let allowed = chunk_of(budget.bytes_per_member() as u64 / 8 * 7).max(HELD_CHUNKS_MIN);

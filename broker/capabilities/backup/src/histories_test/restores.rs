@@ -96,10 +96,9 @@ impl World {
         }
         let restored = restore.restore_logs(&logs, point, &drop).await;
         trace(&site.clock, format_args!("restored {:?} as {restored:?}", point.ends));
-        let is_whole = point.uncertain().next().is_none()
-            && restored
-                .as_ref()
-                .is_ok_and(|all| all.values().all(|log| log.missing + log.unexplained == 0));
+        let mut all = restored.iter().flat_map(|all| all.values());
+        let has_gaps = all.any(|log| log.missing + log.unexplained != 0);
+        let is_whole = point.uncertain().next().is_none() && restored.is_ok() && !has_gaps;
         let damaged = logs.damaged.lock().clone();
         // A very late request can write an expired point again. Its restore reports what it lacks.
         let has_expired = site.store.deleted.lock().contains(&point.object.key);
@@ -130,9 +129,8 @@ impl World {
             log.set_log_start_offset(restored.offsets.start, index).unwrap();
             write_markers(point, &log)?;
             let delivered = consume(&log, &logs.tier).await?;
-            reference
-                .check(&promise, &delivered)
-                .map_err(|error| format!("{promise:?}: {error}"))?;
+            let checked = reference.check(&promise, &delivered);
+            checked.map_err(|error| format!("{promise:?}: {error}"))?;
             if [restored.offsets.start, log.log_start_offset()] != [state.log_start_offset; 2] {
                 return Err(format!("{promise:?}: the log starts elsewhere: {restored:?}"));
             }
