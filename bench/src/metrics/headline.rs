@@ -25,7 +25,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let resident =
         |at: usize| usage(systems[at].brokers[0].pid()).map(|it| [it.resident_bytes as f64 / 1e6]);
     let metric = "resident memory of a new, idle broker";
-    let memory = Row::new(metric, "MB", &resident(0)?, &resident(1)?, Target::RatioAtMost(1.1));
+    let memory = Row::new(metric, "MB", &resident(0)?, &resident(1)?, Target::RatioAtMost(1.0));
     let many = single_records(run, &systems, 64)?;
     let one = single_records(run, &systems, 1)?;
     let write = durable_write(systems[0].dir.path())?;
@@ -55,9 +55,9 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             "produce, 64 KiB batches, broker CPU",
             "CPU-s/GB",
             cpu,
-            Target::RatioAtMost(0.6),
+            Target::RatioAtMost(0.2),
         ),
-        row(&read, "read a backlog", "MB/s", figures, Target::RatioAtLeast(1.0)),
+        row(&read, "read a backlog", "MB/s", figures, Target::RatioAtLeast(1.3)),
         row(&many, "single records, 64 clients", "1/s", figures, Target::EveryRatioAtLeast(1.2)),
         row(
             &one,

@@ -242,7 +242,7 @@ pub(crate) fn bulk_rows(run: &Run) -> Result<Vec<Row>> {
         p99()?;
         ratios.push(beside_replays(aged.bootstrap(), &[(EVENTS, 1)], p99)? / p99()?);
     }
-    let target = Target::OfLimitAtLeast(0.5, &raw);
+    let target = Target::OfLimitAtLeast(0.85, &raw);
     let metric =
         |records| format!("replay of one partition of {records}, against the store's best rate");
     Ok(vec![
