@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 use strandline_metadata::{Schemas, SettingKind};
-use strandline_schema::{Level, Policy};
+use strandline_schema::{Level, Policy, Schema};
 
 use crate::Result;
 use crate::document::read_json;
@@ -11,10 +11,11 @@ use crate::error::refuse;
 use crate::subject::{GLOBAL, context_of, join, qualify};
 
 pub(crate) const LEVEL: &str = "compatibilityLevel";
+const VALIDATE_NEW: &str = "validateNewSchemas";
 
 /// The fields of a config that are stored as they come, and whether a value has their type.
 type Field = (&'static str, fn(&Value) -> bool);
-const FIELDS: [Field; 10] = [
+const FIELDS: [Field; 11] = [
     ("alias", Value::is_string),
     ("compatibilityGroup", Value::is_string),
     ("compatibilityPolicy", |value| value == "STRICT" || value == "LENIENT"),
@@ -24,6 +25,7 @@ const FIELDS: [Field; 10] = [
     ("overrideMetadata", Value::is_object),
     ("overrideRuleSet", Value::is_object),
     ("validateFields", Value::is_boolean),
+    (VALIDATE_NEW, Value::is_boolean),
     ("validateRules", Value::is_boolean),
 ];
 
@@ -93,6 +95,19 @@ impl Config {
 
     pub(crate) fn normalizes(&self) -> bool {
         self.flag("normalize") == Some(true)
+    }
+
+    /// Applies the rules for new schemas, which older registries did not have, unless they are off.
+    pub(crate) fn check_new(&self, schema: &Schema) -> Result<()> {
+        if self.flag(VALIDATE_NEW) != Some(false)
+            && let Err(error) = schema.check_new()
+        {
+            refuse!(
+                InvalidSchema,
+                "{error}; to allow that, send {{\"{VALIDATE_NEW}\": false}} with PUT /config/SUBJECT"
+            );
+        }
+        Ok(())
     }
 
     pub(crate) fn flag(&self, name: &str) -> Option<bool> {

@@ -146,3 +146,33 @@ async fn a_protected_topic_keeps_its_schemas() {
     cluster.metadata.propose(protect("false")).await.unwrap();
     delete("events-value?permanent=true".to_owned()).await.unwrap();
 }
+
+#[tokio::test]
+async fn an_imported_default_of_the_wrong_type_is_reported_and_can_be_allowed() {
+    let (_cluster, user) = start().await;
+    let note = json!({"name": "note", "type": "string", "default": null});
+    let text = |fields| json!({"type": "record", "name": "R", "fields": fields}).to_string();
+    let version = json!({"subject": "a", "version": 1, "id": 1, "schema": text(json!([note]))});
+    let batch = json!({"versions": [version]});
+    let warned = async || {
+        let report = user.send(Post, "/import?dryRun=true", batch.clone()).await.unwrap();
+        report["warnings"][0]["subject"] == "a"
+    };
+    assert!(warned().await);
+    user.send(Post, "/import", batch.clone()).await.unwrap();
+    assert!(warned().await);
+    let next = json!({"schema": text(json!([note, {"name": "n", "type": "int", "default": 0}]))});
+    let post = async |target| user.send(Post, target, next.clone()).await;
+    let refusal = post("/subjects/a/versions").await.unwrap_err();
+    assert!(refusal.is(Code::InvalidSchema) && refusal.message.contains("validateNewSchemas"));
+    assert_eq!(post("/compatibility/subjects/a/versions").await.unwrap()["is_compatible"], false);
+
+    let off = json!({"validateNewSchemas": false});
+    assert_eq!(user.send(Put, "/config/a", off.clone()).await.unwrap(), off);
+    assert!(!warned().await);
+    assert_eq!(post("/compatibility/subjects/a/versions").await.unwrap()["is_compatible"], true);
+    assert_eq!(post("/subjects/a/versions").await.unwrap()["version"], 2);
+    assert!(post("/subjects/b/versions").await.is_err());
+    user.send(Post, "/import", json!({"configs": {"": off}})).await.unwrap();
+    post("/subjects/b/versions").await.unwrap();
+}

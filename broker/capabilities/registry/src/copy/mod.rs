@@ -4,6 +4,9 @@
 //! [`TopicDump`]. [`Dump::send`] merges that into a registry of this cluster, or only compares.
 
 mod source;
+#[cfg(test)]
+mod source_test;
+mod throttle;
 mod topic;
 
 use std::collections::{BTreeMap, HashSet};
@@ -13,6 +16,7 @@ use serde_json::Value;
 use strandline_metadata::{split_subject, topic_of_subject};
 
 pub use self::source::{CONTEXT_PROPERTY, Source, URL_PROPERTY};
+pub use self::throttle::Throttled;
 pub use self::topic::TopicDump;
 use crate::associations::{Association, TOPIC};
 use crate::client::Client;

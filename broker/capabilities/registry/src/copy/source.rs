@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::error::Error as _;
+use std::sync::Once;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use serde_json::Value;
 use strandline_client::{ClientProperties, Confinement};
 use strandline_metadata::{DEFAULT_CONTEXT, SCHEMA_BYTES_MAX};
 
+use super::throttle::Throttle;
 use super::{Dump, json_size};
 use crate::Document;
 use crate::associations::Association;
@@ -32,7 +34,7 @@ const PREFIX: &str = "schema.registry.";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
-const CONCURRENT_SUBJECTS: usize = 4;
+pub(super) const CONCURRENT_SUBJECTS: usize = 4;
 const SUBJECTS_PER_PAGE: usize = 1_000;
 
 /// The address and the login of a registry.
@@ -44,6 +46,8 @@ pub struct Source {
     /// The bytes that may still be read.
     room: AtomicUsize,
     has_associations: AtomicBool,
+    on_throttle: fn(),
+    first_throttle: Once,
 }
 
 impl Source {
@@ -83,7 +87,15 @@ impl Source {
             http: builder.build()?,
             room: (SCHEMA_BYTES_MAX / if confinement.is_some() { 10 } else { 1 }).into(),
             has_associations: true.into(),
+            on_throttle: || {},
+            first_throttle: Once::new(),
         })
+    }
+
+    /// Calls `on_throttle` when the registry limits the rate for the first time.
+    #[must_use]
+    pub fn notifying(self, on_throttle: fn()) -> Self {
+        Self { on_throttle, ..self }
     }
 
     /// Reads everything but the versions that `known` has. Those that the source has deleted
@@ -199,15 +211,27 @@ impl Source {
         self.get(format!("/config/{}", segment(subject)).trim_end_matches('/')).await
     }
 
-    /// `None` for what does not exist.
+    /// `None` for what does not exist. Waits for a rate limit, so that a read keeps its progress.
     async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<Option<T>> {
         let failed = |error: reqwest::Error| {
             let causes = std::iter::successors(error.source(), |cause| (*cause).source());
             let cause = causes.last().map_or_else(|| error.to_string(), ToString::to_string);
             anyhow!("cannot read the schema registry {}: {cause}", self.base)
         };
-        let mut response =
-            self.http.get(format!("{}{target}", self.base)).send().await.map_err(failed)?;
+        let mut throttle = Throttle::default();
+        let mut response = loop {
+            let response =
+                self.http.get(format!("{}{target}", self.base)).send().await.map_err(failed)?;
+            if response.status() != StatusCode::TOO_MANY_REQUESTS {
+                break response;
+            }
+            let pause = throttle
+                .next(response.headers())
+                .with_context(|| format!("cannot read the schema registry {}", self.base))?;
+            drop(response);
+            self.first_throttle.call_once(self.on_throttle);
+            tokio::time::sleep(pause).await;
+        };
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
             ensure!(

@@ -1,13 +1,14 @@
 //! `POST /import`, which is our own: adds a part of another registry with its ids, GUIDs, versions
 //! and texts. What conflicts with the schemas here is reported and left out.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 use strandline_metadata::controller::SchemaChanges;
 use strandline_metadata::records::SchemaRecord;
 use strandline_metadata::{SettingKind, Version};
+use strandline_schema::Format;
 use strandline_security::{Operation, Resource};
 
 use super::context::Cx;
@@ -68,6 +69,10 @@ pub(super) fn merge(cx: &mut Cx<'_>) -> Result<Value> {
             association.resource_name, association.subject
         );
         import.note(&association.subject, &name, outcome);
+    }
+    // Every import is compared too. A link's repeated imports must not parse all schemas again.
+    if is_dry_run {
+        import.warn_of_invalid(&batch.versions);
     }
     let (report, schemas) = (import.report, cx.snapshot());
     for (context, id) in &batch.used_ids {
@@ -159,6 +164,34 @@ impl Import<'_, '_> {
             document.record(context, parsed.as_ref().map_or(text.1, |of| of.identity()))?;
         let guid = document.guid.as_deref().and_then(parse_guid).unwrap_or(record.guid);
         Ok(Arc::new(SchemaRecord { id, guid, ..record }))
+    }
+
+    /// Warns of each subject whose latest version would be refused as a new one, as its successors
+    /// then are.
+    fn warn_of_invalid(&mut self, versions: &[Document]) {
+        let mut live: Vec<_> = versions.iter().filter(|document| !document.deleted).collect();
+        live.sort_by_key(|document| document.version);
+        let latest: BTreeMap<_, _> =
+            live.into_iter().filter_map(|it| Some((it.subject.as_deref()?, it))).collect();
+        for (subject, document) in latest {
+            let here = self.cx.catalog.versions(subject, false).next_back();
+            if here.map(|(number, _)| number) > document.version
+                || document.format() != Ok(Format::Avro)
+                || document.check_size().is_err()
+            {
+                continue;
+            }
+            let text = (Format::Avro, &*document.schema);
+            if let Ok(schema) =
+                self.cx.catalog.parse(context_of(subject), text, &document.references)
+                && let Err(error) = Config::effective(self.cx.schemas(), subject).check_new(&schema)
+            {
+                let detail = format!(
+                    "a new version of {subject} is refused if it keeps this fault of the latest one: {error}"
+                );
+                self.report.warnings.push(Finding::new(subject, detail));
+            }
+        }
     }
 
     /// The config of a whole context is taken only if there is none here.

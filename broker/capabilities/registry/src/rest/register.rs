@@ -113,7 +113,8 @@ pub(super) fn test(cx: &mut Cx<'_>, subject: &str, version: Option<&str>) -> Res
             Vec::new()
         }
         Ok(candidate) => {
-            let invalid = candidate.schema.check_new().err().map(|error| error.to_string());
+            let invalid =
+                candidate.config.check_new(&candidate.schema).err().map(|error| error.message);
             invalid.into_iter().chain(candidate.incompatibilities(cx, &subject, only)).collect()
         }
         Err(error) if is_verbose && error.is(Code::InvalidSchema) => vec![error.message],
@@ -242,7 +243,7 @@ impl Candidate {
             {
                 refuse!(InvalidSchema, "the next version of the subject '{subject}' is {next}")
             }
-            (false, None) => self.schema.check_new()?,
+            (false, None) => self.config.check_new(&self.schema)?,
         }
         if self.config.flag("validateRules") != Some(false) {
             contracts::check_rules(self.document.rule_set.as_ref())?;

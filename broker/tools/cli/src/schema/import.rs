@@ -1,5 +1,6 @@
 //! `strandline schema import`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -41,8 +42,10 @@ pub(super) async fn run(
         refuse_conflicts(&report, incomplete)?;
         let left = dump.send(client, Action::Compare).await.context(incomplete)?;
         ensure!(left.changes.is_empty() && left.conflicts.is_empty(), incomplete);
+        report.warnings.extend(left.warnings);
     }
-    report.warnings.iter().for_each(|warning| note(format!("warning: {}", warning.detail)));
+    let warnings: BTreeSet<_> = report.warnings.iter().map(|warning| &warning.detail).collect();
+    warnings.iter().for_each(|warning| note(format!("warning: {warning}")));
     if let Some(context) = &import.context {
         note(format!(
             "Set confluent.schema.validation.context.name={context} on each topic whose records have these schemas."
@@ -75,7 +78,9 @@ async fn read_registry(import: &SchemaImport) -> Result<Dump> {
     let mut properties =
         import.source_config.as_deref().map(read_properties).transpose()?.unwrap_or_default();
     properties.extend(import.from.clone().map(|url| (URL_PROPERTY.to_owned(), url)));
-    Source::open(&ClientProperties::from_iter(properties), None).await?.read(&Dump::default()).await
+    let source = Source::open(&ClientProperties::from_iter(properties), None).await?;
+    let explain = || note("the source limits its rate of requests, so the import takes longer");
+    source.notifying(explain).read(&Dump::default()).await
 }
 
 async fn read_topic(topic: &str, import: &SchemaImport, own: &CommandConfig) -> Result<Dump> {
