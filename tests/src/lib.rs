@@ -22,6 +22,7 @@
 
 mod execute;
 mod gate;
+mod group_configs;
 mod plan;
 mod records;
 mod report;

@@ -9,6 +9,7 @@ mod commands;
 mod exactness;
 mod failback;
 mod groups;
+mod inventory;
 mod logs;
 mod migration;
 mod oldest_source;
@@ -23,6 +24,7 @@ use strandline_harness::clients::Client;
 use strandline_harness::cluster::Cluster;
 use strandline_harness::old_kafka::OldKafka;
 
+pub(crate) use self::inventory::SUITE as INVENTORY_SUITE;
 use self::migration::Source;
 use crate::suite::{Class, Need, Run, Suite, When};
 

@@ -131,6 +131,7 @@ pub(crate) const SUITES: &[Suite] = &[
     connect::SUITE,
     mirror::SUITE,
     link::SUITE,
+    link::INVENTORY_SUITE,
     eos::SUITE,
     faults::SUITE,
     fixtures::SUITE,

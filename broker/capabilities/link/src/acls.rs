@@ -20,6 +20,7 @@ use crate::problems::check_answer;
 const ANY: i8 = 1;
 const TOPIC: i8 = 2;
 const GROUP: i8 = 3;
+pub(crate) const CLUSTER: i8 = 4;
 const TRANSACTIONAL_ID: i8 = 5;
 const LITERAL: i8 = 3;
 const PREFIXED: i8 = 4;
@@ -32,9 +33,10 @@ const RULES_PER_COMMAND: usize = 300;
 /// The texts of one ACL from the source of a tenant.
 const RULE_BYTES_MAX: usize = 1_024;
 
-/// Adds the ACLs that this cluster lacks.
-pub(crate) async fn copy(client: &Client, prefix: &str, inner: &Inner) -> Result<()> {
-    let (metadata, tenant) = (&inner.options.metadata, inner.tenant.name());
+pub(crate) const PERMISSION: &str = "Describe permission on the cluster";
+
+/// Asks for all ACLs.
+pub(crate) async fn describe(client: &Client) -> Result<DescribeAclsResponse> {
     let request = DescribeAclsRequest {
         resource_type_filter: ANY,
         resource_name_filter: None,
@@ -44,14 +46,45 @@ pub(crate) async fn copy(client: &Client, prefix: &str, inner: &Inner) -> Result
         operation: ANY,
         permission_type: ANY,
     };
-    let answer = client.request(&request).await?;
-    check_answer(answer.error_code, "Describe permission on the cluster")?;
+    Ok(client.request(&request).await?)
+}
+
+/// Those of the rules that this cluster lacks.
+pub(crate) fn missing(mut rules: Vec<AclRecord>, inner: &Inner) -> Vec<AclRecord> {
+    let topology = inner.options.metadata.topology();
     let mut known = BTreeSet::new();
-    for (pattern, rules) in metadata.topology().acls(tenant).iter().flat_map(|acls| acls.iter()) {
+    for (pattern, rules) in topology.acls(inner.tenant.name()).iter().flat_map(|acls| acls.iter()) {
         known.extend(rules.iter().map(|rule| key(&pattern.record(rule))));
     }
-    let mut rules = local_rules(&answer, prefix);
     rules.retain(|rule| !known.contains(&key(rule)));
+    rules
+}
+
+/// Whether a rule can apply to the clients of these topics and groups. Any transactional id may be
+/// that of their producers.
+pub(crate) fn concerns(
+    rule: &AclRecord,
+    topics: &BTreeSet<String>,
+    groups: &BTreeSet<String>,
+) -> bool {
+    let names = match rule.resource_type {
+        TOPIC => topics,
+        GROUP => groups,
+        _ => return true,
+    };
+    let name = &*rule.resource_name;
+    match rule.pattern_type {
+        PREFIXED => names.range(name.to_owned()..).next().is_some_and(|it| it.starts_with(name)),
+        _ => name == "*" || names.contains(name),
+    }
+}
+
+/// Adds the ACLs that this cluster lacks.
+pub(crate) async fn copy(client: &Client, prefix: &str, inner: &Inner) -> Result<()> {
+    let (metadata, tenant) = (&inner.options.metadata, inner.tenant.name());
+    let answer = describe(client).await?;
+    check_answer(answer.error_code, PERMISSION)?;
+    let rules = missing(local_rules(&answer, prefix), inner);
     ensure!(
         tenant.is_empty() || rules.iter().all(is_plausible),
         "the source has an ACL that is invalid, or longer than {RULE_BYTES_MAX} bytes"
@@ -81,7 +114,7 @@ fn key(rule: &AclRecord) -> ([i8; 4], [String; 3]) {
 
 /// Translates the ACLs to this cluster's names. Deny rules come first, so that an interrupted copy
 /// never grants too much.
-fn local_rules(answer: &DescribeAclsResponse, prefix: &str) -> Vec<AclRecord> {
+pub(crate) fn local_rules(answer: &DescribeAclsResponse, prefix: &str) -> Vec<AclRecord> {
     let mut rules = Vec::new();
     for resource in &answer.resources {
         let (pattern_type, name) = (resource.pattern_type, &*resource.resource_name);
@@ -115,6 +148,23 @@ mod tests {
     };
 
     use super::*;
+
+    #[test]
+    fn a_rule_concerns_the_names_that_it_matches() {
+        let topics = ["clicks", "orders"].map(str::to_owned).into();
+        let applies = |resource_type, pattern_type, name: &str| {
+            let resource_name = name.into();
+            let rule =
+                AclRecord { resource_type, pattern_type, resource_name, ..Default::default() };
+            concerns(&rule, &topics, &BTreeSet::new())
+        };
+        assert_eq!(
+            ["orders", "*", "ord"].map(|it| applies(TOPIC, LITERAL, it)),
+            [true, true, false]
+        );
+        assert_eq!(["ord", "d"].map(|it| applies(TOPIC, PREFIXED, it)), [true, false]);
+        assert!(!applies(GROUP, LITERAL, "orders") && applies(TRANSACTIONAL_ID, LITERAL, "any"));
+    }
 
     #[test]
     fn rules_follow_the_prefix_and_those_that_deny_are_first() {

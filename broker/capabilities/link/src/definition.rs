@@ -40,7 +40,7 @@ pub struct Definition {
     pub name: String,
     /// Topics that are linked.
     pub topics: Vec<NamePattern>,
-    /// Groups whose committed offsets are copied.
+    /// Groups whose committed offsets and configs are copied.
     pub groups: Vec<NamePattern>,
     /// Prefix of the topic names in this cluster.
     pub prefix: String,
@@ -146,7 +146,12 @@ impl Definition {
 
     /// The name that a topic of the source has here; `None` if it is not linked.
     pub(crate) fn local_name(&self, topic: &str) -> Option<String> {
-        is_selected(&self.topics, topic).then(|| format!("{}{topic}", self.prefix))
+        is_selected(&self.topics, topic).then(|| self.prefixed(topic))
+    }
+
+    /// The same for a topic that is known to be linked.
+    pub(crate) fn prefixed(&self, topic: &str) -> String {
+        format!("{}{topic}", self.prefix)
     }
 
     /// Whether the link would copy a topic to this name.

@@ -9,13 +9,13 @@ use strandline_protocol::record_batch::{BatchError, RecordBatch};
 use strandline_security::Tenant;
 
 /// Maximum size of a decompressed batch.
-pub(crate) const BATCH_BYTES_MAX: usize = 256 << 20;
+const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// The largest batch that is compared.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BatchLimit {
     /// After decompression.
-    bytes: usize,
+    pub(crate) bytes: usize,
     records: usize,
 }
 

@@ -17,6 +17,7 @@
 //! | `topics`, `configs`, `groups`, `acls`, `schemas` | copy everything else, on the controller |
 //! | `supervisor` | starts and stops the workers of all tenants |
 //! | `tenants`, `plan` | what the links of a tenant may reach and create |
+//! | `inventory` | lists what the source has besides topics, and what is copied |
 //! | `verify` | compares the two clusters |
 //! | `cutover` | opens topics once their copies are complete and verified; imports |
 //! | [`failback`] | reverses the direction of a link |
@@ -31,6 +32,7 @@ pub mod failback;
 mod fetcher;
 mod groups;
 mod health;
+mod inventory;
 mod links;
 mod notes;
 mod opening;

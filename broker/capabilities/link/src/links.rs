@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use strandline_admin_api::types::LinkStatus;
+use strandline_admin_api::types::{LinkInventory, LinkStatus};
 use strandline_client::{Client, ClientError, ClientOptions, Confinement};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Metadata, resource_type};
@@ -19,6 +19,7 @@ use strandline_tenancy::Tenancy;
 
 use crate::definition::{BOOTSTRAP, Definition};
 use crate::failback::Step;
+use crate::groups::CopiedConfigs;
 use crate::opening::OpenError;
 use crate::problems::Problems;
 use crate::session::Session;
@@ -64,6 +65,8 @@ pub(crate) struct Inner {
     pub(crate) states: States,
     /// Held while group offsets are compared and committed, so that an older one never wins.
     pub(crate) committing: tokio::sync::Mutex<()>,
+    /// By link.
+    pub(crate) group_configs: Mutex<BTreeMap<String, CopiedConfigs>>,
 }
 
 /// Runs links and handles admin requests for them. Clones share their state.
@@ -205,6 +208,17 @@ impl Links {
         join_all(links).await
     }
 
+    /// What the source of a link has besides the selected topics, and whether the link copies it.
+    ///
+    /// # Errors
+    /// If there is no such link, or its source is unavailable.
+    pub async fn inventory(&self, name: &str) -> Result<LinkInventory, OpenError> {
+        let definition = self.inner.definitions().remove(name).ok_or_else(|| unknown(name))?;
+        let session = Session::open(&self.inner, &definition).await?;
+        let catalog = session.catalog(|_| true).await?;
+        Ok(LinkInventory { items: session.inventory(&session.linkable(&catalog)).await.items })
+    }
+
     /// Executes one step of a failback to the link `name`.
     ///
     /// # Errors
@@ -222,7 +236,16 @@ impl Inner {
         let confinement =
             (!tenant.is_none()).then(|| tenants::confinement(Arc::clone(&options.settings)));
         let (problems, committing) = Default::default();
-        Self { options, tenant, confinement, problems, states, committing }
+        Self {
+            options,
+            tenant,
+            confinement,
+            problems,
+            states,
+            committing,
+
+            group_configs: Mutex::default(),
+        }
     }
 
     pub(crate) fn definitions(&self) -> BTreeMap<String, Definition> {

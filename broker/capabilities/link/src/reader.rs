@@ -8,9 +8,12 @@ use anyhow::{Result, bail};
 use strandline_client::{Client, Fetched};
 use strandline_protocol::record_batch::{RecordBatch, RecordView};
 
-use crate::entries::{BATCH_BYTES_MAX, BatchLimit, Entry, entries};
+use crate::entries::{BatchLimit, Entry, entries};
 
 const FETCH_BYTES_MAX: i32 = 4 << 20;
+
+/// The size of a fetch for a sample.
+pub(crate) const SAMPLE_BYTES: i32 = 32 << 10;
 
 /// Fetches of one offset that may be empty. A tiered source cancels a read that takes too long.
 const ATTEMPTS_MAX: u32 = 10;
@@ -95,7 +98,7 @@ impl<'a> Reader<'a> {
         while !self.unfetched.is_empty() {
             self.fetch().await?;
             for batch in std::mem::take(&mut self.batches) {
-                for record in &batch.records(BATCH_BYTES_MAX)? {
+                for record in &batch.records(self.limit.bytes)? {
                     let record = record?;
                     if self.wanted.contains(&record.offset) {
                         each(&record)?;

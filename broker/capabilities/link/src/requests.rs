@@ -26,6 +26,9 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Differences about groups without offsets that a cutover lists for one link.
+const SKIPPING_MAX: usize = 20;
+
 /// Topics, and how they are verified.
 #[derive(Debug, Clone, Default)]
 pub struct Selection {
@@ -55,7 +58,7 @@ pub struct Started {
     pub topics: Vec<String>,
     /// The differences because of which nothing was started.
     pub refused: Vec<Difference>,
-    /// Accepted differences, and what else an operator should know.
+    /// Accepted differences, the inventory, and what else an operator should know.
     pub warnings: Vec<String>,
 }
 
@@ -106,6 +109,7 @@ fn judge(report: Report, request: &CutoverRequest) -> Started {
         report.differences.into_iter().partition(is_accepted);
     let mut warnings = report.warnings;
     warnings.extend(accepted.iter().map(|found| format!("accepted: {found}")));
+    warnings.extend(report.inventory.iter().map(ToString::to_string));
     warnings.sort_unstable();
     warnings.dedup();
     Started { topics: Vec::new(), refused, warnings }
@@ -129,9 +133,26 @@ impl Session {
                 open.extend(linked.is_open().then_some(local.as_str()));
             }
         }
-        report.warnings.extend(self.hidden_groups().await);
         if !open.is_empty() {
             Box::pin(self.verify(|name| open.contains(name), is_full, report)).await?;
+        }
+        Ok(())
+    }
+
+    /// Reports what a cutover of topics that the link writes would leave behind.
+    async fn check_leaving(&self, topics: &[Linked], report: &mut Report) -> Result<(), OpenError> {
+        if topics.is_empty() {
+            return Ok(());
+        }
+        // No reason to refuse: a consumer that commits without joining its group looks the same.
+        report.warnings.extend(self.offsets_ahead(topics).await?.iter().map(ToString::to_string));
+        // During an upgrade, the cutover may be driven by a broker that does not copy these.
+        self.copy_group_configs(&self.source_groups().await?, topics).await?;
+        let inventory = self.inventory(&self.source_names(topics)).await;
+        inventory.add_to(report);
+        // An operator who has selected some groups has decided about the others.
+        if self.definition.groups.is_empty() {
+            report.differences.extend(inventory.skipping.into_iter().take(SKIPPING_MAX));
         }
         Ok(())
     }
@@ -148,7 +169,8 @@ impl Links {
         let sessions = self.sessions(&topics, &mut report).await?;
         for session in &sessions {
             let is_wanted = |name: &str| patterns.matches(name) && self.is_of(name, session);
-            Box::pin(session.verify(is_wanted, selection.full, &mut report)).await?;
+            let compared = Box::pin(session.verify(is_wanted, selection.full, &mut report)).await?;
+            session.inventory(&session.source_names(&compared)).await.add_to(&mut report);
             Box::pin(session.verify_schemas(&mut report)).await;
         }
         patterns.check(&topics, &report)?;
@@ -166,7 +188,8 @@ impl Links {
         Ok(report)
     }
 
-    /// Starts the cutover of the selected topics, or of none if any of them was never copied.
+    /// Starts the cutover of the selected topics, or of none if any of them was never copied, or if a
+    /// link without groups would let one skip records.
     ///
     /// # Errors
     /// If a source is unavailable, a pattern matches nothing, or the metadata refuses the change.
@@ -185,10 +208,8 @@ impl Links {
             let catalog = session.catalog(|name| is_wanted(name) && !is_written(name)).await?;
             Box::pin(session.sync_topics(&catalog)).await?;
             session.check_start(&catalog, selection.full, &mut report).await?;
-            // No reason to refuse: a consumer that commits without joining its group looks the same.
-            let own: Vec<_> = written.iter().filter(|it| is_written(it.name())).cloned().collect();
-            let ahead = Box::pin(session.offsets_ahead(&own)).await?;
-            report.warnings.extend(ahead.iter().map(ToString::to_string));
+            let own: Vec<_> = selected().into_iter().filter(|it| is_written(it.name())).collect();
+            Box::pin(session.check_leaving(&own, &mut report)).await?;
         }
         let topics = selected();
         patterns.check(&topics, &report)?;
@@ -211,16 +232,18 @@ impl Links {
         self.check_free_for_import(&definition)?;
         let session = Session::open(&self.inner, &definition).await?;
         if !import.accept.contains(&DifferenceKind::Schemas) {
-            Box::pin(self.inner.check_schemas(&definition)).await?;
+            report.warnings = Box::pin(self.inner.check_schemas(&definition)).await?;
         }
         let catalog = session.catalog(|_| true).await?;
         session.check_start(&catalog, import.full, &mut report).await?;
+        let linkable = session.linkable(&catalog);
+        session.inventory(&linkable).await.add_to(&mut report);
         let request = request(true, import.full, &import.accept);
         let started = judge(report, &request);
         if !started.refused.is_empty() {
             return Ok(started);
         }
-        if catalog.iter().all(|(local, source)| session.obstacle(local, source).is_some()) {
+        if linkable.is_empty() {
             return Err(OpenError::Unknown("no topic of the source matches".to_owned()));
         }
         self.store(&definition).await?;

@@ -10,7 +10,7 @@ use strandline_metadata::{split_subject, topic_of_subject};
 use strandline_registry::Caller;
 use strandline_registry::client::Client;
 use strandline_registry::copy::{
-    self, Action, CONTEXT_PROPERTY, Dump, Finding, Source, URL_PROPERTY,
+    self, Action, CONTEXT_PROPERTY, Dump, Finding, Source, Throttled, URL_PROPERTY,
 };
 use strandline_settings::SchemaValidation;
 use strandline_settings::topic_settings::CONFLUENT_SCHEMA_CONTEXT;
@@ -42,10 +42,16 @@ impl Inner {
         let mut known = Dump::default();
         while link.has_registry() {
             let started = Instant::now();
+            let mut pause = PAUSE_MIN;
             if self.options.metadata.controller_id() == self.options.node_id
                 && !self.is_cut_over(link)
             {
                 let copied = self.send_schemas(link, &mut known, Action::Import).await;
+                if let Some(limit) =
+                    copied.as_ref().err().and_then(|it| it.downcast_ref::<Throttled>())
+                {
+                    pause = pause.max(limit.pause);
+                }
                 self.problems.note(
                     &link.name,
                     ABOUT,
@@ -55,14 +61,14 @@ impl Inner {
                 known = Dump::default();
                 self.problems.clear(&link.name, ABOUT);
             }
-            tokio::time::sleep(PAUSE_MIN.max(PAUSE_FACTOR * started.elapsed())).await;
+            tokio::time::sleep(pause.max(PAUSE_FACTOR * started.elapsed())).await;
         }
     }
 
-    /// Checks that the source's schemas can be copied with their ids.
-    pub(crate) async fn check_schemas(&self, link: &Definition) -> Result<(), OpenError> {
+    /// Checks that the source's schemas can be copied with their ids. Returns warnings.
+    pub(crate) async fn check_schemas(&self, link: &Definition) -> Result<Vec<String>, OpenError> {
         if !link.has_registry() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let comparing = async {
             let all = self.read_all_schemas(link, &mut Dump::default()).await?;
@@ -77,7 +83,8 @@ impl Inner {
                 "{error}. To copy the source's schemas into a context of their own, add \
                  --schema-context NAME"
             ))
-        })
+        })?;
+        Ok(compared.warnings.into_iter().map(|warning| warning.detail).collect())
     }
 
     fn is_cut_over(&self, link: &Definition) -> bool {
@@ -135,7 +142,7 @@ impl Inner {
         }))
     }
 
-    fn registry(&self) -> Client {
+    pub(crate) fn registry(&self) -> Client {
         Client::within(self.options.registry.clone(), Caller::broker(self.tenant.clone()))
     }
 }
@@ -216,7 +223,7 @@ impl Definition {
         }
     }
 
-    fn has_registry(&self) -> bool {
+    pub(crate) fn has_registry(&self) -> bool {
         self.client.get(URL_PROPERTY).is_some_and(|url| !url.is_empty())
     }
 }

@@ -142,7 +142,9 @@ impl Session {
                 let problem = |reason| format!("group {}: {reason}", group.id);
                 status.problems.extend(group.hidden.as_ref().map(problem));
             }
-            status.warnings.extend(self.hidden_groups().await);
+            if self.definition.groups.iter().any(|pattern| pattern.as_name().is_none()) {
+                status.warnings.extend(self.hidden_groups().await);
+            }
             for found in self.compare_groups(&groups, topics) {
                 let behind = found.offsets.values().map(Vec::len).sum();
                 status.groups.push(LinkedGroup {

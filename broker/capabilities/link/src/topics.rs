@@ -30,8 +30,8 @@ use crate::problems::check_answer;
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::states::Linked;
 
-/// Topics in one DescribeConfigs request.
-const TOPICS_PER_REQUEST: usize = 200;
+/// Topics or groups in one DescribeConfigs request.
+pub(crate) const RESOURCES_PER_REQUEST: usize = 200;
 
 /// A topic of the source that the link selects.
 #[derive(Debug)]
@@ -73,8 +73,8 @@ impl Session {
         }
         let (broker, prefix) = (self.source.any().await?, &self.definition.prefix);
         let defaults = Defaults::new(&self.inner.options.settings);
-        for names in names.chunks(TOPICS_PER_REQUEST) {
-            for described in describe(&broker, names).await? {
+        for names in names.chunks(RESOURCES_PER_REQUEST) {
+            for described in describe(&broker, resource_type::TOPIC, names).await? {
                 let name = &*described.resource_name;
                 if let Some(topic) = catalog.get_mut(&format!("{prefix}{name}")) {
                     topic.configs = read_configs(&defaults, &described, prefix);
@@ -114,6 +114,12 @@ impl Session {
                 .or_else(|| check_topic_name(local).err())
                 .or_else(|| self.inner.refusal_of_partitions(0, source.partitions)),
         }
+    }
+
+    /// The names in the source of the catalog's topics that are linked, or can be.
+    pub(crate) fn linkable<'a>(&self, catalog: &'a Catalog) -> Vec<&'a str> {
+        let free = catalog.iter().filter(|(local, source)| self.obstacle(local, source).is_none());
+        free.map(|(local, _)| self.definition.source_name(local)).collect()
     }
 
     /// Creates the topics of the catalog that can be linked, and lets the linked ones follow the
@@ -343,29 +349,34 @@ fn read_configs(
     Ok(configs)
 }
 
-fn set_configs(topic: &Topic, changes: BTreeMap<String, Option<String>>) -> SetConfigs {
+pub(crate) fn config_changes(changes: BTreeMap<String, Option<String>>) -> Vec<ConfigChange> {
     let change = |(name, value): (String, Option<String>)| ConfigChange {
         name: name.into(),
         value: value.map(Into::into),
     };
+    changes.into_iter().map(change).collect()
+}
+
+fn set_configs(topic: &Topic, changes: BTreeMap<String, Option<String>>) -> SetConfigs {
     SetConfigs {
         resource_type: resource_type::TOPIC,
         tenant: topic.tenant.clone(),
         resource_name: topic.name.clone(),
-        changes: changes.into_iter().map(change).collect(),
+        changes: config_changes(changes),
     }
 }
 
-/// The configs of topics, as one broker knows them.
+/// The configs of topics or groups, as one broker knows them.
 pub(crate) async fn describe(
     broker: &Connection,
-    topics: &[&str],
+    resource_type: i8,
+    names: &[&str],
 ) -> Result<Vec<DescribeConfigsResult>> {
-    let resource = |topic: &&str| DescribeConfigsResource {
-        resource_type: resource_type::TOPIC,
-        resource_name: (*topic).into(),
+    let resource = |name: &&str| DescribeConfigsResource {
+        resource_type,
+        resource_name: (*name).into(),
         configuration_keys: None,
     };
-    let resources = topics.iter().map(resource).collect();
+    let resources = names.iter().map(resource).collect();
     Ok(broker.request(&DescribeConfigsRequest { resources, ..Default::default() }).await?.results)
 }

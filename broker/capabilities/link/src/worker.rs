@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use strandline_client::Client;
 use strandline_metadata::{ProposeError, Refusal, Topology};
 use strandline_protocol::TopicPartition;
@@ -231,6 +231,8 @@ async fn copy_groups(session: &Session) -> Result<()> {
     if !topics().is_empty() {
         // Topics may have been opened while the source was read.
         let groups = session.source_groups().await?;
+        // The configs first, because a group may start here as soon as it has its offsets.
+        let configured = session.copy_group_configs(&groups, &topics()).await;
         let refused = session.copy_groups(&groups, &topics()).await?;
         if let Some((group, limit)) = refused.iter().find_map(|it| Some((&it.group, it.limit()?))) {
             let error = ProposeError::Refused(Refusal::TenantLimit(limit));
@@ -245,6 +247,7 @@ async fn copy_groups(session: &Session) -> Result<()> {
                 return Err(session.inner.explain(&error).context(format!("group {group}")));
             }
         }
+        configured.context("cannot copy the configs of groups")?;
     }
     Ok(())
 }

@@ -219,7 +219,10 @@ routes! {
             needs [Describe Namespace], audit [name, tenant], errors [NotFound];
         SetLink: Put "/v1/links/{name}" => 204 (),
             needs [Alter Namespace], audit [name, bootstrap, topics, tenant],
-            errors [Conflict, SourceUnavailable];
+            errors [Conflict, SourceUnavailable], seconds 1800;
+        GetLinkInventory: Get "/v1/links/{name}/inventory" => 200 LinkInventory,
+            needs [Describe Namespace, Describe EveryTopic], audit [name, tenant],
+            errors [NotFound, Conflict, SourceUnavailable];
         ListLinkDefinitions: Get "/v1/link-definitions" => 200 Page<LinkDefinition>,
             needs [Describe Namespace, Describe EveryTopic], audit [tenant];
         CompareLink: Post "/v1/links/{name}/compare" => 200 LinkChanges,

@@ -112,7 +112,7 @@ fn request(file: &Declaration, Entry { line, name, value: link }: &Entry<Link>) 
         name: name.clone(),
         bootstrap: link.bootstrap.clone(),
         topics: link.topics.clone(),
-        groups: link.groups.clone(),
+        groups: Some(link.groups.clone()),
         prefix: link.prefix.clone(),
         properties: link.properties.iter().map(property).collect::<Result<_>>()?,
         tenant: None,

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail, ensure};
 use serde_json::json;
 use strandline_admin_api::types::{
-    CancelCutover, CutOver, DeleteLink, ImportTopics, ListLinkDefinitions, ListLinks, OpenTopic,
-    SetLink, VerifyLinks,
+    CancelCutover, CutOver, DeleteLink, GetLinkInventory, ImportTopics, ListLinkDefinitions,
+    ListLinks, OpenTopic, SetLink, VerifyLinks,
 };
 use strandline_admin_api::{Code, Problem, Secret};
 use strandline_client::ClientProperties;
@@ -24,7 +24,7 @@ use super::arguments::{
     Bootstrap, CommandConfig, DataFormat, Import, Link, LinkCommand, LinkSource,
 };
 use super::command_config::read_properties;
-use super::output::{report, report_each};
+use super::output::{note, report, report_each};
 use super::patterns::{NameKind, select};
 
 /// Name of the link of an import.
@@ -42,9 +42,7 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
     match arguments.command {
         LinkCommand::Create { name, source, topics, groups, acls } => {
             let link = SetLink { acls, tenant, ..definition(&name, source, topics, groups)? };
-            define(link, |link| admin.call(link)).await?;
-            let text = format!("created link {name}; follow it with: strandline link status");
-            Ok(report(format, &json!({ "link": name }), text)?)
+            create(&admin, link, format).await
         }
         LinkCommand::Status { groups } => status::show(&admin, tenant, groups, format).await,
         LinkCommand::Verify { topics, full } => {
@@ -70,12 +68,28 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
     }
 }
 
+async fn create(admin: &AdminPort, link: SetLink, format: DataFormat) -> Result<()> {
+    let name = link.name.clone();
+    let request = GetLinkInventory { name: name.clone(), tenant: link.tenant.clone() };
+    define(link, |link| admin.call(link)).await?;
+    // The link exists whether or not this is answered.
+    let inventory = admin.call(request).await.map(|inventory| inventory.items);
+    match &inventory {
+        Ok(items) => items.iter().for_each(|item| note(item.to_string())),
+        Err(problem) => {
+            note(format!("warning: cannot list what the link leaves behind: {problem}"))
+        }
+    }
+    let text = format!("created link {name}; follow it with: strandline link status");
+    Ok(report(format, &json!({ "link": name, "inventory": inventory.ok() }), text)?)
+}
+
 /// A link that copies no ACLs.
 fn definition(
     name: &str,
     source: LinkSource,
     topics: Vec<String>,
-    groups: Vec<String>,
+    groups: Option<Vec<String>>,
 ) -> Result<SetLink> {
     let properties = match source.command_config {
         Some(path) => {
@@ -133,7 +147,7 @@ pub(super) async fn import(arguments: Import) -> Result<()> {
     };
     let here = Bootstrap { bootstrap: arguments.bootstrap, config };
     let admin = here.admin(arguments.admin).await?;
-    let link = definition(IMPORT, arguments.source, arguments.topics, arguments.groups)?;
+    let link = definition(IMPORT, arguments.source, arguments.topics, Some(arguments.groups))?;
     let verification = arguments.verification;
     let start = |link: SetLink| {
         let SetLink { name, bootstrap, topics, groups, prefix, properties, tenant, .. } = link;
@@ -187,7 +201,7 @@ async fn promote(
     let may_lack = topics.iter().any(|topic| lags.get(topic) != Some(&Some(0)));
     report_each(format, topics, open).await?;
     if may_lack {
-        super::output::note(
+        note(
             "partitions are copied independently, so a transaction that was committed in the source \
              may be complete in some of them and missing in others",
         );
@@ -196,7 +210,7 @@ async fn promote(
     let links = admin.all(ListLinkDefinitions { tenant, ..Default::default() }).await;
     if links.is_ok_and(|links| links.iter().any(|link| link.properties.contains_key(URL_PROPERTY)))
     {
-        super::output::note(
+        note(
             "the schemas of the source's last seconds may be missing; check with `strandline consume \
              TOPIC --decode`, and see docs/operations/schemas.md",
         );

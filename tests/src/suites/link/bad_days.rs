@@ -65,7 +65,7 @@ pub(super) fn lose_tombstone(kafka: &ApacheKafka, cluster: &Cluster) -> Result<(
         let command = Cmd::new(tools::kcat()?).args(["-P", "-Z", "-K", ":", "-t", "keys"]);
         command.args(["-b", &there.bootstrap]).input(line).output()
     };
-    let link = format!("link create keys --from {} --topics keys", there.bootstrap);
+    let link = format!("link create keys --from {} --topics keys --groups *", there.bootstrap);
     put("erased:personal\n")?;
     admin.run(&link)?;
     admin.wait_for_copies(&["keys"])?;
@@ -97,7 +97,7 @@ fn lose_controller(source: &Broker, cluster: &mut Cluster) -> Result<()> {
     let there = logs::create(bootstrap, "held", 1, &CONFIGS)?;
     let mut open = Transaction::begin(bootstrap, "held")?;
     open.write(&there.name, 3)?;
-    admin.run(&format!("link create held --from {bootstrap} --topics held*"))?;
+    admin.run(&format!("link create held --from {bootstrap} --topics held* --groups *"))?;
     let log = tempfile::tempfile()?;
     let mut command = admin.command("link cutover held")?.spawn(&log)?;
     let begun =

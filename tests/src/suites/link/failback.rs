@@ -44,7 +44,10 @@ pub(super) fn there_and_back(dir: &Path, is_full: bool, cluster: &Cluster) -> Re
     write(&at_old, "before")?;
     let mut open = Transaction::begin(old.bootstrap(), "open")?;
     open.write(&at_old[0].name, OPEN)?;
-    new_admin.run(&format!("link create standby --from {} --topics payments*", old.bootstrap()))?;
+    new_admin.run(&format!(
+        "link create standby --from {} --topics payments* --groups *",
+        old.bootstrap()
+    ))?;
     new_admin.wait_for_copies(&TOPICS)?;
     refuse_transaction(&at_new[1])?;
     let failback = |admin: &Admin, words: &[&str], from, to: &str| {

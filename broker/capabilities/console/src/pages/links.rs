@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use maud::html;
-use strandline_admin_api::types::{DeleteLink, LinkStatus, ListLinks, OpenTopic, SetLink};
+use strandline_admin_api::types::{
+    DeleteLink, GetLinkInventory, LinkStatus, ListLinks, OpenTopic, SetLink,
+};
 use strandline_admin_api::{Code, Secret};
 use strandline_security::{Operation, Resource};
 use strandline_settings::translate::parse_properties;
@@ -94,7 +96,7 @@ pub(super) fn new(cx: &Context<'_>) -> Result<Page> {
         (input(cx, "name", "Name", "An existing link with this name is updated."))
         (input(cx, "source", "Source", "Bootstrap servers of the source cluster, as a comma-separated list of HOST:PORT."))
         (input(cx, "topics", "Topics", "Comma-separated names, or patterns such as orders.*"))
-        (input(cx, "groups", "Groups", "Groups whose committed offsets are copied."))
+        (input(cx, "groups", "Groups", "Groups whose committed offsets and configs are copied, or * for all. Other groups lose their positions."))
         (input(cx, "prefix", "Prefix", "Prefix for the names of the copied topics in this cluster."))
         @if cx.may_operate(Operation::Alter) { (input(cx, "tenant", "Tenant", "The tenant that gets the link and its topics, if any.")) }
         (secret_lines("properties", "Client properties", "TLS and SASL settings for the source, as in a Kafka properties file: one NAME=VALUE \
@@ -126,14 +128,20 @@ pub(super) async fn create(cx: &Context<'_>) -> Result<Done> {
         name: cx.required("name")?.to_owned(),
         bootstrap: names(cx, "source"),
         topics: list("topics"),
-        groups: list("groups"),
+        groups: (!cx.text("groups").is_empty()).then(|| list("groups")),
         prefix: names(cx, "prefix"),
         properties: properties.map(|(key, value)| (key, Secret(value))).collect(),
         tenant: tenant(cx),
         acls: false,
     };
     cx.api().call(link).await?;
-    Ok(Done::new(LIST, format!("Created the link {}.", cx.text("name")), creation(cx)))
+    let name = cx.text("name").to_owned();
+    let mut message = format!("Created the link {name}.");
+    let inventory = cx.api().call(GetLinkInventory { name, tenant: tenant(cx) }).await;
+    if !inventory.is_ok_and(|found| found.items.iter().all(|item| !item.is_warning())) {
+        message += " It may leave groups, schemas, ACLs or quotas behind: strandline link verify lists them.";
+    }
+    Ok(Done::new(LIST, message, creation(cx)))
 }
 
 fn deletion(cx: &Context<'_>) -> Command {

@@ -14,10 +14,11 @@ use super::machine::{self, Cutover, Observation, Step, Verdict};
 use crate::definition::Definition;
 use crate::ends::{Bounds, Leaders};
 use crate::groups;
+use crate::inventory::SourceTopics;
 use crate::links::Inner;
 use crate::session::Session;
 use crate::states::{Linked, ids};
-use crate::verify::{Pair, Report, group_differences};
+use crate::verify::{Difference, Pair, Report, group_differences};
 
 /// Pause between two rounds.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -168,10 +169,33 @@ impl Session {
         Box::pin(self.finish_schemas(&mut report)).await;
         // The groups last, so that their offsets are as new as can be.
         let groups = self.source_groups().await?;
+        self.copy_group_configs(&groups, &topics).await?;
+        report.differences.extend(self.group_config_differences(&groups, &topics).await?);
         let refused = self.copy_groups(&groups, &topics).await?;
         report.differences.extend(group_differences(&groups, &refused));
         let pairs: Vec<Pair> = sampled.into_iter().chain(full).collect();
+        report.differences.extend(Box::pin(self.forgotten_groups(&pairs)).await);
         self.conclude(&pairs, complete, &report).await
+    }
+
+    /// Repeats the check of a link without groups. A group that had read everything when the cutover
+    /// began may have fallen behind while the cutover waited for producers.
+    async fn forgotten_groups(&self, pairs: &[Pair]) -> Vec<Difference> {
+        let mut topics = SourceTopics::new();
+        for Pair { linked, source, .. } in pairs {
+            if linked.state.request.as_ref().is_some_and(|request| !request.is_import) {
+                topics.insert(self.definition.source_name(linked.name()), Some(source.clone()));
+            }
+        }
+        if topics.is_empty() || !self.definition.groups.is_empty() {
+            return Vec::new();
+        }
+        let groups = self.all_source_groups().await.unwrap_or_else(|error| {
+            let link = &self.definition.name;
+            tracing::warn!(link, "a cutover cannot check the groups of the source: {error:#}");
+            Vec::new()
+        });
+        self.skipping_groups(&groups, &topics).await
     }
 
     async fn conclude(

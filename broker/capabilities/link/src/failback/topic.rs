@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_client::{Client, Connection, EARLIEST};
+use strandline_metadata::resource_type;
 use strandline_protocol::record_batch::RecordView;
 use strandline_replica::Isolation;
 use strandline_settings::topic_settings::LINK_NAME;
@@ -198,7 +199,7 @@ impl<'a> Failback<'a> {
 
 /// `link.name` of a topic; empty if producers write to it.
 async fn link_name(broker: &Connection, topic: &str) -> Result<String> {
-    let described = topics::describe(broker, &[topic]).await?.pop();
+    let described = topics::describe(broker, resource_type::TOPIC, &[topic]).await?.pop();
     let described = described.context("the broker did not describe the topic")?;
     check_answer(described.error_code, "DescribeConfigs permission on the topic")?;
     let config = described.configs.iter().find(|config| &*config.name == LINK_NAME.name);

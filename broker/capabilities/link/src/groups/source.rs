@@ -29,7 +29,7 @@ pub(crate) struct Offset {
     pub(crate) metadata: StrBytes,
 }
 
-/// A group of the source that the link selects.
+/// A group of the source.
 #[derive(Debug, Default)]
 pub(crate) struct SourceGroup {
     pub(crate) id: String,
@@ -41,11 +41,32 @@ pub(crate) struct SourceGroup {
 }
 
 impl Session {
-    /// Fails instead of returning a partial list, for example while a coordinator is loading.
+    /// The groups that the link selects. Fails instead of returning a partial list, for example while
+    /// a coordinator is loading.
     pub(crate) async fn source_groups(&self) -> Result<Vec<SourceGroup>> {
         if self.definition.groups.is_empty() {
             return Ok(Vec::new());
         }
+        let read = self.read_groups(|id| self.definition.has_group(id)).await?;
+        read.into_values().collect()
+    }
+
+    /// Also those that the link does not select. A group that cannot be read counts as hidden.
+    pub(crate) async fn all_source_groups(&self) -> Result<Vec<SourceGroup>> {
+        let read = self.read_groups(|_| true).await?.into_iter().map(|(id, group)| {
+            group.unwrap_or_else(|error| SourceGroup {
+                id,
+                hidden: Some(error.root_cause().to_string()),
+                ..SourceGroup::default()
+            })
+        });
+        Ok(read.collect())
+    }
+
+    async fn read_groups(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, Result<SourceGroup>>> {
         // A broker lists the groups that it coordinates.
         let mut listed = BTreeMap::new();
         for broker in self.source.metadata(Some(&[])).await?.brokers {
@@ -53,7 +74,7 @@ impl Session {
             let answer = broker.request(&ListGroupsRequest::default()).await?;
             check_answer(answer.error_code, PERMISSION).context("list the source's groups")?;
             for group in &answer.groups {
-                if self.definition.has_group(&group.group_id) {
+                if is_wanted(&group.group_id) {
                     let is_share = &*group.protocol_type == "share";
                     listed
                         .insert(group.group_id.to_string(), (Some(Arc::clone(&broker)), is_share));
@@ -64,12 +85,13 @@ impl Session {
         for name in self.definition.groups.iter().filter_map(|pattern| pattern.as_name()) {
             listed.entry(name.to_owned()).or_insert((None, false));
         }
+        let ids: Vec<String> = listed.keys().cloned().collect();
         let mut reads = Vec::new();
         for (id, (coordinator, is_share)) in listed {
             let group = SourceGroup { id, is_share, ..SourceGroup::default() };
             reads.push(self.read_group(group, coordinator));
         }
-        concurrently(REQUESTS_MAX, reads).await.into_iter().collect()
+        Ok(ids.into_iter().zip(concurrently(REQUESTS_MAX, reads).await).collect())
     }
 
     async fn read_group(
@@ -104,10 +126,9 @@ impl Session {
         }
     }
 
-    /// A warning if the link's patterns may match groups that the source does not list. It lists all
-    /// of them only for a user who may describe the cluster, which DescribeAcls requires too.
+    /// A warning if the source may have groups that it does not list. It lists all of them only for a
+    /// user who may describe the cluster, which DescribeAcls requires too.
     pub(crate) async fn hidden_groups(&self) -> Option<String> {
-        self.definition.groups.iter().find(|pattern| pattern.as_name().is_none())?;
         let any = 1;
         let request = DescribeAclsRequest {
             resource_type_filter: any,

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use crate::entries::Entry;
+use crate::entries::{Entry, Kind};
 
 /// Offsets in one sample.
 const SAMPLE_OFFSETS: i64 = 16;
@@ -113,7 +113,8 @@ impl Comparison {
                 }
             }
         }
-        self.equal += u64::from(is_counted && source.is_some() && copy.is_some());
+        let is_record = source.is_some_and(|entry| !matches!(entry.kind, Kind::Marker(_)));
+        self.equal += u64::from(is_counted && is_record && copy.is_some());
         Ok(())
     }
 
@@ -144,7 +145,6 @@ impl Comparison {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entries::Kind;
 
     /// Each letter is an offset and a key. A capital one is a tombstone, and `_` is no record.
     fn entry(log: &str, at: usize) -> Option<Entry> {

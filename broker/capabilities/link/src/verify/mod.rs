@@ -1,5 +1,5 @@
 //! Compares the topics of a link in both clusters: their configs, their start and end offsets, their
-//! committed records, and the offsets of groups. Changes nothing.
+//! records, and the offsets and configs of groups. Changes nothing.
 
 mod comparison;
 mod records;

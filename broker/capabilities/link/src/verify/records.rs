@@ -9,10 +9,7 @@ use strandline_replica::Isolation;
 use super::comparison::{Comparison, KeyShare, Mismatch, Rule, samples};
 use crate::ends;
 use crate::entries::BatchLimit;
-use crate::reader::Reader;
-
-/// The size of a fetch for a sample.
-const SAMPLE_BYTES: i32 = 32 << 10;
+use crate::reader::{Reader, SAMPLE_BYTES};
 
 /// The number of equal records, or the first difference.
 pub(super) type Compared = Result<u64, Mismatch>;
@@ -23,6 +20,9 @@ pub(super) struct SharedLog<'a> {
     pub(super) sides: [(&'a Client, &'a str); 2],
     pub(super) partition: i32,
     pub(super) offsets: Range<i64>,
+    /// False from the first open transaction on. No cluster says which of those records are
+    /// committed, so all of them are compared, and the markers too.
+    pub(super) is_stable: bool,
     pub(super) is_compacted: bool,
     /// Whether all records are compared, instead of samples.
     pub(super) is_full: bool,
@@ -50,7 +50,7 @@ impl<'a> SharedLog<'a> {
     }
 
     async fn compare_within(&self, offsets: &Range<i64>) -> Result<Compared> {
-        let rule = match (self.is_compacted, self.is_full) {
+        let rule = match (self.is_compacted, self.is_full && self.is_stable) {
             (false, _) => Rule::Records,
             (true, false) => Rule::Overlap,
             (true, true) => Rule::Keys(KeyShare::ALL),
@@ -115,9 +115,8 @@ impl<'a> SharedLog<'a> {
 
     fn reader(&self, side: usize, offsets: &Range<i64>) -> Reader<'a> {
         let (client, topic) = self.sides[side];
-        let reader = Reader::new(client, topic, self.partition, offsets.clone())
-            .committed()
-            .within(self.limit);
+        let reader = Reader::new(client, topic, self.partition, offsets.clone()).within(self.limit);
+        let reader = if self.is_stable { reader.committed() } else { reader };
         if self.is_full { reader } else { reader.fetching(SAMPLE_BYTES) }
     }
 }

@@ -1,5 +1,6 @@
 //! Finds the differences between topics and their copies.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -45,6 +46,36 @@ impl Pair {
         }
     }
 
+    /// The offsets of each partition that both clusters have: those before the first open
+    /// transaction, and the rest.
+    fn shared_offsets(&self) -> impl Iterator<Item = [Range<i64>; 2]> {
+        let Self { source, copy, .. } = self;
+        let count = source.end.len().min(copy.end.len()).min(self.copied_ends().len());
+        (0..count).map(move |at| {
+            let start = source.start[at].max(copy.start[at]);
+            let end = source.end[at].min(copy.end[at]).min(self.copied_ends()[at]);
+            let stable = source.stable[at].min(copy.stable[at]).min(end).max(start);
+            [start..stable, stable..end]
+        })
+    }
+
+    /// A warning about the partition with the most offsets after an open transaction.
+    fn open_transaction(&self) -> Option<String> {
+        let undecided = self.shared_offsets().map(|[_, rest]| rest).enumerate();
+        // Stable offsets are read before ends, so writes in between leave a gap too. Only an open
+        // transaction stops both clusters at the same offset.
+        let undecided = undecided.filter(|(at, rest)| {
+            !rest.is_empty() && self.source.stable[*at] == self.copy.stable[*at]
+        });
+        let (partition, rest) = undecided.max_by_key(|(_, rest)| rest.end - rest.start)?;
+        Some(format!(
+            "{}-{partition}: a transaction is open at offset {}, so the records from there on were \
+             compared whether or not they are committed; a cutover waits until it ends",
+            self.linked.name(),
+            rest.start
+        ))
+    }
+
     fn end_differences(&self) -> Vec<Difference> {
         let (name, there, here) = (self.linked.name(), &self.source.end, self.copied_ends());
         if there.len() > here.len() {
@@ -68,13 +99,13 @@ impl Pair {
 }
 
 impl Session {
-    /// Compares the topics that the link selects and whose names here are wanted.
+    /// Compares the topics that the link selects and whose names here are wanted, and returns them.
     pub(crate) async fn verify(
         &self,
         is_wanted: impl Fn(&str) -> bool,
         is_full: bool,
         report: &mut Report,
-    ) -> Result<()> {
+    ) -> Result<Vec<Linked>> {
         let catalog = self.catalog(&is_wanted).await?;
         report.differences.extend(self.unlinked(&catalog));
         let topics = self.inner.states.find(|linked| match linked.is_open() {
@@ -82,21 +113,22 @@ impl Session {
             false => linked.state.link == self.definition.name && is_wanted(linked.name()),
         });
         if topics.is_empty() {
-            return Ok(());
+            return Ok(topics);
         }
         let groups = self.source_groups().await?;
         let behind = self.compare_groups(&groups, &topics);
         report.groups += behind.len();
         report.differences.extend(group_differences(&groups, &behind));
         report.differences.extend(self.offsets_ahead(&topics).await?);
-        report.warnings.extend(self.hidden_groups().await);
+        report.differences.extend(self.group_config_differences(&groups, &topics).await?);
         for linked in &topics {
             report.warnings.extend(linked.notes(|kind| kind == LinkNoteKind::Skipped));
         }
         let pairs = self.pairs(&topics, report).await?;
         report.differences.extend(pairs.iter().flat_map(Pair::end_differences));
+        report.warnings.extend(pairs.iter().filter_map(Pair::open_transaction));
         self.compare(&pairs, &catalog, is_full, report).await;
-        Ok(())
+        Ok(topics)
     }
 
     /// A difference for each topic of the catalog that has no copy.
@@ -195,17 +227,23 @@ impl Session {
         is_compacted: bool,
         is_full: bool,
     ) -> Vec<SharedLog<'a>> {
-        let (name, Pair { source, copy, .. }) = (pair.linked.name(), pair);
+        let name = pair.linked.name();
         let sides = [(&self.source, self.definition.source_name(name)), (&self.own, name)];
-        let count = source.end.len().min(copy.end.len()).min(pair.copied_ends().len());
         let (mut logs, limit) = (Vec::new(), BatchLimit::of(&self.inner.tenant));
-        for (partition, at) in (0..).zip(0..count) {
-            let end = source.stable[at].min(copy.stable[at]).min(pair.copied_ends()[at]);
-            let offsets = source.start[at].max(copy.start[at])..end;
-            if !offsets.is_empty() {
-                logs.push(SharedLog { sides, partition, offsets, is_compacted, is_full, limit });
+        for (partition, [stable, rest]) in (0..).zip(pair.shared_offsets()) {
+            for (offsets, is_stable) in [(stable, true), (rest, false)] {
+                logs.push(SharedLog {
+                    sides,
+                    partition,
+                    offsets,
+                    is_stable,
+                    is_compacted,
+                    is_full,
+                    limit,
+                });
             }
         }
+        logs.retain(|log| !log.offsets.is_empty());
         logs
     }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::InventoryItem;
 use crate::shape::{choices, objects};
 
 /// Differences that a report lists. More are only counted.
@@ -13,7 +14,7 @@ choices! {
     enum DifferenceKind {
         /// A selected topic of the source is not linked.
         Topics = "topics",
-        /// An effective config differs.
+        /// An effective config of a topic or a group differs.
         Configs = "configs",
         /// A log start offset differs.
         Starts = "starts",
@@ -103,6 +104,8 @@ objects! {
         omitted: usize,
         /// What an operator should know, although it is no difference.
         warnings: Vec<String>,
+        /// What the sources have besides topics. What is not copied is also among the warnings.
+        inventory: Vec<InventoryItem> = default,
     }
 
     /// Something in which a copy differs from its source.

@@ -57,8 +57,9 @@ macro_rules! definitions {
                 bootstrap: String,
                 /// Names or patterns of the source's topics.
                 topics: Vec<String>,
-                /// Names or patterns of the groups whose committed offsets are copied.
-                groups: Vec<String> = default,
+                /// Names or patterns of the groups whose committed offsets and configs are copied.
+                /// If it is left out, a link that exists keeps its groups.
+                groups: Option<Vec<String>>,
                 /// Prefix for the names of the copied topics in this cluster.
                 prefix: String = default,
                 /// Kafka client properties with TLS and SASL settings for the source.
@@ -220,11 +221,13 @@ const ACLS: &str = "link.acls";
 impl SetLink {
     /// The link with these [`settings`](Self::settings).
     pub fn of(name: String, mut settings: BTreeMap<String, String>) -> Self {
-        let [bootstrap, topics, groups, prefix, acls] = [BOOTSTRAP, TOPICS, GROUPS, PREFIX, ACLS]
-            .map(|key| settings.remove(key).unwrap_or_default());
+        let [bootstrap, topics, prefix, acls] =
+            [BOOTSTRAP, TOPICS, PREFIX, ACLS].map(|key| settings.remove(key).unwrap_or_default());
         let list = |text: String| text.split_terminator(',').map(str::to_owned).collect();
+        let groups = settings.remove(GROUPS).map(list);
         let properties = settings.into_iter().map(|(key, value)| (key, Secret(value))).collect();
-        let (topics, groups, acls) = (list(topics), list(groups), acls == "true");
+        let topics = list(topics);
+        let acls = acls == "true";
         Self { name, bootstrap, topics, groups, prefix, properties, tenant: None, acls }
     }
 
@@ -233,7 +236,7 @@ impl SetLink {
         let own = [
             (BOOTSTRAP, self.bootstrap.clone()),
             (TOPICS, self.topics.join(",")),
-            (GROUPS, self.groups.join(",")),
+            (GROUPS, self.groups.as_deref().unwrap_or_default().join(",")),
             (PREFIX, self.prefix.clone()),
             (ACLS, self.acls.to_string()),
         ];

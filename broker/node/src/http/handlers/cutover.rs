@@ -78,8 +78,10 @@ pub(super) async fn import(cx: &Session, request: ImportTopics) -> Result<Operat
     let start = Start::new(&request, OperationKind::Import, request.bootstrap.clone());
     let ImportTopics { name, bootstrap, topics, groups, prefix, properties, tenant, full, accept } =
         request;
-    let link = SetLink { name, bootstrap, topics, groups, prefix, properties, tenant, acls: false };
-    let (links, _) = accepting(cx, &link)?;
+    let mut link =
+        SetLink { name, bootstrap, topics, groups, prefix, properties, tenant, acls: false };
+    let (links, definition) = accepting(cx, &link)?;
+    link.groups = Some(definition.without_secrets().groups);
     let request = ImportRequest { settings: link.settings(), full, accept };
     cx.operate(start, |entry| importing(links, link.name, request, entry.reporter.clone())).await
 }

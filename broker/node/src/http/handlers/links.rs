@@ -1,8 +1,9 @@
 //! Links to other clusters.
 
 use strandline_admin_api::types::{
-    CompareLink, DeleteLink, FailBack, GetLink, LinkChanges, LinkDefinition, LinkStatus,
-    ListLinkDefinitions, ListLinkedTopics, ListLinks, OpenTopic, SetLink, TopicState,
+    CompareLink, DeleteLink, FailBack, GetLink, GetLinkInventory, LinkChanges, LinkDefinition,
+    LinkInventory, LinkStatus, ListLinkDefinitions, ListLinkedTopics, ListLinks, OpenTopic,
+    SetLink, TopicState,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_link::failback::{Action, Step};
@@ -50,7 +51,11 @@ pub(super) fn accepting(cx: &Session, link: &SetLink) -> Result<(Links, Definiti
     // The next customer with a misspelt name would otherwise get the topics.
     let tenant = existing_owner(cx, link.tenant.as_deref())?;
     let links = cx.links()?.of(&tenant);
-    let definition = Definition::read(&link.name, &link.settings());
+    let mut definition = Definition::read(&link.name, &link.settings());
+    if link.groups.is_none() {
+        let former = links.definitions().into_iter().find(|former| former.name == link.name);
+        definition.groups = former.map(|former| former.groups).unwrap_or_default();
+    }
     links.check(&definition).map_err(invalid)?;
     Ok((links, definition))
 }
@@ -138,8 +143,16 @@ pub(super) async fn topics(cx: &Session, request: ListLinkedTopics) -> Result<Pa
 }
 
 pub(super) async fn set(cx: &Session, request: SetLink) -> Result<()> {
+    // Another broker may just have stored the groups that the link keeps.
+    cx.metadata()?.catch_up().await;
     let (links, definition) = accepting(cx, &request)?;
     links.set(&definition).await.map_err(invalid)
+}
+
+pub(super) async fn inventory(cx: &Session, request: GetLinkInventory) -> Result<LinkInventory> {
+    cx.metadata()?.catch_up().await;
+    let links = having(cx, request.tenant.as_deref(), &request.name)?;
+    Box::pin(links.inventory(&request.name)).await.map_err(failed)
 }
 
 pub(super) async fn definitions(

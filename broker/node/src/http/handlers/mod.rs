@@ -142,6 +142,7 @@ handlers! {
     ListLinks => links::list,
     GetLink => links::get,
     SetLink => links::set,
+    GetLinkInventory => links::inventory,
     ListLinkDefinitions => links::definitions,
     CompareLink => links::compare,
     DeleteLink => links::delete,

@@ -32,10 +32,16 @@ pub(crate) fn compared(found: &Comparison, depth: &str, format: DataFormat) -> R
     if format == DataFormat::Json {
         output::json(&json!(found))?;
     } else {
+        let copied = found.inventory.iter().filter(|item| !item.is_warning());
+        copied.for_each(|item| note(item.to_string()));
         found.warnings.iter().for_each(note);
         found.differences.iter().try_for_each(|difference| line(difference.to_string()))?;
         let Comparison { topics, groups, records, .. } = found;
-        let result = if count == 0 { ": no difference" } else { "" };
+        let result = match count {
+            0 if found.warnings.is_empty() => ": no difference",
+            0 => ": no difference, but see the warnings",
+            _ => "",
+        };
         line(format!(
             "compared {topics} topics, {records} {depth}records and {groups} groups{result}"
         ))?;

@@ -28,7 +28,7 @@ pub(super) async fn run(
 ) -> Result<()> {
     let arguments::Failback { name, from, command_config, topics, groups, save, .. } = arguments;
     let source = LinkSource { from, command_config, ..LinkSource::default() };
-    let link = definition(&name, source, topics.clone(), groups)?;
+    let link = definition(&name, source, topics.clone(), Some(groups))?;
     let there = Definition::read(&name, &link.settings()).connect().await?;
     let here = here.connect().await?;
     let existing = here.metadata(None).await?.topics.into_iter().filter(|topic| !topic.is_internal);

@@ -1,5 +1,5 @@
 //! Links a topic of Apache Kafka, or writes more to it there: plain records, and transactions that
-//! are committed, aborted or left open.
+//! are committed, aborted or left open. The first link of a history begins without groups.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -23,6 +23,8 @@ pub(super) const OPERATION: Operation =
 
 pub(super) const LINK: &str = "old";
 
+pub(super) const ALL_GROUPS: [&str; 2] = ["--groups", "*"];
+
 /// The number of the source's transactional producer in the reference.
 const PRODUCER: usize = PRODUCERS;
 
@@ -30,6 +32,7 @@ const PRODUCER: usize = PRODUCERS;
 static TOPICS: AtomicU32 = AtomicU32::new(0);
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
+    let is_new = world.source.is_none();
     let mut source = match world.source.take() {
         Some(source) => source,
         None => create_source(world, random)?,
@@ -38,25 +41,74 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if linked != Some(false) {
         write_to_source(&mut source, random)?;
     }
-    let (name, from) = (source.name.clone(), source.address.plain.clone());
-    let schemas = format!(
-        "--schema-registry http://{}/registry --schema-context {CONTEXT}",
-        source.registry.admin()
-    );
+    if is_new {
+        add_reader(&mut source, random)?;
+    }
     world.source = Some(source);
     match linked {
         Some(false) => return Ok(Done::NotApplicable),
         Some(true) => follow_source(world)?,
         None => {
-            let words =
-                format!("link create {LINK} --from {from} --topics {name} --groups * {schemas}");
-            persist(|| world.cluster.admin(&words)?.output())?;
+            if is_new {
+                create_link(world, &[])?;
+                follow_source(world)?;
+                expect_full_comparison(world)?;
+                expect_refusal(world)?;
+            }
+            create_link(world, &ALL_GROUPS)?;
             follow_source(world)?;
             // Readers cannot tell whether a topic is linked, so a restore must not have to guess.
             world.snapshot()?;
         }
     }
     Ok(Done::Yes)
+}
+
+/// Creates the link, or changes it.
+pub(super) fn create_link(world: &World, options: &[&str]) -> Result<()> {
+    let Source { name, address, registry, .. } = world.source.as_ref().context("no source")?;
+    let words = format!(
+        "link create {LINK} --from {} --topics {name} --schema-registry http://{}/registry \
+         --schema-context {CONTEXT}",
+        address.plain,
+        registry.admin()
+    );
+    persist(|| world.cluster.admin(&words)?.args(options).output().map(drop))
+}
+
+/// Gives the source a group with unread records, which may follow an open transaction.
+fn add_reader(source: &mut Source, random: &mut SmallRng) -> Result<()> {
+    let mut producer = Producer::idempotent(&source.address, "")?;
+    let batch = producer.batch((&source.name, 0), draw_records(random), random)?;
+    producer.write(&source.address, &batch, &mut source.topic.logs[0])?;
+    persist(|| source.address.commit(&source.name, &(source.reader(), 0), &(0, String::new())))
+}
+
+/// A full verification that finds no difference must have compared all records.
+fn expect_full_comparison(world: &World) -> Result<()> {
+    let Source { name, topic, .. } = world.source.as_ref().context("no source")?;
+    let found = persist(|| world.cluster.json(&format!("link verify {name} --full")))?;
+    let wanted: usize = topic.logs.iter().map(|log| log.lasting_records()).sum();
+    if found["records"].as_u64() < Some(wanted as u64) {
+        let detail = format!("{name} has {wanted} records: {found}");
+        return Err(Mismatch::wrong("a full verification leaves records out", detail).into());
+    }
+    Ok(())
+}
+
+/// A link without groups must not begin a cutover after which the reader would skip records.
+fn expect_refusal(world: &World) -> Result<()> {
+    let source = world.source.as_ref().context("no source")?;
+    persist(|| {
+        let words = format!("link cutover {} --output json", source.name);
+        let finished = world.cluster.admin(&words)?.finish()?;
+        if finished.is_success() {
+            return Err(Mismatch::wrong("a cutover forgets a group", finished.all()).into());
+        }
+        let result: Value = serde_json::from_str(&finished.stdout).context(finished.all())?;
+        ensure!(result["refused"][0]["name"] == source.reader(), "{}", finished.all());
+        Ok(())
+    })
 }
 
 /// Ends the open transaction of the source, if there is one.

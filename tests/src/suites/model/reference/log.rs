@@ -62,6 +62,12 @@ impl Log {
         Ok(())
     }
 
+    /// The number of records that are not aborted, and that compaction cannot have removed.
+    pub(crate) fn lasting_records(&self) -> usize {
+        let kept = self.entries.values().filter(|(_, outcome)| *outcome != Outcome::Aborted);
+        if self.may_be_compacted { 0 } else { kept.count() }
+    }
+
     pub(crate) fn allow(&mut self, unanswered: &[Record]) {
         self.unanswered.extend_from_slice(unanswered);
     }

@@ -39,6 +39,11 @@ pub(crate) struct Source {
 pub(crate) const CONTEXT: &str = "old";
 
 impl Source {
+    /// A group that only this history has. It has read nothing of the first partition.
+    pub(crate) fn reader(&self) -> String {
+        format!("{}-reader", self.name)
+    }
+
     pub(crate) fn register_schema(&mut self) -> Result<()> {
         let schema = record_schema([1_000 + self.schemas.len() as u64]);
         let id = Registry(Api::new(self.registry.admin()))
