@@ -3,7 +3,7 @@
 use crate::command::Command;
 use crate::image::MoveReason;
 use crate::image::table_state::{TABLE_MODE, is_table_mode};
-use crate::resource_type;
+use crate::resource_type::LINK;
 
 /// The lowest level that this build reads.
 pub const MIN: i32 = 1;
@@ -61,6 +61,7 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         _ if sets_config(command, validates) || sets_config(command, makes_table) => FOURTH,
         Command::RecoverPartition(_) => FIFTH,
         Command::PutOperation(_) | Command::FencedCommand(_) => FIFTH,
+        Command::PutCertificate(_) => SEVENTH,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)
@@ -86,13 +87,9 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         | Command::CompleteTransaction(_)
         | Command::ExpireTransactionalIds(_) => MIN,
         Command::RemoveBroker(c) if c.is_automatic => FOURTH,
-        Command::SetConfigs(c)
-            if c.resource_type == resource_type::LINK && !c.tenant.is_empty() =>
-        {
-            FOURTH
-        }
         // An older broker does not run links.
-        Command::SetConfigs(c) if c.resource_type == resource_type::LINK => THIRD,
+        Command::SetConfigs(c) if c.resource_type == LINK && c.tenant.is_empty() => THIRD,
+        Command::SetConfigs(c) if c.resource_type == LINK => FOURTH,
         Command::RemoveBroker(_) | Command::SetConfigs(_) => MIN,
         Command::SetLinkStates(_)
         | Command::SetTableState(_)

@@ -45,6 +45,7 @@ pub use raft::probe;
 #[doc(hidden)]
 pub mod simulated;
 
+pub use apply::certificates::CERTIFICATE_BYTES_MAX;
 pub use apply::schemas::SCHEMA_BYTES_MAX;
 pub use apply::tenant_links::TENANT_LINKS_MAX;
 pub use command::{Command, DecodeError};
@@ -69,6 +70,7 @@ pub use image::{
     ResourcePattern, RetiredBroker, SUBJECT_PREFIX, ScramCredential, ShardKey, ShardOwner,
     ShardedMap, Tables, Topic, Topology, TransactionState, WILDCARD, coordinator_shard,
 };
+pub use image::{Certificates, RegisteredCertificate};
 pub use image::{
     ERASURES_OPEN_MAX, Erasure, Limit, Plan, StoreErasure, TenantEntry, TenantState, TopicRule,
     UnfinishedRestore,

@@ -23,6 +23,7 @@ mod discovery;
 mod discovery_reconciler;
 mod http;
 mod last_write;
+mod listener_tls;
 mod metrics;
 mod node;
 mod own_health;

@@ -86,6 +86,7 @@ impl Node {
             Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
         let outputs = Outputs { audit_lines, exporter };
         let process = Process::new(settings, clock, warnings);
+        bound.iter().flat_map(|it| &it.listener().tls).for_each(|tls| process.tls.add(tls));
         let http = HttpPorts::open(&process, &bound).await?;
         let joined = Box::pin(Joined::start(&process, discovery, authorizer, audit)).await?;
         let replicas = Box::pin(Replicas::start(&process, &joined, &bound)).await?;

@@ -1,4 +1,4 @@
-//! Findings about the process: its start, a disk that hangs, and its audit log.
+//! Findings about the process: its start, a disk that hangs, its TLS files, and its audit log.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -62,6 +62,10 @@ impl HealthSource for OwnHealth {
             )
         });
         let waiting = (!self.process.readiness.is_ready()).then(|| starting(id));
-        [waiting, hanging, audit].into_iter().flatten().collect()
+        [waiting, hanging, audit]
+            .into_iter()
+            .flatten()
+            .chain(self.process.tls.findings(id))
+            .collect()
     }
 }

@@ -45,6 +45,12 @@ impl Image {
         for record in &command.credentials {
             credentials.set(record);
         }
+        let named = command.credentials.iter().map(|record| &*record.user);
+        let deleted: BTreeSet<&str> =
+            named.filter(|user| credentials.of_user(user).is_none()).collect();
+        if !deleted.is_empty() {
+            self.end_certificates(|user| deleted.contains(user));
+        }
         self.topology_changed = true;
         Ok(Reply::Done)
     }

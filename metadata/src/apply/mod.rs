@@ -23,6 +23,7 @@
 //! | `AllocateProducerIds` | count in range |
 //! | `AlterScramCredentials` | number and length |
 //! | `RotatePassword` | the password is the one that the caller saw |
+//! | `PutCertificate` | the user exists in a tenant; no other user has it; one that has ended returns only on request |
 //! | `RestoreGroup` | the group has no members, and is of the same kind |
 //! | `SetLogStart` | leader epoch; never backwards |
 //! | `CommitTier` | leader epoch, tiered end, version; no gap, no overlap, nothing lost (I18, I19) |
@@ -57,6 +58,7 @@ mod assignment_epochs;
 #[cfg(test)]
 mod assignment_epochs_test;
 mod brokers;
+pub(crate) mod certificates;
 mod cluster;
 mod credentials;
 mod erasures;
@@ -217,6 +219,7 @@ impl Image {
             Command::SetConfigs(c) => self.set_configs(c),
             Command::AlterScramCredentials(c) => self.alter_scram_credentials(&c),
             Command::RotatePassword(c) => self.rotate_password(&c),
+            Command::PutCertificate(c) => self.put_certificate(&c),
             Command::RestoreGroup(c) => self.restore_group(index, c),
             Command::AbortTransaction(c) => self.abort_transaction(index, &c),
             Command::AllocateProducerIds(c) => self.allocate_producer_ids(&c),

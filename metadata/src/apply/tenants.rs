@@ -75,6 +75,7 @@ impl Image {
         self.tables.change_registries(|registries| registries.remove(name));
         self.topology.retire_table_folder(name);
         self.delete_users(&prefix);
+        self.end_certificates(|user| user.starts_with(&prefix));
         self.delete_operator_acls(&prefix);
         self.delete_operator_quotas(&prefix);
         self.topology.acls.remove(name);

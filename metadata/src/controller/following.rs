@@ -10,7 +10,7 @@ use crate::image::{Limit, TenantEntry, TenantState, Topic, Topology};
 use crate::protection;
 use crate::records::{
     AclRecord, AddAcls, AlterScramCredentials, ConfigChange, CreatePartitions, CreateTopic,
-    DeleteTopic, PartitionAssignment, QuotaChange, RaiseLeaderEpoch, RemoveAcls,
+    DeleteTopic, PartitionAssignment, PutCertificate, QuotaChange, RaiseLeaderEpoch, RemoveAcls,
     ScramCredentialRecord, SetConfigs, SetQuotas, config_values,
 };
 use crate::resource_type;
@@ -49,6 +49,7 @@ pub fn follow(
     tenants(own, original, &mut commands);
     acls(own, original, &mut commands);
     credentials(own, original, &mut commands);
+    certificates(own, original, &mut commands);
     quotas(own, original, &mut commands);
     // Before others take their names.
     let gone = own.topics().filter(|topic| !followed.contains(&topic.id));
@@ -217,6 +218,22 @@ fn credentials(own: &Topology, original: &Topology, commands: &mut Vec<Command>)
     for credentials in changes.chunks(ITEMS_PER_COMMAND) {
         let (decoy_key, credentials) = (decoy_key.clone(), credentials.to_vec());
         commands.push(AlterScramCredentials { decoy_key, credentials }.into());
+    }
+}
+
+fn certificates(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
+    let has = &own.certificates;
+    let wants = &original.certificates;
+    for id in has.ids().chain(wants.ids()).collect::<BTreeSet<_>>() {
+        let wanted = wants.get(id);
+        if wanted.is_some() && has.get(id) == wanted {
+            continue;
+        }
+        // A certificate gets another user only after its registration has ended.
+        if has.get(id).is_some() || (wanted.is_none() && !has.has_ended(id)) {
+            commands.push(PutCertificate { id: id.clone(), ..PutCertificate::default() }.into());
+        }
+        commands.extend(wanted.map(|_| Command::from(wants.record(id))));
     }
 }
 

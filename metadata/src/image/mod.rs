@@ -2,6 +2,7 @@
 
 pub(crate) mod acls;
 mod backup_state;
+mod certificates;
 pub(crate) mod credentials;
 mod erasures;
 pub(crate) mod group_offsets;
@@ -29,6 +30,7 @@ mod usage;
 
 pub use acls::{AclRule, Acls, PatternType, ResourcePattern, SUBJECT_PREFIX, WILDCARD};
 pub use backup_state::DrillRecord;
+pub use certificates::{Certificates, RegisteredCertificate};
 pub use credentials::{Credentials, ScramCredential};
 pub use erasures::{ERASURES_OPEN_MAX, Erasure, StoreErasure};
 pub use modern_group::ModernGroup;

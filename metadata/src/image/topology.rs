@@ -8,6 +8,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::acls::Acls;
+use super::certificates::Certificates;
 use super::credentials::Credentials;
 use super::erasures::Erasure;
 use super::link_state::LinkState;
@@ -63,6 +64,8 @@ pub struct Topology {
     pub(crate) quotas: BTreeMap<StrBytes, Arc<Quotas>>,
     /// What proves the passwords of users.
     pub credentials: Credentials,
+    /// Registered certificates. The pointer changes only when they do.
+    pub certificates: Arc<Certificates>,
     pub(crate) topics: ShardedMap<Uuid, Arc<Topic>>,
     pub(crate) names: ShardedMap<TopicKey, Uuid>,
     pub(crate) configs: BTreeMap<ResourceKey, Arc<BTreeMap<String, String>>>,
@@ -235,6 +238,7 @@ impl Default for Topology {
             acls: BTreeMap::new(),
             quotas: BTreeMap::new(),
             credentials: Credentials::default(),
+            certificates: Arc::default(),
             topics: ShardedMap::new(),
             names: ShardedMap::new(),
             configs: BTreeMap::new(),

@@ -216,6 +216,13 @@ impl RestoredMetadata {
         }
     }
 
+    /// Refuses the certificates whose registrations differ in `newest`, the newest state in the
+    /// store. None of them returns to a former user, or to its subject.
+    pub fn end_changed_certificates(&mut self, newest: &Self) {
+        Arc::make_mut(&mut self.image.topology.certificates)
+            .end_changed(&newest.topology().certificates);
+    }
+
     /// Sets a dynamic default for all brokers. Returns false, and changes nothing, if there is one.
     pub fn add_broker_default(&mut self, name: &str, value: &str) -> bool {
         let defaults = self.image.topology.configs_mut(resource_type::BROKER, "");

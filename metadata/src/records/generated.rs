@@ -9256,6 +9256,76 @@ impl PutPlan {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct PutCertificate {
+    pub id: StrBytes,
+    pub user: StrBytes,
+    pub certificate: Bytes,
+    pub reinstates: bool,
+}
+
+impl PutCertificate {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.id = r.string(f, "id")?;
+        s.user = r.string(f, "user")?;
+        s.certificate = r.bytes(f, "certificate")?;
+        s.reinstates = r.bool()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.id)?;
+        w.string(f, &s.user)?;
+        w.bytes(f, &s.certificate)?;
+        w.bool(s.reinstates);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl PutCertificate {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.id = g.string();
+        s.user = g.string();
+        s.certificate = g.bytes();
+        s.reinstates = g.bool();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for PutCertificate {
+    const NAME: &'static str = "PutCertificate";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl PutCertificate {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 96;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct Erase {
     pub id: Uuid,
     pub tenant: StrBytes,

@@ -208,6 +208,7 @@ impl Builder {
             record_kind::BROKER => self.broker(get(bytes)?),
             record_kind::CONFIGS => self.configs(get(bytes)?),
             record_kind::CREDENTIALS => self.credentials(&get(bytes)?),
+            record_kind::CERTIFICATE => self.certificate(&get(bytes)?),
             record_kind::TOPIC => self.topic(get(bytes)?),
             record_kind::GROUP => self.group(get(bytes)?),
             record_kind::MODERN_GROUP => self.modern_group(get(bytes)?),
@@ -291,6 +292,11 @@ impl Builder {
         let credentials = &mut self.image.topology.credentials;
         credentials.offer_decoy_key(&record.decoy_key);
         record.credentials.iter().for_each(|credential| credentials.set(credential));
+        Ok(())
+    }
+
+    fn certificate(&mut self, record: &PutCertificate) -> io::Result<()> {
+        Arc::make_mut(&mut self.image.topology.certificates).set(record);
         Ok(())
     }
 

@@ -10,6 +10,8 @@ pub(super) const BROKER: u8 = 2;
 pub(super) const CONFIGS: u8 = 3;
 /// `AlterScramCredentials`, up to 1,000 credentials.
 pub(super) const CREDENTIALS: u8 = 34;
+/// `PutCertificate`.
+pub(super) const CERTIFICATE: u8 = 35;
 /// `SnapshotTopic`.
 pub(super) const TOPIC: u8 = 4;
 /// `GroupRecord`.

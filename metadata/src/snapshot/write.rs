@@ -85,6 +85,9 @@ fn write_body(capture: &Capture, out: &mut impl Write) -> io::Result<()> {
         record(out, record_kind::BROKER, &broker_record(broker))?;
     }
     write_credentials(topology, out)?;
+    for id in topology.certificates.ids() {
+        record(out, record_kind::CERTIFICATE, &topology.certificates.record(id))?;
+    }
     for (key, values) in &topology.configs {
         let configs = SnapshotConfigs {
             resource_type: key.resource_type,

@@ -260,6 +260,7 @@ impl Restore {
         metadata.skip_schema_ids(newest.as_ref().map(|point| &point.metadata), life);
         if let Some(newest) = &newest {
             metadata.inherit_protection(&newest.metadata);
+            metadata.end_changed_certificates(&newest.metadata);
         }
         backup.put_life(life, (object.store_id, object.metadata_index), now).await?;
         let index = (metadata.topology().level >= level::FOURTH).then_some(object.metadata_index);

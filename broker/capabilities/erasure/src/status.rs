@@ -28,6 +28,7 @@ pub fn describe(erasure: &Erasure, topology: &Topology, now_ms: i64) -> types::E
         tenant: Some(erasure.tenant.clone()).filter(|tenant| !tenant.is_empty()),
         topic: erasure.topic.clone(),
         clones: Vec::new(),
+        pins: None,
         state: match (is_completed, is_blocked) {
             (true, _) => ErasureState::Completed,
             (false, true) => ErasureState::Blocked,

@@ -10,15 +10,13 @@ use std::sync::Arc;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
-use rustls::pki_types::{
-    CertificateDer, CertificateRevocationListDer, ServerName, SubjectPublicKeyInfoDer, UnixTime,
-};
+use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
-use x509_parser::prelude::{CertificateRevocationList, FromDer as _, GeneralName, X509Certificate};
+use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
-use crate::{TrustStore, provider};
+use crate::{Registration, Registrations, RevocationLists, TrustStore, provider};
 
 /// What both verifiers do with the certificates that they know.
 #[derive(Debug)]
@@ -42,14 +40,7 @@ impl Exact {
         if !self.certificates.contains(certificate) {
             return Ok(None);
         }
-        let (parsed, now) = (parse(certificate)?, i64::try_from(now.as_secs()).unwrap_or(i64::MAX));
-        match parsed.validity() {
-            dates if now < dates.not_before.timestamp() => {
-                Err(CertificateError::NotValidYet.into())
-            }
-            dates if now > dates.not_after.timestamp() => Err(CertificateError::Expired.into()),
-            _ => Ok(Some(parsed)),
-        }
+        parse_valid(certificate, now).map(Some)
     }
 
     fn verify_tls12(
@@ -58,7 +49,7 @@ impl Exact {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        if !self.certificates.contains(&**certificate) {
+        if ParsedCertificate::try_from(certificate).is_ok() {
             return rustls::crypto::verify_tls12_signature(
                 message,
                 certificate,
@@ -85,7 +76,7 @@ impl Exact {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        if !self.certificates.contains(&**certificate) {
+        if ParsedCertificate::try_from(certificate).is_ok() {
             return rustls::crypto::verify_tls13_signature(
                 message,
                 certificate,
@@ -103,48 +94,49 @@ fn parse(certificate: &[u8]) -> Result<X509Certificate<'_>, Error> {
     Ok(X509Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?.1)
 }
 
+/// Also checks its dates.
+fn parse_valid(certificate: &[u8], now: UnixTime) -> Result<X509Certificate<'_>, Error> {
+    let parsed = parse(certificate)?;
+    let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+    match parsed.validity() {
+        dates if now < dates.not_before.timestamp() => Err(CertificateError::NotValidYet.into()),
+        dates if now > dates.not_after.timestamp() => Err(CertificateError::Expired.into()),
+        _ => Ok(parsed),
+    }
+}
+
 /// Verifies the certificates of clients.
 #[derive(Debug)]
 pub struct ClientVerifier {
     exact: Exact,
-    /// `None` if only pinned certificates are accepted.
+    /// `None` if only pinned and registered certificates are accepted.
     chains: Option<Arc<dyn ClientCertVerifier>>,
-    /// Issuers and serial numbers, for the certificates that webpki does not see.
-    revoked: HashSet<(Vec<u8>, Vec<u8>)>,
+    revoked: Arc<RevocationLists>,
     pinned: HashSet<Vec<u8>>,
+    registrations: Arc<dyn Registrations>,
     is_required: bool,
 }
 
 impl ClientVerifier {
-    /// `pinned` certificates are never issuers. An authority without a list in `revocations` has
-    /// revoked nothing.
+    /// Pinned and registered certificates are never issuers. An authority without a list in
+    /// `revoked` has revoked nothing.
     ///
     /// # Errors
-    /// If a revocation list cannot be used.
+    /// If `trusted` is empty.
     pub fn new(
         trusted: Option<TrustStore>,
         pinned: &[CertificateDer<'static>],
-        revocations: Vec<CertificateRevocationListDer<'static>>,
+        revoked: Arc<RevocationLists>,
+        registrations: Arc<dyn Registrations>,
         is_required: bool,
     ) -> Result<Self, String> {
-        let mut revoked = HashSet::new();
-        for list in &revocations {
-            let (_, list) =
-                CertificateRevocationList::from_der(list).map_err(|error| error.to_string())?;
-            if list.crl_number().is_none() {
-                return Err("a revocation list has no number, as in version 1; with `openssl ca`, set crlnumber".to_owned());
-            }
-            let serials = list.iter_revoked_certificates().map(|it| it.raw_serial().to_vec());
-            revoked.extend(serials.map(|serial| (list.issuer().as_raw().to_vec(), serial)));
-        }
         let exact = Exact::new(trusted.iter().flat_map(|it| &it.certificates).chain(pinned));
         let chains = trusted.map(|trusted| {
-            let builder = WebPkiClientVerifier::builder_with_provider(trusted.roots, provider());
-            builder.with_crls(revocations).allow_unknown_revocation_status().build()
+            WebPkiClientVerifier::builder_with_provider(trusted.roots, provider()).build()
         });
         let chains = chains.transpose().map_err(|error| error.to_string())?;
         let pinned = pinned.iter().map(|certificate| certificate.to_vec()).collect();
-        Ok(Self { exact, chains, revoked, pinned, is_required })
+        Ok(Self { exact, chains, revoked, pinned, registrations, is_required })
     }
 
     /// Whether a certificate is in the pinned list.
@@ -153,9 +145,10 @@ impl ClientVerifier {
         self.pinned.contains(certificate)
     }
 
-    fn is_revoked(&self, certificate: &X509Certificate<'_>) -> bool {
-        self.revoked
-            .contains(&(certificate.issuer().as_raw().to_vec(), certificate.raw_serial().to_vec()))
+    /// The certificates that log in by their subjects because a file lists them.
+    pub fn listed(&self) -> impl Iterator<Item = &[u8]> {
+        let all = self.exact.certificates.iter().map(Vec::as_slice);
+        all.filter(|it| self.registrations.find(it) == Registration::Unknown)
     }
 }
 
@@ -166,7 +159,10 @@ impl ClientCertVerifier for ClientVerifier {
 
     /// Java shows no certificate whose issuer is missing from a list that is not empty.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        let chains = self.chains.as_ref().filter(|_| self.pinned.is_empty());
+        let chains = self
+            .chains
+            .as_ref()
+            .filter(|_| self.pinned.is_empty() && !self.registrations.has_users());
         chains.map_or(&[], |chains| chains.root_hint_subjects())
     }
 
@@ -176,12 +172,18 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        // webpki reads only the first list of an issuer, and a file may have an older one before it.
-        if parse(certificate).is_ok_and(|parsed| self.is_revoked(&parsed)) {
+        let registration = self.registrations.find(certificate);
+        if registration == Registration::Ended || self.revoked.revokes(certificate) {
             return Err(CertificateError::Revoked.into());
+        }
+        if registration != Registration::Unknown {
+            return parse_valid(certificate, now).map(|_| ClientCertVerified::assertion());
         }
         match (self.exact.find(certificate, now)?, &self.chains) {
             (Some(_), _) => Ok(ClientCertVerified::assertion()),
+            _ if intermediates.iter().any(|it| self.revoked.revokes(it)) => {
+                Err(CertificateError::Revoked.into())
+            }
             (None, Some(chains)) => chains.verify_client_cert(certificate, intermediates, now),
             (None, None) => Err(CertificateError::UnknownIssuer.into()),
         }
@@ -373,13 +375,53 @@ mod tests {
         outcomes.contains(&true)
     }
 
+    /// The same answer for every certificate.
+    impl Registrations for Registration {
+        fn find(&self, _: &[u8]) -> Registration {
+            self.clone()
+        }
+
+        fn has_users(&self) -> bool {
+            matches!(self, Self::User(_))
+        }
+    }
+
+    #[test]
+    fn a_registered_certificate_needs_its_key_and_its_dates_but_no_issuer() {
+        let (customer, issuer) = authority("acme", 3_000);
+        let (expired, former) = authority("old", 2_001);
+        let verifier = |trusted, registration: Registration| {
+            ClientVerifier::new(
+                Some(trusting(trusted)),
+                &[],
+                Arc::default(),
+                Arc::new(registration),
+                true,
+            )
+            .unwrap()
+        };
+        let registered = || verifier(&expired, Registration::User("acme/shop".to_owned()));
+        assert!(registered().root_hint_subjects().is_empty());
+        assert!(connects(&showing(&customer, issuer.key()), registered(), "broker"));
+        assert!(!connects(&showing(&customer, former.key()), registered(), "broker"));
+        assert!(!connects(&showing(&expired, former.key()), registered(), "broker"));
+        let ended = verifier(&customer, Registration::Ended);
+        assert!(!connects(&showing(&customer, issuer.key()), ended, "broker"));
+    }
+
     #[test]
     fn a_pinned_certificate_needs_its_key_and_its_dates_and_issues_nothing() {
         let ((customer, issuer), (expired, former)) =
             (authority("acme", 3_000), authority("old", 2_001));
         let pinning = || {
-            ClientVerifier::new(None, &[customer.clone(), expired.clone()], Vec::new(), true)
-                .unwrap()
+            ClientVerifier::new(
+                None,
+                &[customer.clone(), expired.clone()],
+                Arc::default(),
+                Arc::new(Registration::Unknown),
+                true,
+            )
+            .unwrap()
         };
         assert!(connects(&showing(&customer, issuer.key()), pinning(), "broker"));
         assert!(!connects(&showing(&customer, issuer.key()), pinning(), "another-host"));
@@ -388,8 +430,16 @@ mod tests {
         let key = KeyPair::generate().unwrap();
         let admin = CertificateParams::default().signed_by(&key, &issuer).unwrap();
         assert!(!connects(&showing(admin.der(), &key), pinning(), "broker"));
-        let trusted =
-            || ClientVerifier::new(Some(trusting(&customer)), &[], Vec::new(), true).unwrap();
+        let trusted = || {
+            ClientVerifier::new(
+                Some(trusting(&customer)),
+                &[],
+                Arc::default(),
+                Arc::new(Registration::Unknown),
+                true,
+            )
+            .unwrap()
+        };
         assert!(connects(&showing(admin.der(), &key), trusted(), "broker"));
         assert!(connects(&showing(&customer, issuer.key()), trusted(), "broker"));
     }

@@ -18,6 +18,8 @@ mod mechanism;
 mod pem;
 mod pkcs12;
 mod plain;
+mod registration;
+mod revocation;
 mod scram;
 mod secret;
 
@@ -28,11 +30,11 @@ pub use exact::{ClientVerifier, ServerVerifier};
 pub use jaas::LoginModule;
 pub use key_set::{KeySet, Token, TokenError, TokenRules};
 pub use mechanism::{Mechanism, ScramHash};
-pub use pem::{
-    KeyStore, PemError, PemSource, TrustStore, pinned_certificates, provider, revocation_lists,
-};
+pub use pem::{KeyStore, PemError, PemSource, TrustStore, pinned_certificates, provider};
 pub use pkcs12::Role;
 pub use plain::PlainMessage;
+pub use registration::{ClientCertificate, Registration, Registrations, certificate_id};
+pub use revocation::RevocationLists;
 pub use scram::{
     ClientFinal, ClientFirst, ITERATIONS_DEFAULT, SaltedPassword, ScramClient, ScramCredential,
     ScramServer,

@@ -153,7 +153,10 @@ fn files(path: &Path) -> Vec<PathBuf> {
     }
 }
 
-fn certificates(bytes: &[u8], name: &str) -> Result<Vec<CertificateDer<'static>>, PemError> {
+pub(crate) fn certificates(
+    bytes: &[u8],
+    name: &str,
+) -> Result<Vec<CertificateDer<'static>>, PemError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(bytes).collect();
     let all = all.map_err(|error| PemError::Malformed(name.to_owned(), error.to_string()))?;
     if all.is_empty() { Err(PemError::NoCertificate(name.to_owned())) } else { Ok(all) }
@@ -257,7 +260,7 @@ pub fn pinned_certificates(source: &PemSource) -> Result<Vec<CertificateDer<'sta
 ///
 /// # Errors
 /// [`PemError`], also if there is none: a file that is being rewritten must not lift a revocation.
-pub fn revocation_lists(
+pub(crate) fn revocation_lists(
     path: &Path,
 ) -> Result<Vec<CertificateRevocationListDer<'static>>, PemError> {
     let name = path.display().to_string();

@@ -112,7 +112,8 @@ routes! {
             needs [Alter Cluster, Describe EveryTopic], audit [tenant, at_ms, keep],
             errors [Conflict, NoStore];
         CreateTenant: Post "/v1/tenants" => 201 CreatedTenant,
-            needs [Alter Cluster], audit [name, plan, limits], errors [NotFound, Conflict];
+            needs [Alter Cluster], audit [name, plan, limits, accept_pinned],
+            errors [NotFound, Conflict];
         GetTenant: Get "/v1/tenants/{tenant}" => 200 Tenant,
             needs [Describe Tenant(tenant)], audit [tenant], errors [NotFound];
         AlterTenant: Patch "/v1/tenants/{tenant}" => 204 (),
@@ -129,6 +130,16 @@ routes! {
         ListTenantUsage: Get "/v1/tenants/{tenant}/usage" => 200 Page<Usage>,
             needs [Describe Tenant(tenant)], audit [tenant], errors [Conflict], seconds 600;
         ListTenantResources: Get "/v1/tenants/{tenant}/resources" => 200 Page<TenantResource>,
+            needs [Describe Cluster], audit [tenant], errors [NotFound];
+    }
+    "Certificates" {
+        ListCertificates: Get "/v1/certificates" => 200 Page<Certificate>,
+            needs [Describe Cluster], audit [];
+        RegisterCertificate: Post "/v1/certificates" => 201 Certificate,
+            needs [Alter Cluster], audit [user, reinstate], errors [NotFound, Conflict];
+        DeleteCertificate: Delete "/v1/certificates/{id}" => 204 (),
+            needs [Alter Cluster], audit [id], errors [NotFound, Conflict];
+        GetTenantPins: Get "/v1/tenants/{tenant}/pins" => 200 TenantPins,
             needs [Describe Cluster], audit [tenant], errors [NotFound];
     }
     "Plans" {

@@ -4,23 +4,25 @@
 //! replaces one that they accept. A warning about an expiring certificate is logged once a day.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
+use parking_lot::Mutex;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier as _;
 use rustls::{CertificateError, ServerConfig, SupportedProtocolVersion};
 use strandline_auth::{
-    ClientVerifier, KeyStore, PemError, PemSource, Secret, TrustStore, Validity,
-    pinned_certificates, provider, revocation_lists, subject_name, validity,
+    ClientCertificate, ClientVerifier, PemSource, Registration, Registrations as _, Secret,
+    Validity, provider, subject_name,
 };
+use strandline_metadata::Metadata;
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::ListenerSettings;
-use strandline_settings::own_settings::{SSL_CRL_LOCATION, SSL_PINNED_CERTIFICATES};
+use strandline_settings::own_settings::{SSL_CRL_LOCATION, SSL_PINNED_CERTIFICATES, TENANT_USERS};
 use strandline_settings::security_settings::{
     SSL_CLIENT_AUTH, SSL_ENABLED_PROTOCOLS, SSL_KEY_PASSWORD, SSL_KEYSTORE_CERTIFICATE_CHAIN,
     SSL_KEYSTORE_KEY, SSL_KEYSTORE_LOCATION, SSL_KEYSTORE_PASSWORD, SSL_PRINCIPAL_MAPPING_RULES,
@@ -31,6 +33,8 @@ use tokio::sync::watch;
 
 use super::principal::Principal;
 use super::principal_mapping::PrincipalMapping;
+use super::registered_certificates::RegisteredCertificates;
+use super::tls_files::{Files, RefusedFile, Sources, own_validity};
 
 /// A certificate is reported when it is valid for less than this, in seconds.
 const EXPIRES_SOON: i64 = 14 * DAY;
@@ -39,10 +43,7 @@ const EXPIRES_SOON: i64 = 14 * DAY;
 const DAY: i64 = 86_400;
 
 /// How often the files and the expiry date are checked while no clients connect.
-const WATCH_INTERVAL: Duration = Duration::from_secs(600);
-
-/// The same if a file can revoke certificates.
-const REVOCATION_INTERVAL: Duration = Duration::from_secs(2);
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Whether clients need a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,34 +57,19 @@ enum ClientAuth {
 #[derive(Debug)]
 struct Options {
     listener: String,
-    key_store: PemSource,
-    trust_store: Option<PemSource>,
-    pinned: Option<PemSource>,
-    revocations: Option<PathBuf>,
+    sources: Sources,
+    registered: Arc<RegisteredCertificates>,
     client_auth: ClientAuth,
     versions: Vec<&'static SupportedProtocolVersion>,
-}
-
-/// Times of the last changes of the files.
-type Changed = [Option<SystemTime>; 4];
-
-/// The pinned certificates and the revocation lists.
-#[derive(Debug, Clone, Default)]
-struct Lists {
-    pinned: Vec<CertificateDer<'static>>,
-    revoked: Vec<CertificateRevocationListDer<'static>>,
 }
 
 #[derive(Debug, Clone)]
 struct Loaded {
     config: Arc<ServerConfig>,
     verifier: Option<Arc<ClientVerifier>>,
-    lists: Lists,
+    files: Files,
     /// When clients accept the certificate; `None` if that cannot be read.
     validity: Option<Validity>,
-    changed: Changed,
-    /// Files that could not be used, and were reported.
-    refused: Option<Changed>,
 }
 
 /// The certificates of a listener. They are read again when the files have changed: a new one needs no restart.
@@ -92,6 +78,9 @@ pub struct ServerTls {
     options: Options,
     mapping: PrincipalMapping,
     loaded: ArcSwap<Loaded>,
+    /// Keeps a slow reload from replacing the result of a later one.
+    reloading: Mutex<()>,
+    /// Signals new files and changed registrations.
     reloads: watch::Sender<()>,
     clock: Arc<dyn Clock>,
     /// The time of the last warning about the end of the certificate, in seconds since 1970.
@@ -110,11 +99,13 @@ impl ServerTls {
         let options = Options::read(settings, with_sasl).map_err(failed)?;
         let mapping = PrincipalMapping::parse(&settings.get(&SSL_PRINCIPAL_MAPPING_RULES))
             .map_err(|reason| failed(format!("{}: {reason}", SSL_PRINCIPAL_MAPPING_RULES.name)))?;
-        let loaded = options.load(None).map_err(failed)?;
+        let loaded =
+            Files::open(&options.sources).and_then(|files| options.load(files)).map_err(failed)?;
         let tls = Self {
             options,
             mapping,
             loaded: ArcSwap::from_pointee(loaded),
+            reloading: Mutex::new(()),
             reloads: watch::Sender::new(()),
             clock: Arc::new(SystemClock::default()),
             warned: AtomicI64::new(0),
@@ -128,24 +119,57 @@ impl ServerTls {
         self.options.client_auth == ClientAuth::Required
     }
 
+    pub fn listener(&self) -> &str {
+        &self.options.listener
+    }
+
+    /// Whether a client's certificate is its login.
+    pub fn identifies_clients(&self) -> bool {
+        self.options.client_auth != ClientAuth::None && !self.options.registered.with_sasl
+    }
+
     /// Checks the files and the expiry date even while no clients connect. Never returns.
     pub async fn watch(self: Arc<Self>) {
-        let revokes = self.options.pinned.is_some() || self.options.revocations.is_some();
         loop {
-            tokio::time::sleep(if revokes { REVOCATION_INTERVAL } else { WATCH_INTERVAL }).await;
-            self.current();
+            tokio::time::sleep(WATCH_INTERVAL).await;
+            self.reload();
+            self.warn_of_end();
         }
     }
 
-    /// Ends when the certificates that a client has just shown are revoked, or no longer pinned. Their
-    /// expiry, or a new truststore, leaves a connection open.
+    /// Uses the certificates that are registered in `metadata` from now on. The returned future
+    /// tells open connections about later changes.
+    pub fn follow_registrations(
+        &self,
+        metadata: Metadata,
+    ) -> impl Future<Output = ()> + Send + use<> {
+        let mut changes = metadata.watch();
+        let mut known = Arc::clone(&metadata.topology().certificates);
+        self.options.registered.metadata.get_or_init(|| metadata.clone());
+        let reloads = self.reloads.clone();
+        reloads.send_replace(());
+        async move {
+            while changes.changed().await.is_ok() {
+                let present = Arc::clone(&metadata.topology().certificates);
+                if !Arc::ptr_eq(&known, &present) {
+                    known = present;
+                    reloads.send_replace(());
+                }
+            }
+        }
+    }
+
+    /// Ends when the certificates that a client has just shown are revoked, are no longer pinned, or
+    /// no longer mean `principal`. Their expiry, or a new truststore, leaves a connection open.
     pub fn revoked(
         self: &Arc<Self>,
         chain: Option<&[CertificateDer<'static>]>,
+        principal: Principal,
     ) -> impl Future<Output = ()> + Send + 'static + use<> {
-        let revokes = self.options.pinned.is_some() || self.options.revocations.is_some();
-        let (this, chain) =
-            (Arc::clone(self), chain.filter(|_| revokes).unwrap_or_default().to_vec());
+        let Sources { pinned, revoked, .. } = &self.options.sources;
+        let files_revoke = pinned.is_some() || revoked.is_some();
+        let this = Arc::clone(self);
+        let chain = chain.unwrap_or_default().to_vec();
         let (mut reloads, accepted) = (self.reloads.subscribe(), UnixTime::now());
         async move {
             let Some((own, issuers)) = chain.split_first() else {
@@ -153,16 +177,42 @@ impl ServerTls {
             };
             // The files may have been replaced during the handshake, so the first check counts every error.
             let mut is_strict = true;
+            let mut checked_by = Weak::new();
             loop {
+                match this.options.registered.find(own) {
+                    Registration::Ended => return,
+                    Registration::User(user) if user != principal.name() => return,
+                    _ => {}
+                }
                 let Some(verifier) = this.loaded.load().verifier.clone() else { return };
-                match verifier.verify_client_cert(own, issuers, accepted) {
-                    Err(error) if is_strict || error == CertificateError::Revoked.into() => return,
-                    _ => is_strict = verifier.pins(own),
+                // A registration must not make every connection verify its chain again.
+                if files_revoke && checked_by.as_ptr() != Arc::as_ptr(&verifier) {
+                    match verifier.verify_client_cert(own, issuers, accepted) {
+                        Err(error) if is_strict || error == CertificateError::Revoked.into() => {
+                            return;
+                        }
+                        _ => is_strict = verifier.pins(own),
+                    }
+                    checked_by = Arc::downgrade(&verifier);
                 }
                 // The sender is a part of `this`.
                 let _ = reloads.changed().await;
             }
         }
+    }
+
+    /// The files whose previous content is still in use.
+    pub fn refused_files(&self) -> Vec<RefusedFile> {
+        self.loaded.load().files.refused().cloned().collect()
+    }
+
+    /// The certificates in the files that log in by their subjects, each with its user.
+    pub fn pinned(&self) -> Vec<(ClientCertificate, String)> {
+        self.reload();
+        let verifier = self.loaded.load().verifier.clone().filter(|_| self.identifies_clients());
+        let listed =
+            verifier.iter().flat_map(|it| it.listed()).filter_map(ClientCertificate::from_der);
+        listed.filter_map(|it| self.mapping.apply(&it.subject).map(|user| (it, user))).collect()
     }
 
     /// Wall-clock time in seconds.
@@ -172,38 +222,35 @@ impl ServerTls {
 
     /// The current configuration, before each handshake.
     pub fn current(&self) -> Arc<ServerConfig> {
-        self.warn_of_end();
-        let loaded = self.loaded.load();
-        let changed = self.options.changed();
-        if loaded.changed == changed {
-            return Arc::clone(&loaded.config);
+        if self.loaded.load().files.changed() != self.options.sources.changed() {
+            self.reload();
         }
+        self.warn_of_end();
+        Arc::clone(&self.loaded.load().config)
+    }
+
+    fn reload(&self) {
+        let _alone = self.reloading.lock();
         let listener = &self.options.listener;
-        let fresh = self.options.load(Some(&loaded.lists)).and_then(|fresh| {
-            match fresh.objection(self.now()) {
-                Some(reason) if loaded.objection(self.now()).is_none() => Err(reason),
-                _ => Ok(fresh),
-            }
-        });
-        match fresh {
+        let former = self.loaded.load_full();
+        let mut files = former.files.clone();
+        let is_replaced = files.reload(&self.options.sources, self.now());
+        let is_new = |file: &&RefusedFile| former.files.refused().all(|known| known != *file);
+        for RefusedFile { setting, reason } in files.refused().filter(is_new) {
+            tracing::warn!(%listener, "kept the previous certificates of {setting}: {reason}");
+        }
+        if !is_replaced {
+            return self.loaded.store(Arc::new(Loaded { files, ..Loaded::clone(&former) }));
+        }
+        match self.options.load(files) {
             Ok(fresh) => {
                 tracing::info!(%listener, "using the new certificates");
-                let config = Arc::clone(&fresh.config);
                 self.loaded.store(Arc::new(fresh));
                 self.reloads.send_replace(());
                 self.warned.store(0, Ordering::Relaxed);
-                self.warn_of_end();
-                config
             }
-            // Maybe in the middle of a change, or not valid yet: the next handshake checks again.
-            Err(reason) => {
-                if loaded.refused != Some(changed) {
-                    tracing::warn!(%listener, "kept the previous certificates: {reason}");
-                    let refused = Some(changed);
-                    self.loaded.store(Arc::new(Loaded { refused, ..Loaded::clone(&loaded) }));
-                }
-                Arc::clone(&loaded.config)
-            }
+            // No file causes this: each was checked when it was read.
+            Err(reason) => tracing::error!(%listener, "cannot configure TLS: {reason}"),
         }
     }
 
@@ -242,11 +289,16 @@ impl ServerTls {
     /// The principal of a client that has shown these certificates, its own first.
     ///
     /// # Errors
-    /// If no rule of `ssl.principal.mapping.rules` matches its name.
+    /// If its registration has ended, or no rule of `ssl.principal.mapping.rules` matches its name.
     pub fn principal(&self, chain: Option<&[CertificateDer<'_>]>) -> Result<Principal, String> {
         let Some(certificate) = chain.and_then(<[_]>::first) else {
             return Ok(Principal::anonymous());
         };
+        match self.options.registered.find(certificate) {
+            Registration::User(user) => return Ok(Principal::user(&user)),
+            Registration::Ended => return Err(super::REVOKED.to_owned()),
+            Registration::Unknown => {}
+        }
         let name = subject_name(certificate).ok_or("the client's certificate has no valid name")?;
         let user = self.mapping.apply(&name);
         let user = user.ok_or_else(|| {
@@ -263,17 +315,6 @@ impl MetricsSource for ServerTls {
             let listener = self.options.listener.clone();
             samples.push(Sample::labelled("certificate_seconds_left", listener, left));
         }
-    }
-}
-
-impl Loaded {
-    /// Why clients refuse the certificate at a time.
-    fn objection(&self, now: i64) -> Option<String> {
-        let validity = self.validity.as_ref()?;
-        if validity.not_after < now {
-            return Some(format!("the new certificate expired on {}", validity.not_after_text));
-        }
-        (validity.not_before > now).then(|| "the new certificate is not valid yet".to_owned())
     }
 }
 
@@ -314,7 +355,9 @@ impl Options {
             });
         let pinned =
             settings.get(&SSL_PINNED_CERTIFICATES).map(|path| PemSource::File(path.into(), None));
-        if client_auth != ClientAuth::None && trust_store.is_none() && pinned.is_none() {
+        let is_asked = client_auth != ClientAuth::None;
+        let accepts_registered = !with_sasl && settings.get(&TENANT_USERS);
+        if is_asked && !accepts_registered && trust_store.is_none() && pinned.is_none() {
             return Err(format!(
                 "{} needs {}: a file with the certificates of the CAs that issue client \
                  certificates",
@@ -326,74 +369,49 @@ impl Options {
         let versions = known.iter().filter(|(name, _)| names.iter().any(|other| other == name));
         Ok(Self {
             listener: settings.listener().to_owned(),
-            key_store,
-            trust_store,
-            pinned,
-            revocations: settings.get(&SSL_CRL_LOCATION).map(PathBuf::from),
+            sources: Sources {
+                keys: key_store,
+                trusted: trust_store.filter(|_| is_asked),
+                pinned: pinned.filter(|_| is_asked),
+                revoked: settings.get(&SSL_CRL_LOCATION).filter(|_| is_asked).map(PathBuf::from),
+            },
+            registered: Arc::new(RegisteredCertificates { metadata: OnceLock::new(), with_sasl }),
             client_auth,
             versions: versions.map(|(_, version)| *version).collect(),
         })
     }
 
-    fn changed(&self) -> Changed {
-        let [trusted, pinned] = [&self.trust_store, &self.pinned].map(|it| it.as_ref()?.modified());
-        let revoked =
-            self.revocations.as_ref().and_then(|path| path.metadata().ok()?.modified().ok());
-        [self.key_store.modified(), trusted, pinned, revoked]
+    fn verifier(&self, files: &Files) -> Result<ClientVerifier, String> {
+        ClientVerifier::new(
+            files.trusted.content.clone(),
+            &files.pinned.content,
+            Arc::clone(&files.revoked.content),
+            Arc::clone(&self.registered) as _,
+            self.client_auth == ClientAuth::Required,
+        )
     }
 
-    /// A file that is damaged keeps its `former` content, so that the other can still revoke.
-    fn lists(&self, former: Option<&Lists>) -> Result<Lists, String> {
-        let keep = |name: &str, error: PemError| {
-            let former = former.ok_or_else(|| format!("{name}: {error}"))?;
-            tracing::warn!(listener = %self.listener, "kept the previous content of {name}: {error}");
-            Ok::<_, String>(former.clone())
-        };
-        let pinned = self.pinned.as_ref().map_or(Ok(Vec::new()), pinned_certificates);
-        let revoked = self.revocations.as_deref().map_or(Ok(Vec::new()), revocation_lists);
-        Ok(Lists {
-            pinned: pinned
-                .or_else(|error| keep(SSL_PINNED_CERTIFICATES.name, error).map(|it| it.pinned))?,
-            revoked: revoked
-                .or_else(|error| keep(SSL_CRL_LOCATION.name, error).map(|it| it.revoked))?,
-        })
-    }
-
-    fn verifier(&self, lists: &Lists) -> Result<ClientVerifier, String> {
-        let trusted = self.trust_store.as_ref().map(TrustStore::read).transpose();
-        let trusted =
-            trusted.map_err(|error| format!("{}: {error}", SSL_TRUSTSTORE_LOCATION.name))?;
-        let is_required = self.client_auth == ClientAuth::Required;
-        let verifier =
-            ClientVerifier::new(trusted, &lists.pinned, lists.revoked.clone(), is_required);
-        verifier.map_err(|reason| format!("{}: {reason}", SSL_CRL_LOCATION.name))
-    }
-
-    fn load(&self, former: Option<&Lists>) -> Result<Loaded, String> {
-        // Before the files, so that a change in between is seen.
-        let changed = self.changed();
+    fn load(&self, files: Files) -> Result<Loaded, String> {
         let failed = |error: rustls::Error| error.to_string();
-        let of = |name: &str, error: &PemError| format!("{name}: {error}");
-        let own = KeyStore::read(&self.key_store);
-        let own = own.map_err(|error| of(SSL_KEYSTORE_LOCATION.name, &error))?;
-        let validity = own.chain.first().and_then(|certificate| validity(certificate));
+        let own = &files.keys.content;
+        let validity = own_validity(own);
         let builder = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&self.versions)
             .map_err(failed)?;
         let is_asked = self.client_auth != ClientAuth::None;
-        let lists = if is_asked { self.lists(former)? } else { Lists::default() };
-        let verifier = is_asked.then(|| self.verifier(&lists)).transpose()?.map(Arc::new);
+        let verifier = is_asked.then(|| self.verifier(&files)).transpose()?.map(Arc::new);
         let builder = match &verifier {
             None => builder.with_no_client_auth(),
             Some(verifier) => builder.with_client_cert_verifier(Arc::clone(verifier) as _),
         };
-        let mut config = builder.with_single_cert(own.chain, own.key).map_err(failed)?;
+        let mut config =
+            builder.with_single_cert(own.chain.clone(), own.key.clone_key()).map_err(failed)?;
         if is_asked {
             // A resumed session would not check the client's certificate again.
             config.send_tls13_tickets = 0;
             config.session_storage = Arc::new(NoServerSessionStorage {});
         }
-        Ok(Loaded { config: Arc::new(config), verifier, lists, validity, changed, refused: None })
+        Ok(Loaded { config: Arc::new(config), verifier, files, validity })
     }
 }
 

@@ -10,7 +10,7 @@ const OLD_VERSION: &str = "UnsupportedCertVersion";
 const AUTHORITY: &str = "CaUsedAsEndEntity";
 
 /// Why a client was refused or disconnected.
-pub const REVOKED: &str = "the client's certificate is revoked";
+pub const REVOKED: &str = "the client's certificate is revoked, or its registration has changed";
 
 /// Why a client or the broker refused the other; `None` if the connection ended for another reason.
 pub fn tls_refusal(error: &io::Error) -> Option<String> {
@@ -40,7 +40,7 @@ fn humane(error: &Error) -> String {
              > ext; openssl x509 -req -extfile ext ..."
         }
         Error::InvalidCertificate(other) if format!("{other:?}").contains(AUTHORITY) => {
-            "the client's certificate is an authority, such as a self-signed one, and is not in \
+            "the client's certificate is an authority, such as a self-signed one, and is neither registered nor in \
      ssl.pinned.certificates.location"
         }
         Error::InvalidCertificate(CertificateError::Revoked) => REVOKED,

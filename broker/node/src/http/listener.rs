@@ -144,7 +144,7 @@ async fn introduced(
         Ok((mut stream, principal)) => {
             peer.principal = principal;
             let (socket, session) = stream.get_mut();
-            socket.close_after(tls.revoked(session.peer_certificates()));
+            socket.close_after(tls.revoked(session.peer_certificates(), peer.principal.clone()));
             Some((Either::Right(stream), peer))
         }
         Err(reason) => {

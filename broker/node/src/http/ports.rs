@@ -58,6 +58,7 @@ impl HttpPorts {
         let guard = guard.map_err(StartError::Listen)?;
         if let Some(tls) = &guard.tls {
             ports.has_tls = true;
+            process.tls.add(tls);
             process.metrics.add_source(Box::new(Arc::clone(tls)));
             process.supervisor.spawn("certificates", Phase::Background, Arc::clone(tls).watch());
         }

@@ -16,6 +16,7 @@ use strandline_settings::own_settings::{
     CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, CLUSTER_SLOT, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE,
     JOURNAL_PREALLOC, METADATA_RESERVE, TIME_RESET,
 };
+use strandline_supervisor::Phase;
 use strandline_transport::Link;
 use tokio::sync::watch;
 
@@ -74,6 +75,10 @@ impl Joined {
         let cluster = cluster::listen(settings, process.node_id, incarnation, others)?;
         let link = cluster.as_ref().map(|cluster| Arc::clone(&cluster.link));
         let (metadata, journal, recovery) = open(process, incarnation, cluster).await?;
+        for tls in process.tls.all() {
+            let following = tls.follow_registrations(metadata.clone());
+            supervisor.spawn("registered_certificates", Phase::Background, following);
+        }
         let authorizer = authorizer.unwrap_or_else(|| {
             let rules = AclAuthorizer::from_settings(settings, &metadata);
             rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)

@@ -18,6 +18,7 @@ use strandline_supervisor::Supervisor;
 
 use super::Stages;
 use crate::diagnostics::Warnings;
+use crate::listener_tls::TlsListeners;
 use crate::metrics::{MetadataMetrics, ProcessMetrics};
 use crate::{StartError, predecessor};
 
@@ -34,6 +35,7 @@ pub(crate) struct Process {
     pub(crate) memory: MemoryBudget,
     pub(crate) warnings: Warnings,
     pub(crate) supervisor: Supervisor,
+    pub(crate) tls: TlsListeners,
     /// Whether the broker serves clients.
     pub(crate) readiness: Readiness,
     /// Whether it has caught up since its start.
@@ -72,6 +74,7 @@ impl Process {
             metrics: Arc::new(metrics),
             warnings,
             supervisor: Supervisor::default(),
+            tls: TlsListeners::default(),
             readiness: Readiness::default(),
             has_synced: AtomicBool::default(),
             writing: Arc::default(),

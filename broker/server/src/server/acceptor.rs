@@ -410,10 +410,11 @@ async fn serve_tls(
     };
     match accepted {
         Ok((stream, principal)) => {
+            let revoked = tls.revoked(certificates(&stream), principal.clone());
             if let Err(error) = context.identify(&broker.settings, principal) {
                 return (CloseReason::Authentication(error.to_string()), context);
             }
-            let (revoked, closing) = (tls.revoked(certificates(&stream)), shutdown.child_token());
+            let closing = shutdown.child_token();
             let mut serving =
                 pin!(authenticate_and_serve(broker, stream, context, unauthenticated, &closing));
             tokio::select! {

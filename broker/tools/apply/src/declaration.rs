@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow, ensure};
 use serde::Deserialize;
 
 use crate::yaml::{self, Entries, Item};
-use crate::{acls, links, plans, quotas, schemas, tenants, topics, users};
+use crate::{acls, certificates, links, plans, quotas, schemas, tenants, topics, users};
 
 /// A parsed file.
 #[derive(Debug)]
@@ -23,6 +23,7 @@ pub(crate) struct Sections {
     pub(crate) plans: Option<Entries<plans::Plan>>,
     pub(crate) tenants: Option<Entries<tenants::Tenant>>,
     pub(crate) users: Option<Entries<users::User>>,
+    pub(crate) certificates: Option<Vec<Item<certificates::Certificate>>>,
     pub(crate) topics: Option<Entries<topics::Topic>>,
     pub(crate) schemas: Option<Entries<schemas::Subject>>,
     pub(crate) acls: Option<Vec<Item<acls::Grant>>>,
@@ -39,12 +40,13 @@ impl Declaration {
             anyhow!("{place}: {}", error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
         })?;
         file.sections = sections.unwrap_or_default();
-        let Sections { plans, tenants, users, topics, schemas, acls, quotas, links } =
+        let Sections { plans, tenants, users, certificates, topics, schemas, acls, quotas, links } =
             &file.sections;
         let named = [
             plans.is_some(),
             tenants.is_some(),
             users.is_some(),
+            certificates.is_some(),
             topics.is_some(),
             schemas.is_some(),
         ];

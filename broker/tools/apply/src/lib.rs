@@ -11,6 +11,7 @@
 
 mod acls;
 mod caller;
+mod certificates;
 mod change;
 mod declaration;
 mod links;
@@ -69,6 +70,7 @@ async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> 
         plans::compare(target, file, &tenants).await?,
         tenants::compare(target, file, tenants).await?,
         users::compare(target, file, !acls.is_empty()).await?,
+        certificates::compare(target, file).await?,
         schemas::compare(target, file).await?,
         topics::compare(target, file).await?,
         acls,
@@ -111,6 +113,10 @@ pub async fn export(target: Target<'_>) -> Result<Exported> {
         ("plans", if is_operator { plans::export(target).await? } else { Value::Null }),
         ("tenants", if is_operator { tenants::export(target).await? } else { Value::Null }),
         ("users", users::export(target).await?),
+        (
+            "certificates",
+            if is_operator { certificates::export(target).await? } else { Value::Null },
+        ),
         ("topics", topics::export(target).await?),
         ("schemas", schemas::export(target).await?),
         ("acls", acls::export(target).await?),

@@ -7,9 +7,10 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::plans::OF_PLAN;
+use strandline_admin_api::Code;
 use strandline_admin_api::types::{
-    self, AlterTenant, CreateTenant, DeleteTenant, GetTenant, ListTenants, ResumeTenant,
-    SuspendTenant, TenantState,
+    self, AlterTenant, CreateTenant, DeleteTenant, GetTenant, GetTenantPins, ListTenants,
+    ResumeTenant, SuspendTenant, TenantState,
 };
 use strandline_metadata::Plan;
 
@@ -34,6 +35,8 @@ pub(crate) struct Tenant {
     /// Only for a new tenant, whose administrator may then replace it.
     initial_password: Option<SecretSource>,
     suspended: Option<bool>,
+    /// Whether to create it although pinned certificates name its users.
+    accept_pinned: Option<bool>,
 }
 
 /// The cluster's tenants by name.
@@ -86,6 +89,7 @@ pub(crate) async fn compare(
                 plan: value.plan.clone(),
                 administrator: Some(first.unwrap_or(ADMINISTRATOR).to_owned()),
                 password,
+                accept_pinned: value.accept_pinned,
                 ..Default::default()
             }),
         }
@@ -107,7 +111,40 @@ pub(crate) async fn compare(
     // A tenant that exists only through the names of its users was never declared.
     let omitted = existing.into_values().filter(|it| target.prune && it.created_ms.is_some());
     changes.extend(omitted.map(erasure).collect::<Result<Vec<_>>>()?);
+    note_pins(target, file, declared, &mut changes).await?;
     Ok(changes)
+}
+
+/// Names the pinned certificates of the tenants that are created or erased.
+async fn note_pins(
+    target: Target<'_>,
+    file: &Declaration,
+    declared: &Entries<Tenant>,
+    changes: &mut [Change],
+) -> Result<()> {
+    for change in changes {
+        if change.action == Action::Change {
+            continue;
+        }
+        let name = &change.name;
+        let pins =
+            match target.admin.call(GetTenantPins { tenant: name.clone(), broker: None }).await {
+                // An older broker lacks the route.
+                Err(problem) if problem.code == Code::NotFound => continue,
+                pins => pins.context("cannot check the pinned certificates")?,
+            };
+        let refusing =
+            declared.iter().find(|it| it.name == *name && it.value.accept_pinned != Some(true));
+        if let Some(entry) = refusing.filter(|_| !pins.certificates.is_empty()) {
+            let text = format!(
+                "pinned certificates could log in to {name}. {} Unpin them, or add `accept_pinned: true`",
+                pins.warnings().join(" ")
+            );
+            return Err(file.error(entry.line, text));
+        }
+        change.details.extend(pins.warnings());
+    }
+    Ok(())
 }
 
 pub(crate) async fn export(target: Target<'_>) -> Result<Value> {

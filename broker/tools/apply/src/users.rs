@@ -58,7 +58,9 @@ pub(crate) async fn compare(
         if exists && changes_acls && !target.caller.super_users.contains(name) {
             let mut lock = Change::set(true, KIND, name, entry.line).at(Stage::OldUsers);
             lock.details.push("no password until the ACLs are changed".to_owned());
-            changes.extend([lock.with(DeleteUser { name: name.clone(), acls: false }), change]);
+            // Nobody knows this one. Deleting the user instead would end its certificates.
+            let password = Secret(strandline_resources::random_id().to_string());
+            changes.extend([lock.with(SetUser { name: name.clone(), password }), change]);
         } else {
             changes.push(change.at(if exists { Stage::OldUsers } else { Stage::Additions }));
         }

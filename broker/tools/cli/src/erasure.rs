@@ -124,6 +124,7 @@ pub(super) async fn report(
 /// Waits until an erasure is completed or blocked.
 async fn ended(admin: &Client, mut erasure: Erasure) -> Result<Erasure> {
     let (id, clones) = (erasure.id.clone(), erasure.clones.clone());
+    let pins = erasure.pins.take();
     let (mut shown, mut answered) = (String::new(), Instant::now());
     while erasure.state == ErasureState::Running {
         if shown != erasure.to_string() {
@@ -141,7 +142,7 @@ async fn ended(admin: &Client, mut erasure: Erasure) -> Result<Erasure> {
             }
         }
     }
-    Ok(Erasure { clones, ..erasure })
+    Ok(Erasure { clones, pins, ..erasure })
 }
 
 fn check_completed(erasure: &Erasure) -> Result<()> {

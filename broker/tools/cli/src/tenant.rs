@@ -7,8 +7,8 @@ use serde_json::json;
 use strandline_admin::answer::assignments;
 use strandline_admin::plans::limit_text;
 use strandline_admin_api::types::{
-    AlterTenant, CreateTenant, DeleteTenant, GetTenant, ListTenants, ListUsers, ResumeTenant,
-    SuspendTenant, TenantLimit, TenantUsage,
+    AlterTenant, CreateTenant, DeleteTenant, GetTenant, GetTenantPins, ListTenants, ListUsers,
+    ResumeTenant, SuspendTenant, TenantLimit, TenantUsage,
 };
 
 use super::admin::AdminPort;
@@ -18,9 +18,11 @@ use super::output::{self, confirm, line, note, report, table};
 pub(super) async fn run(arguments: Tenant) -> Result<()> {
     let admin = AdminPort::of(&arguments.target).await?;
     match arguments.command {
-        TenantCommand::Create { name, plan, limit, administrator, output } => {
+        TenantCommand::Create { name, plan, limit, administrator, accept_pinned, output } => {
+            let accept_pinned = accept_pinned.then_some(true);
             let limits = assignments(&limit)?;
-            let request = CreateTenant { name, plan, limits, administrator, password: None };
+            let request =
+                CreateTenant { name, plan, limits, administrator, password: None, accept_pinned };
             create(&admin, request, output.output).await
         }
         TenantCommand::List { output } => list(&admin, output.output).await,
@@ -56,6 +58,7 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
                     erase_protected: erase_protected.then_some(true),
                 })
                 .await?;
+            erasure.pins.iter().flat_map(|pins| pins.warnings()).for_each(note);
             super::erasure::report(&admin, erasure, wait, output.output).await
         }
     }
@@ -67,6 +70,8 @@ async fn create(admin: &AdminPort, request: CreateTenant, format: DataFormat) ->
     note(format!(
         "Created {tenant} and its administrator {user}. The password is shown only once."
     ));
+    let pins = admin.call(GetTenantPins { tenant: tenant.clone(), broker: None }).await;
+    pins.iter().flat_map(|pins| pins.warnings()).for_each(note);
     if admin.call(GetTenant { tenant: tenant.clone() }).await.is_ok_and(|of| of.plan.is_none()) {
         note(format!(
             "It has no plan; give it one with `strandline tenant alter {tenant} --plan small`."

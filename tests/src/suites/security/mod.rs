@@ -1,12 +1,14 @@
 //! `security`: who clients are, what they may do, and what they may use.
 
 mod authentication;
+pub(super) mod authority;
 mod authorization;
 mod exchanges;
 mod identity;
 mod keystores;
 mod manual;
 mod quotas;
+mod registered_certificates;
 mod rights;
 mod side;
 

@@ -14,5 +14,5 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     let [ours, theirs] = Side::with_plain_users(run, "rights", SETTINGS, &[], &users)?;
     rights::compare(run, [theirs.bootstrap(), ours.bootstrap()], (ADMIN, PASSWORD))?;
     [ours, theirs].into_iter().for_each(|side| side.finish(run));
-    Ok(())
+    super::registered_certificates::run(run)
 }

@@ -228,7 +228,9 @@ pub(super) async fn delete_form(cx: &Context<'_>) -> Result<Page> {
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
     let tenant = cx.confirmed("tenant")?;
     let erase_protected = (!cx.text("protected").is_empty()).then_some(true);
-    cx.api().call(DeleteTenant { tenant: tenant.to_owned(), erase_protected }).await?;
+    let erasure =
+        cx.api().call(DeleteTenant { tenant: tenant.to_owned(), erase_protected }).await?;
     let text = format!("Deleted {tenant}. The erasure of its records has begun.");
+    let text = [vec![text], erasure.pins.unwrap_or_default().warnings()].concat().join(" ");
     Ok(Done::new("/console/erasures", text, command(cx, "delete")))
 }

@@ -50,6 +50,9 @@ objects! {
         topic: Option<String>,
         /// The clones that are deleted with the topic. Only the response to the request has them.
         clones: Vec<String>,
+        /// The pinned certificates that name users of a deleted tenant. Only the response to the
+        /// request has them.
+        pins: Option<super::TenantPins>,
         /// It is completed when all brokers and the object store are done.
         state: ErasureState,
         /// The user who requested it.

@@ -2,6 +2,7 @@
 
 mod access;
 mod activity;
+mod certificates;
 mod cluster;
 mod cutover;
 mod deletions;
@@ -22,6 +23,7 @@ mod usage;
 
 pub use access::*;
 pub use activity::*;
+pub use certificates::*;
 pub use cluster::*;
 pub use cutover::*;
 pub use deletions::*;

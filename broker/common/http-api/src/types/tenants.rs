@@ -51,6 +51,9 @@ objects! {
         administrator: Option<String>,
         /// The administrator's password; by default a random one.
         password: Option<Secret>,
+        /// Whether pinned certificates that name its users may log in to it. Otherwise they make
+        /// the request fail.
+        accept_pinned: Option<bool>,
     }
 
     /// A new tenant.

@@ -19,12 +19,14 @@ mod offload;
 mod operations;
 mod plan_admission;
 mod plans;
+mod registered_certificates;
 mod status;
 mod stop_check;
 mod store_fault;
 mod stored_topics;
 mod tables;
 mod tenant_lists;
+mod tenant_pins;
 mod tenant_restore;
 mod tenants;
 mod tier;
@@ -105,6 +107,10 @@ handlers! {
     ListUsage => usage::list,
     ListTenantUsage => usage::of_tenant,
     ListTenantResources => tenant_lists::resources,
+    ListCertificates => registered_certificates::list,
+    RegisterCertificate => registered_certificates::register,
+    DeleteCertificate => registered_certificates::delete,
+    GetTenantPins => tenant_pins::get,
     ListPlans => plans::list,
     GetPlan => plans::get,
     SetPlan => plans::set,

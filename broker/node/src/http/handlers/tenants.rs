@@ -29,7 +29,7 @@ const ADMINISTRATORS_MAX: usize = 100;
 const USER_BYTES_MAX: usize = 255;
 
 pub(super) async fn create(cx: &Session, request: CreateTenant) -> Result<CreatedTenant> {
-    let CreateTenant { name, plan, limits, administrator, password } = request;
+    let CreateTenant { name, plan, limits, administrator, password, accept_pinned } = request;
     // Like Kafka's requests for users, this one needs a login despite `admin.anonymous`.
     cx.visitor.identity()?;
     // These two cannot be part of a URL's path.
@@ -45,6 +45,9 @@ pub(super) async fn create(cx: &Session, request: CreateTenant) -> Result<Create
     }
     let topology = current(cx).await?;
     let mut entry = unused(cx.metadata()?, &topology, &name)?;
+    if accept_pinned != Some(true) {
+        super::tenant_pins::check_none(cx, &name).await?;
+    }
     let administrator = administrator.unwrap_or_else(|| "admin".to_owned());
     let user = format!("{name}/{administrator}");
     change(&topology, &mut entry, (plan, &limits), Some([administrator].into()))?;
@@ -159,7 +162,8 @@ pub(super) async fn delete(
     if !protected.is_empty() && !is_forced {
         return Err(Code::Conflict.because(format!("{tenant} has protected topics: {}. To erase them too, add --erase-protected (`erase_protected` in the API)", protected.join(", "))));
     }
-    erasures::start(cx, &tenant, None, is_forced).await
+    let pins = Some(super::tenant_pins::find(cx, &tenant).await?);
+    Ok(types::Erasure { pins, ..erasures::start(cx, &tenant, None, is_forced).await? })
 }
 
 fn protected_topics(topology: &Topology, tenant: &str) -> Vec<String> {

@@ -28,6 +28,9 @@ pub(crate) enum TenantCommand {
         /// The administrator's name within the tenant [default: admin]
         #[arg(long, value_name = "USER")]
         administrator: Option<String>,
+        /// Create it although pinned certificates name its users, and can log in to it
+        #[arg(long)]
+        accept_pinned: bool,
         #[command(flatten)]
         output: Output,
     },

@@ -11,5 +11,6 @@ pub(super) const OPERATION: Operation =
 
 fn run(world: &mut World, _: &mut SmallRng) -> Result<Done> {
     world.compare()?;
+    world.cluster.live().try_for_each(|node| world.compare_certificates(node.ports))?;
     Ok(Done::Yes)
 }

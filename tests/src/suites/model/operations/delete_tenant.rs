@@ -32,6 +32,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         newest.filter(|_| is_deleted).cloned().with_context(|| format!("{answer:?}"))
     })?;
     world.has_deleted_tenant = true;
+    world.end_certificates_since(0);
     world.schema_ids.remove(TENANT);
     world.transactions.retain(|_, producer| producer.tenant != TENANT);
     complete(world, random, &erasure, Erased::Tenant)?;

@@ -38,5 +38,7 @@ pub(super) fn follow(world: &mut World) -> Result<()> {
         let seen = Seen { subjects: replica.subjects()?, ..replica.address().observe()? };
         Ok(world.reference().compare(&seen, Path::Replica).map_err(Mismatch::for_now)?)
     });
-    compared.context("the read-only replica")
+    compared
+        .and_then(|()| world.compare_certificates(world.ports.replica))
+        .context("the read-only replica")
 }

@@ -8,6 +8,7 @@ mod add_partition;
 mod api;
 mod apply;
 mod blocked_port;
+mod certificate;
 mod clone;
 mod commit;
 mod compact;
@@ -108,6 +109,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     drill::OPERATION,
     api::OPERATION,
     limit::OPERATION,
+    certificate::OPERATION,
     suspend::OPERATION,
     erase::OPERATION,
     delete_tenant::OPERATION,

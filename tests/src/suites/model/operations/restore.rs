@@ -88,6 +88,7 @@ pub(super) fn restore(
     world.note(format_args!("restore at {at:?}, with all records: {has_all_records}"));
     world.timeline.rest(past_now());
     let report = world.cluster.found(&restore_words(at))?;
+    world.end_certificates_since(at.unwrap_or(i64::MAX));
     let mut window = world.timeline.window(at);
     window.has_all_records = has_all_records;
     let mut state = identify(world, &window, world.cluster.any(), &report)?;

@@ -1,6 +1,7 @@
 //! The real processes of one history, together with the reference that they must match.
 
 mod admin_api;
+mod certificates;
 mod cluster;
 mod consumer;
 mod node;
@@ -23,6 +24,7 @@ use anyhow::{Context, Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
+pub(crate) use self::certificates::Certificate;
 pub(crate) use self::cluster::{Cluster, report_of};
 pub(crate) use self::node::{Node, OTHER_RETENTION, Ports, set, strandline};
 pub(crate) use self::observer::{GROUPS, TENANT_ADMIN};
@@ -32,6 +34,7 @@ pub(crate) use self::session::{Address, PASSWORD, Session, To, check};
 pub(crate) use self::source::{CONTEXT, Kafka, Source};
 pub(crate) use self::waiting::{TIMEOUT, now, past_now, persist};
 use super::reference::{Configs, Mismatch, Path, Reference, Timeline, Topic, qualified, split};
+use crate::suites::security::authority::Authority;
 
 /// Few, so that names are used again.
 const TOPIC_NAMES: [&str; 4] = ["a", "b", "c", "d"];
@@ -51,6 +54,8 @@ pub(crate) struct WorldPorts {
 pub(crate) struct World {
     pub(crate) dir: PathBuf,
     pub(crate) ports: WorldPorts,
+    pub(crate) authority: Authority,
+    pub(crate) certificates: Vec<Certificate>,
     pub(crate) cluster: Cluster,
     pub(crate) timeline: Timeline,
     /// The address of Apache Kafka, if the history has a link.
@@ -95,6 +100,8 @@ impl World {
         retention_ms: i64,
     ) -> Result<Self> {
         Ok(Self {
+            authority: Authority::create(&dir)?,
+            certificates: Vec::new(),
             cluster: Cluster::start(&dir, ports.brokers, retention_ms)?,
             trace: File::create(dir.join("trace.txt"))?,
             dir,

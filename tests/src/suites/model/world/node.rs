@@ -49,6 +49,7 @@ const SETTINGS_FILE: &str = "strandline.toml";
 pub(crate) struct Ports {
     plain: u16,
     sasl: u16,
+    tls: u16,
     admin: u16,
     cluster: u16,
 }
@@ -86,12 +87,16 @@ pub(super) fn write_settings(dir: &Path) -> Result<()> {
 impl Ports {
     pub(crate) fn take() -> Result<Self> {
         let (plain, sasl, admin) = (free_port()?, free_port()?, free_port()?);
-        Ok(Self { plain, sasl, admin, cluster: free_pair()? })
+        Ok(Self { plain, sasl, tls: free_port()?, admin, cluster: free_pair()? })
     }
 
     pub(crate) fn address(self) -> Address {
         let (plain, sasl) = (self.plain, self.sasl);
         Address { plain: format!("127.0.0.1:{plain}"), sasl: format!("127.0.0.1:{sasl}") }
+    }
+
+    pub(crate) fn tls(self) -> String {
+        format!("127.0.0.1:{}", self.tls)
     }
 
     pub(crate) fn admin(self) -> String {
@@ -123,7 +128,12 @@ impl Node {
         let mut own = vec![
             format!("node.id={}", self.id),
             format!("data.dir={}", self.dir.display()),
-            format!("listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl}"),
+            format!(
+                "listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl},SSL://{}",
+                self.ports.tls()
+            ),
+            format!("ssl.keystore.location={}", self.dir.with_file_name("broker.pem").display()),
+            format!("ssl.truststore.location={}", self.dir.with_file_name("ca.pem").display()),
             format!("admin.listener={}", self.ports.admin()),
             // Between zones, even small batches are replicated with compression.
             format!("broker.rack=zone-{}", self.id),
@@ -131,6 +141,10 @@ impl Node {
             format!("cluster.replication.connections={}", self.id.rem_euclid(3) + 1),
         ];
         own.extend((!self.lacks_store).then(|| format!("tier.url={}", store.display())));
+        // The former release cannot confirm that it has no pins, so a tenant's name would need a flag.
+        own.extend(
+            tools::mixed_program()?.is_none().then(|| "ssl.client.auth=required".to_owned()),
+        );
         let shared = self.dir.with_file_name(SETTINGS_FILE);
         let command = match self.former_program()?.filter(|_| words == "server") {
             Some(previous) => with_words(Broker::command_of(&previous), words),

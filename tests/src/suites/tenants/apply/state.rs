@@ -61,9 +61,11 @@ impl Access {
         let existing = api.column("/v1/users", "name")?;
         for user in USERS.into_iter().filter(|user| existing.contains(&json!(user))) {
             let line = format!("POST /v1/users/{user}/check");
-            let is_first =
-                api.expect(200, &line, &json!({ "password": PASSWORDS[0] }))?["is_current"] == true;
-            access.users.insert(user.to_owned(), PASSWORDS[usize::from(!is_first)]);
+            for password in PASSWORDS {
+                if api.expect(200, &line, &json!({ "password": password }))?["is_current"] == true {
+                    access.users.insert(user.to_owned(), password);
+                }
+            }
         }
         for acl in api.get("/v1/acls")?["items"].as_array().context("no ACLs")? {
             let text = |field: &str| acl[field].as_str().unwrap_or_default().to_owned();

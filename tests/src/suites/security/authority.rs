@@ -1,0 +1,109 @@
+//! A certificate authority, and clients that log in with certificates.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use rustls::ClientConfig;
+use rustls::pki_types::PrivateKeyDer;
+use serde_json::Value;
+use strandline_auth::{PemSource, TrustStore, provider};
+use strandline_harness::stream::Stream;
+use strandline_harness::wire::Wire;
+
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+
+#[derive(Debug)]
+pub(crate) struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    file: PathBuf,
+}
+
+/// A client with a certificate.
+#[derive(Debug, Clone)]
+pub(crate) struct Holder {
+    pub(crate) pem: String,
+    pub(super) key: String,
+    tls: Arc<ClientConfig>,
+}
+
+fn params(common_name: &str) -> Result<CertificateParams> {
+    let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    Ok(params)
+}
+
+impl Authority {
+    /// Writes the truststore `ca.pem` and the keystore `broker.pem`.
+    pub(crate) fn create(dir: &Path) -> Result<Self> {
+        let mut own = params("authority")?;
+        own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let key = KeyPair::generate()?;
+        let file = dir.join("ca.pem");
+        std::fs::create_dir_all(dir)?;
+        std::fs::write(&file, own.self_signed(&key)?.pem())?;
+        let authority = Self { issuer: Issuer::new(own, key), file };
+        let broker = authority.issue("broker")?;
+        std::fs::write(dir.join("broker.pem"), broker.key + &broker.pem)?;
+        Ok(authority)
+    }
+
+    pub(crate) fn issue(&self, common_name: &str) -> Result<Holder> {
+        let key = KeyPair::generate()?;
+        self.holder(&params(common_name)?.signed_by(&key, &self.issuer)?, &key)
+    }
+
+    /// A client that trusts this authority, but is unknown to it.
+    pub(crate) fn self_signed(&self, common_name: &str) -> Result<Holder> {
+        let key = KeyPair::generate()?;
+        self.holder(&params(common_name)?.self_signed(&key)?, &key)
+    }
+
+    fn holder(&self, certificate: &rcgen::Certificate, key: &KeyPair) -> Result<Holder> {
+        let tls = ClientConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(
+                TrustStore::read(&PemSource::File(self.file.clone(), None))?.roots,
+            )
+            .with_client_auth_cert(
+                vec![certificate.der().clone()],
+                PrivateKeyDer::Pkcs8(key.serialize_der().into()),
+            )?;
+        Ok(Holder { pem: certificate.pem(), key: key.serialize_pem(), tls: Arc::new(tls) })
+    }
+}
+
+impl Holder {
+    /// The handshake comes with the first request.
+    pub(crate) fn connect(&self, address: &str) -> Result<Wire> {
+        Wire::connect(address)?.encrypted(&self.tls)
+    }
+
+    /// The response to an HTTP request that must have this status. Other text than JSON is a string.
+    pub(super) fn expect(
+        &self,
+        address: &str,
+        status: u16,
+        line: &str,
+        body: &Value,
+    ) -> Result<Value> {
+        let socket = TcpStream::connect(address)?;
+        socket.set_read_timeout(Some(TIMEOUT))?;
+        let mut stream = Stream::Plain(socket).encrypted(address, &self.tls)?;
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let headers = format!(
+            "Host: {address}\r\nContent-Type: application/json\r\nContent-Length: {}",
+            body.len()
+        );
+        stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes())?;
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).with_context(|| line.to_owned())?;
+        ensure!(answer.split(' ').nth(1) == Some(&status.to_string()), "{line}: {answer}");
+        let (_, body) = answer.split_once("\r\n\r\n").context("an answer without a body")?;
+        Ok(serde_json::from_str(body).unwrap_or_else(|_| body.into()))
+    }
+}
