@@ -1,10 +1,11 @@
 //! Writes JSON in Avro's binary encoding. It takes what the decoder prints, Avro's own JSON
-//! encoding, and values of unions without the name of their branch.
+//! encoding, values of unions without the name of their branch, and dates and times in ISO 8601.
 
 use std::collections::{HashMap, HashSet};
 
 use serde_json::Value;
 
+use super::times::TimeType;
 use super::{Avro, Field, Kind, Type, split_name};
 use crate::decimal::Number;
 use crate::error::refuse;
@@ -24,13 +25,16 @@ struct Encoder<'a> {
     attempts: Budget,
     /// Within a default, the bytes of a decimal are not a number in text.
     is_default: bool,
+    /// Within a union of several types, text is not a date, because another branch may want it.
+    is_choice: bool,
 }
 
 impl Avro {
     pub(crate) fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<()> {
         let value = read_exactly(json)?;
         let attempts = Budget(ATTEMPTS_BASE + ATTEMPTS_PER_BYTE * json.len());
-        let mut encoder = Encoder { schema: self, out, attempts, is_default: false };
+        let mut encoder =
+            Encoder { schema: self, out, attempts, is_default: false, is_choice: false };
         let root = &self.types[self.root];
         if !matches!(root.kind, Kind::Bytes) {
             return encoder.value(self.root, &value, 0);
@@ -49,7 +53,18 @@ impl Encoder<'_> {
         }
         let of_type = &self.schema.types[at];
         match (&of_type.kind, value) {
-            (Kind::Union(branches), _) => self.union(branches, value, depth),
+            (Kind::Union(branches), _) => {
+                let was_choice = self.is_choice;
+                self.is_choice |= self.schema.optional(of_type).is_none();
+                let written = self.union(branches, value, depth);
+                self.is_choice = was_choice;
+                written
+            }
+            (Kind::Int | Kind::Long, _)
+                if value.as_str().is_some() && !self.is_choice && !self.is_default =>
+            {
+                self.time(of_type, value)
+            }
             (Kind::Record { fields, .. }, Json::Object(members)) => {
                 self.record(of_type, fields, members, deeper(depth)?)
             }
@@ -62,6 +77,18 @@ impl Encoder<'_> {
             }
             _ => self.scalar(of_type, value).ok_or_else(|| mismatch(of_type, value)),
         }
+    }
+
+    fn time(&mut self, of_type: &Type, value: &Json) -> Result<()> {
+        let time = TimeType::new(of_type).ok_or_else(|| mismatch(of_type, value))?;
+        let number = value.as_str().and_then(|text| time.parse(text));
+        let is_in_range =
+            |number: &i64| matches!(of_type.kind, Kind::Long) || i32::try_from(*number).is_ok();
+        let Some(number) = number.filter(is_in_range) else {
+            refuse!("expected {} or {}, found {value}", of_type.label(), time.expected());
+        };
+        write_zigzag(number, self.out);
+        Ok(())
     }
 
     fn scalar(&mut self, of_type: &Type, value: &Json) -> Option<()> {

@@ -11,7 +11,7 @@ impl Type {
         self.properties.iter().find(|(key, _)| key == name).map(|(_, value)| value)
     }
 
-    fn text(&self, property: &str) -> Option<&str> {
+    pub(super) fn text(&self, property: &str) -> Option<&str> {
         self.property(property)?.as_str()
     }
 

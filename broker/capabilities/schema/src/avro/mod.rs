@@ -9,6 +9,7 @@ mod logical;
 mod parser;
 mod printer;
 mod rows;
+mod times;
 
 use crate::decimal::Decimal;
 use crate::ordered_json::Json;

@@ -84,7 +84,7 @@ impl Avro {
     }
 
     /// The branch of a union that has only one besides null.
-    fn optional(&self, union: &Type) -> Option<usize> {
+    pub(super) fn optional(&self, union: &Type) -> Option<usize> {
         let mut choices = self.choices(union);
         choices.next().filter(|_| choices.next().is_none())
     }
