@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
+use strandline_admin::answer::error_code;
+use strandline_admin::groups;
 use strandline_admin::offsets::{self, Change, Target};
 use strandline_client::Client;
+use strandline_protocol::ErrorCode;
 
 use super::answer::check_partition;
 use super::arguments::{DataFormat, Reset};
@@ -36,6 +39,12 @@ pub(super) async fn run(client: &Client, arguments: &Reset, format: DataFormat) 
             &changes.map(row).collect::<Vec<_>>(),
         )?;
     }
+    if is_unknown(client, group).await {
+        let verb = if arguments.execute { "creates" } else { "would create" };
+        note(format!(
+            "there is no group `{group}`, so this {verb} it; `strandline group list` shows the existing ones"
+        ));
+    }
     let mut done = Vec::new();
     for (topic, plan) in plans.iter().filter(|_| arguments.execute) {
         let after: Vec<_> = plan.iter().map(|change| (change.partition, change.after)).collect();
@@ -50,6 +59,14 @@ pub(super) async fn run(client: &Client, arguments: &Reset, format: DataFormat) 
         false => "nothing was changed; add --execute to apply the change".to_owned(),
     };
     Ok(changed(if arguments.export { DataFormat::Json } else { format }, text)?)
+}
+
+/// Older brokers describe an unknown group as dead. Other errors are left to the reset itself.
+async fn is_unknown(client: &Client, group: &str) -> bool {
+    match groups::describe(client, group).await {
+        Ok(described) => described.state == "Dead",
+        Err(error) => error_code(&error) == Some(ErrorCode::GroupIdNotFound),
+    }
 }
 
 async fn plan(client: &Client, arguments: &Reset) -> Result<Vec<(String, Vec<Change>)>> {

@@ -109,6 +109,9 @@ pub(super) fn reset(dir: &Path) -> Result<()> {
     };
     shell.refuses("group reset workers --topic jobs --shift-by 1", "no offset")?;
     shell.refuses("group reset workers --topic jobs -p 2 --to 1", "2")?;
+    ensure!(shell.says("group reset workers --topic jobs --to 1", "would create it")?);
+    ensure!(shell.says("group reset wrokers --topic jobs --to 1 --execute", "creates it")?);
+    ensure!(!shell.says("group reset wrokers --topic jobs --to 1", "no group")?);
     let file = shell.run("group reset workers --topic jobs --to 1h --export --execute")?;
     ensure!(file == "jobs,0,0\njobs,1,0\n", "{file}");
     shell.run("group reset workers --topic jobs:1 --shift-by 1 --execute")?;
