@@ -14,6 +14,7 @@ mod caller;
 mod certificates;
 mod change;
 mod declaration;
+mod development;
 mod links;
 mod order;
 mod plans;
@@ -36,6 +37,7 @@ use strandline_admin_api::types::Identity;
 pub use self::caller::identify;
 pub use self::change::{Action, Change};
 pub use self::declaration::Declaration;
+pub use self::development::Development;
 
 /// How long a broker may take to show the changes.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);

@@ -40,7 +40,7 @@ pub(crate) struct Topic {
     #[serde(default, deserialize_with = "yaml::number")]
     partitions: Option<std::num::NonZeroU16>,
     #[serde(default, deserialize_with = "yaml::number")]
-    replication_factor: Option<std::num::NonZeroU8>,
+    pub(crate) replication_factor: Option<std::num::NonZeroU8>,
     /// A config without a value has its default.
     configs: Option<Entries<Option<String>>>,
 }

@@ -86,6 +86,10 @@ fn remove_nulls(value: &mut Value) {
 }
 
 impl<T> Entries<T> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.iter_mut().map(|entry| &mut entry.value)
+    }
+
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.binary_search_by(|entry| entry.name.as_str().cmp(name)).is_ok()
     }

@@ -2,6 +2,7 @@
 
 mod cluster;
 pub(super) mod fault;
+mod new_store;
 mod node_files;
 mod reset;
 mod session;
@@ -23,6 +24,7 @@ use strandline_settings::{Loader, Machine, Place, Profile, Setting, Settings};
 use strandline_tiering::StoreLocation;
 use tokio::runtime::Runtime;
 
+use self::new_store::NewStore;
 use self::reset::Reset;
 use self::session::{Ready, Session};
 use self::store::{MINIO, TIER};
@@ -48,6 +50,7 @@ struct Run<'a> {
     data: PathBuf,
     /// The store that the user has named, or MinIO once it runs.
     url: Option<String>,
+    new_store: Option<NewStore>,
     minio: Option<Minio>,
     _temporary: Temporary,
 }
@@ -72,6 +75,7 @@ pub(super) fn run(arguments: &Dev) -> Result<ExitCode> {
         return Ok(Ended::DuringStart(signal).code(!arguments.exec.is_empty()));
     }
     let ended = run.serve(&runtime, &mut stop);
+    let settled = run.new_store.as_ref().map(|store| runtime.block_on(store.settle()));
     let cleaned = runtime.block_on(async {
         tokio::select! {
             cleaned = run.clean_up() => cleaned,
@@ -79,6 +83,7 @@ pub(super) fn run(arguments: &Dev) -> Result<ExitCode> {
         }
     });
     let code = ended?.code(!arguments.exec.is_empty());
+    settled.transpose()?;
     let url = run.url.unwrap_or_default();
     cleaned.with_context(|| format!("the objects in {url} were not deleted")).map(|()| code)
 }
@@ -126,7 +131,7 @@ impl<'a> Run<'a> {
             variables: Vec::new(),
             setup: Setup::read(arguments.apply.as_deref())?,
         };
-        Ok(Self { session, data, url, minio: None, _temporary: temporary })
+        Ok(Self { session, data, url, new_store: None, minio: None, _temporary: temporary })
     }
 
     fn open_minio(&mut self) -> Result<()> {
@@ -174,7 +179,11 @@ impl<'a> Run<'a> {
                 "{url} belongs to another cluster; choose another prefix with --tier"
             );
         }
-        store::note_founding(&self.data, named)
+        store::note_founding(&self.data)?;
+        if let Some(url) = named.filter(|_| !self.session.arguments.ephemeral) {
+            self.new_store = NewStore::new(&self.data, url, self.settings()?.get(&TIER_READ_ONLY));
+        }
+        Ok(())
     }
 
     async fn delete_objects(&self, url: Option<&str>) -> Result<()> {
@@ -213,11 +222,14 @@ impl<'a> Run<'a> {
         Ok(loader.finish()?)
     }
 
-    fn serve(&self, runtime: &Runtime, stop: &mut Stop) -> Result<Ended> {
-        let (Self { session, data, .. }, arguments) = (self, self.session.arguments);
+    fn serve(&mut self, runtime: &Runtime, stop: &mut Stop) -> Result<Ended> {
+        let arguments = self.session.arguments;
+        let data = &self.data;
+        let new_store = self.new_store.as_ref();
         if let Some(count) = arguments.nodes {
             let settings = self.settings()?;
-            return runtime.block_on(cluster::run(session, &settings, data, count, stop));
+            let running = Box::pin(cluster::run(&mut self.session, &settings, data, count, stop));
+            return runtime.block_on(NewStore::watch(new_store, running));
         }
         let (settings, pid) = match arguments.node {
             Some(node) => (node_files::load(data, node)?, format!(" pid={}", std::process::id())),
@@ -229,7 +241,10 @@ impl<'a> Run<'a> {
         };
         serve(settings, Some(stop), async |node, stop| {
             let ready = format!("{}{pid} registry={}", ready_line(node), node.registry());
-            session.attend(&Ready(&ready), Some(node.owner()), node.broker().settings, stop).await
+            let ready = Ready(&ready);
+            let attending =
+                self.session.attend(&ready, Some(node.owner()), node.broker().settings, stop);
+            NewStore::watch(new_store, Box::pin(attending)).await
         })
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin_api::types::SetUser;
 use strandline_admin_api::{Client, Secret};
-use strandline_apply::{Declaration, Target, identify};
+use strandline_apply::{Declaration, Development, Target, identify};
 use strandline_settings::kafka_variables::client_users;
 
 use super::output::note;
@@ -24,6 +24,10 @@ impl Setup {
             path.map(|path| Declaration::parse(path, &text_file::read(path)?)).transpose()?;
         let users = client_users(|name| std::env::var(name).ok()).map_err(anyhow::Error::msg)?;
         Ok(Self { file, users })
+    }
+
+    pub(super) fn adapt(&mut self, cluster: Development) {
+        self.file.iter_mut().flat_map(|file| cluster.adapt(file)).for_each(note);
     }
 
     pub(super) fn is_empty(&self) -> bool {

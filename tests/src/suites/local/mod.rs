@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 type Check = fn(&Laptop) -> Result<()>;
 
-const CHECKS: [(&str, Check); 16] = [
+const CHECKS: [(&str, Check); 18] = [
     ("the command with MinIO, in a row and in parallel", manual::with_minio),
     ("the fixtures", manual::fixtures),
     ("the program of an archive", manual::archive),
@@ -45,6 +45,8 @@ const CHECKS: [(&str, Check); 16] = [
     ("an offload leaves nothing on three disks", offload::cluster),
     ("a reboot does not hold up a store in the data directory", second_day::reboot),
     ("the store is found again, also in a renamed folder", second_day::store),
+    ("a store that never worked is not remembered", second_day::failed_store),
+    ("a production file is adapted to one broker", second_day::production_file),
     ("Ctrl-C leaves the brokers to the command's clean-up", second_day::interrupt),
     (
         "a file is applied before the ready line, and a reset leaves nothing",

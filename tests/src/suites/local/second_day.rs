@@ -43,6 +43,32 @@ pub(super) fn store(laptop: &Laptop) -> Result<()> {
     Ok(())
 }
 
+pub(super) fn failed_store(laptop: &Laptop) -> Result<()> {
+    fs::write(laptop.dir.join("file"), "")?;
+    for options in ["--data single", "--data cluster --nodes 1"] {
+        for script in [WRITE, READ] {
+            refuses(laptop.exec(&format!("{options} --tier file/store"), "true"), "file/store")?;
+            laptop.exec(options, script).output()?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn production_file(laptop: &Laptop) -> Result<()> {
+    let file = "topics: {t: {replication_factor: 3, configs: {min.insync.replicas: 2}}, u: {}}\n\
+                plans: {cluster: {policy: {replication.factor.min: 3, replication.factor.default: 3}}}\n\
+                acls: [{user: a, allow: [read], resource: topic, name: t}]\n\
+                tenants: {acme: {initial_password: {file: missing}}}";
+    fs::write(laptop.dir.join("production.yaml"), file)?;
+    for _ in 0..2 {
+        let dev = laptop.exec("--apply production.yaml", "echo x | strandline produce t");
+        let said = dev.finish()?.succeeded()?.stderr;
+        let notes = ["lowered to 1", "ACLs are left out", "tenants are left out"];
+        ensure!(notes.iter().all(|note| said.contains(note)), "{said}");
+    }
+    Ok(())
+}
+
 pub(super) fn interrupt(laptop: &Laptop) -> Result<()> {
     let script = "trap 'sleep 3; strandline topic create cleaned && touch cleaned; exit' INT; \
                   touch running; while :; do sleep 0.1 || :; done";

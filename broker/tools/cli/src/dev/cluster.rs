@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts brokers 1 to `count` and stops them together.
 pub(super) async fn run(
-    session: &Session<'_>,
+    session: &mut Session<'_>,
     common: &Settings,
     data: &Path,
     count: u32,

@@ -116,6 +116,18 @@ pub(super) fn overridden_variables(set: &[String]) -> impl Iterator<Item = Strin
 struct NodeFile(toml::Table);
 
 impl NodeFile {
+    fn read(data: &Path, node: u32) -> Result<Self> {
+        let path = node_file(data, node);
+        let saved = if path.exists() { crate::text_file::read(&path)? } else { String::new() };
+        saved.parse().map(Self).with_context(|| format!("cannot read {}", path.display()))
+    }
+
+    fn save(&self, data: &Path, node: u32) -> Result<()> {
+        let path = node_file(data, node);
+        crate::text_file::write_whole(&path, &(heading(node) + &self.0.to_string()))
+            .with_context(|| format!("cannot write {}", path.display()))
+    }
+
     /// The new places of the directories that were inside `data` before that was renamed.
     fn moved(&self, data: &Path, node: u32) -> Vec<(&'static Setting, PathBuf)> {
         let path = |setting: &Setting| self.0.get(setting.name)?.as_str().map(Path::new);
@@ -150,10 +162,7 @@ pub(super) fn write(
     data: &Path,
     (node, count): (u32, u32),
 ) -> Result<()> {
-    let path = node_file(data, node);
-    let saved = if path.exists() { crate::text_file::read(&path)? } else { String::new() };
-    let saved = saved.parse().with_context(|| format!("cannot read {}", path.display()))?;
-    let mut file = NodeFile(saved);
+    let mut file = NodeFile::read(data, node)?;
     for (setting, place) in file.moved(data, node) {
         file.set(setting, place.display());
     }
@@ -184,8 +193,22 @@ pub(super) fn write(
             file.set(setting, value);
         }
     }
-    crate::text_file::write_whole(&path, &(heading(node) + &file.0.to_string()))
-        .with_context(|| format!("cannot write {}", path.display()))
+    file.save(data, node)
+}
+
+/// Replaces the store `url` in the files of all brokers with `former`, or else with the default one.
+pub(super) fn replace_store(data: &Path, url: &str, former: Option<&str>) -> Result<()> {
+    for node in (1..).take(settings_of_nodes(data).len()) {
+        let mut file = NodeFile::read(data, node)?;
+        if file.0.get(TIER_URL.name).and_then(toml::Value::as_str) == Some(url) {
+            match former {
+                Some(former) => file.set(&TIER_URL, former),
+                None => file.set(&TIER_URL, data.canonicalize()?.join(TIER).display()),
+            }
+            file.save(data, node)?;
+        }
+    }
+    Ok(())
 }
 
 /// Counts the addresses up from those in `common`. A saved address stays unless a port is asked for.

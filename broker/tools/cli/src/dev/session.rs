@@ -1,12 +1,16 @@
 //! What happens while the brokers of `strandline dev` run: the ready line, the demo and the command.
 
 use std::ffi::OsString;
+use std::num::NonZeroU8;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
+use strandline_apply::Development;
 use strandline_client::{Client, ClientOptions, Security};
 use strandline_dev::{Stop, demo, run_command};
+use strandline_settings::broker_settings::AUTHORIZER_CLASS_NAME;
+use strandline_settings::own_settings::TENANT_USERS;
 use strandline_settings::{ADMIN_VARIABLE, Settings};
 
 use crate::admin::AdminPort;
@@ -44,7 +48,7 @@ impl Session<'_> {
     /// Returns at a signal, or at the end of the command. `owner` is the admin API of a broker in this
     /// process.
     pub(super) async fn attend(
-        &self,
+        &mut self,
         ready: &Ready<'_>,
         owner: Option<strandline_admin_api::Client>,
         settings: &Settings,
@@ -52,7 +56,7 @@ impl Session<'_> {
     ) -> Result<ExitCode> {
         let Dev { exec, ready_file, with_parent, node, .. } = self.arguments;
         let client = tokio::select! {
-            client = self.prepare(ready, owner) => client?,
+            client = self.prepare(ready, owner, settings) => client?,
             signal = stop.requested() => return Ok(Ended::DuringStart(signal).code(!exec.is_empty())),
         };
         if !with_parent {
@@ -80,9 +84,10 @@ impl Session<'_> {
 
     /// Returns the client of the demo.
     async fn prepare(
-        &self,
+        &mut self,
         ready: &Ready<'_>,
         owner: Option<strandline_admin_api::Client>,
+        settings: &Settings,
     ) -> Result<Option<Arc<Client>>> {
         if self.arguments.node.is_some() || self.setup.is_empty() && !self.arguments.demo {
             return Ok(None);
@@ -94,6 +99,12 @@ impl Session<'_> {
                 AdminPort::at(address.to_owned(), Security::default())?.clone()
             }
         };
+        let brokers = u8::try_from(self.arguments.nodes.unwrap_or(1)).ok().and_then(NonZeroU8::new);
+        self.setup.adapt(Development {
+            brokers: brokers.unwrap_or(NonZeroU8::MAX),
+            has_acls: !settings.get(&AUTHORIZER_CLASS_NAME).is_empty(),
+            has_tenants: settings.get(&TENANT_USERS),
+        });
         self.setup.run(&admin).await?;
         if !self.arguments.demo {
             return Ok(None);

@@ -23,17 +23,17 @@ pub(super) fn is_new(data: &Path) -> bool {
     directories(data).iter().all(|dir| !dir.join("metadata").exists())
 }
 
-/// Marks a data directory that has no cluster yet, and notes the store that the user has named.
-pub(super) fn note_founding(data: &Path, url: Option<&str>) -> Result<()> {
-    if is_new(data) || url.is_some() && data.join(FOUNDED).exists() {
-        let write = |()| fs::write(data.join(FOUNDED), url.unwrap_or_default());
-        let written = fs::create_dir_all(data).and_then(write);
-        written.with_context(|| format!("cannot write to {}", data.display()))?;
-    }
-    Ok(())
+/// Marks a data directory that has no cluster yet.
+pub(super) fn note_founding(data: &Path) -> Result<()> {
+    if is_new(data) { note_url(data, "") } else { Ok(()) }
 }
 
-/// The store that the user has last named for the cluster in `data`.
+pub(super) fn note_url(data: &Path, url: &str) -> Result<()> {
+    let written = fs::create_dir_all(data).and_then(|()| fs::write(data.join(FOUNDED), url));
+    written.with_context(|| format!("cannot write to {}", data.display()))
+}
+
+/// The last store that the user has named for the cluster in `data`, and that has worked.
 pub(super) fn noted_url(data: &Path) -> Option<String> {
     fs::read_to_string(data.join(FOUNDED)).ok().filter(|url| !url.is_empty())
 }
