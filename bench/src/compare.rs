@@ -165,6 +165,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("replay", replay::rows),
     ("commands", replay::command_rows),
     ("files", files::rows),
+    ("csv", files::csv_rows),
     ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("schemas", schemas::rows),

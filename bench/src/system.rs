@@ -28,6 +28,11 @@ pub(crate) trait System {
         false
     }
 
+    /// The program, if it is a build of Strandline.
+    fn program(&self) -> Option<&Path> {
+        None
+    }
+
     /// Whether a record is on disk when it is acknowledged.
     fn is_durable(&self) -> bool {
         true
@@ -212,6 +217,10 @@ impl Strandline {
 }
 
 impl System for Strandline {
+    fn program(&self) -> Option<&Path> {
+        Some(&self.binary)
+    }
+
     fn name(&self) -> &'static str {
         self.name
     }

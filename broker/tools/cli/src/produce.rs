@@ -1,10 +1,12 @@
 //! `strandline produce`.
 //!
 //! ```text
-//! a thread: reading ──> batcher ──> rounds of one batch per partition ──> sender
+//! a thread: reading ──> batcher ──> rounds of one batch per partition ──> sender or dry_run
 //! ```
 
 mod batcher;
+mod dry_run;
+mod pipe;
 mod reading;
 mod sender;
 
@@ -18,6 +20,7 @@ use strandline_protocol::ErrorCode;
 use tokio::sync::mpsc;
 
 use self::batcher::{Batcher, Round};
+use self::dry_run::DryRun;
 use self::reading::Reading;
 use self::sender::Sender;
 use super::answer::check_partition;
@@ -25,6 +28,7 @@ use super::arguments::{Bootstrap, Input, Produce};
 use super::configs::topic_value;
 use super::expiry::Expiry;
 use super::output::{self, note};
+use super::progress::Progress;
 use super::schema::Encoders;
 
 /// The size of a batch for a user who may not read the topic's limit. It is Java's default.
@@ -46,23 +50,29 @@ async fn produce(arguments: &Produce) -> Result<ExitCode> {
     let encoders = Encoders::open(&client, (bootstrap, topic), &arguments.encoding).await?;
     reading.type_cells(&encoders);
     let limit = topic_value(&client, topic, "max.message.bytes").await.ok().flatten();
-    let limit = limit.and_then(|text| text.parse().ok()).unwrap_or(SMALL_BATCH_BYTES);
+    let limit = limit.and_then(|text| text.parse().ok());
+    let batch_bytes = limit.unwrap_or(SMALL_BATCH_BYTES);
     let has_timestamps =
         matches!(arguments.input, Input::Json | Input::Kcat) || arguments.timestamp_field.is_some();
     let expiry = Expiry::of(&client, topic, has_timestamps).await?;
     let (rounds, mut received) = mpsc::channel(1);
-    let batcher = Batcher::new(arguments, (partitions.len(), limit), encoders, expiry, rounds)?;
-    let (mut sender, mut stop) =
-        (Sender::new(&client, arguments, expiry), Stop::listen(false)?.with_hangup()?);
+    let batcher =
+        Batcher::new(arguments, (partitions.len(), batch_bytes), encoders, expiry, rounds)?;
+    let progress = Progress::new(reading.is_interactive());
     // It is not joined after a failure, because it may wait for a person to type.
     let reader = std::thread::spawn(move || reading.run(batcher));
+    let join = || reader.join().map_err(|_| anyhow!("the reader has failed"))?;
+    if arguments.dry_run {
+        let mut dry_run = DryRun::default();
+        let ended = dry_run.check_all(&mut received, limit).await.and_then(|()| join());
+        return dry_run.report(arguments, ended);
+    }
+    let mut sender = Sender::new(&client, arguments, expiry, progress);
+    let mut stop = Stop::listen(false)?.with_hangup()?;
     let ended =
         send_all(&mut sender, &mut received, &mut stop).await.and_then(|signal| match signal {
             Some(signal) => Ok(interrupted(signal)),
-            None => reader
-                .join()
-                .map_err(|_| anyhow!("the reader has failed"))?
-                .map(|()| ExitCode::SUCCESS),
+            None => join().map(|()| ExitCode::SUCCESS),
         });
     report(arguments, sender, ended)
 }

@@ -35,7 +35,7 @@ impl Drop for ProgressLine {
     }
 }
 
-/// Counts records on a [`ProgressLine`], unless they are printed to the terminal.
+/// Counts records on a [`ProgressLine`], unless they are printed to the terminal or typed there.
 #[derive(Debug)]
 pub(super) struct Progress {
     started: Instant,
@@ -45,9 +45,9 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    pub(super) fn new(is_printing: bool) -> Self {
+    pub(super) fn new(uses_terminal: bool) -> Self {
         let now = Instant::now();
-        let line = (!is_printing && io::stderr().is_terminal()).then(ProgressLine::default);
+        let line = (!uses_terminal && io::stderr().is_terminal()).then(ProgressLine::default);
         Self { started: now, shown: now, records: 0, line }
     }
 

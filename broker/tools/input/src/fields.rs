@@ -6,28 +6,48 @@ use anyhow::{Context as _, Result};
 use serde_json::value::RawValue;
 use strandline_admin::timestamp::instant;
 
-use crate::Record;
+use crate::dates::{DateOrder, to_iso};
+use crate::{Bytes, Record};
 
 /// Names of fields. A dot leads into a nested object, unless a field has that very name.
 #[derive(Debug, Clone, Default)]
 pub struct Fields {
     pub key: Option<String>,
     pub timestamp: Option<String>,
+    /// For the timestamp, and for the dates in a CSV file.
+    pub date_order: Option<DateOrder>,
 }
 
 impl Fields {
     /// `json` must be valid.
     pub(crate) fn record<'a>(&self, json: &'a str, line: u64) -> Result<Record<'a>> {
-        let mut record = Record { line, value: Some(json.as_bytes().into()), ..Record::default() };
         let field = |name: &str| {
             find(json, name).with_context(|| format!("line {line} has no field `{name}`"))
         };
-        if let Some(name) = &self.key {
-            record.key = plain(field(name)?).map(|key| key.into_bytes().into());
-        }
-        if let Some(name) = &self.timestamp {
-            let text = plain(field(name)?).unwrap_or_default();
-            record.timestamp = Some(instant(&text).with_context(|| {
+        let key = self.key.as_deref().map(field).transpose()?;
+        let timestamp = self.timestamp.as_deref().map(field).transpose()?;
+        self.assemble(json.as_bytes().into(), key, timestamp, line)
+    }
+
+    /// `key` and `timestamp` are the JSON of these fields.
+    pub(crate) fn assemble<'a>(
+        &self,
+        value: Bytes<'a>,
+        key: Option<&str>,
+        timestamp: Option<&str>,
+        line: u64,
+    ) -> Result<Record<'a>> {
+        let key = key.and_then(plain).map(|key| key.into_bytes().into());
+        let mut record = Record { line, key, value: Some(value), ..Record::default() };
+        if let Some((name, json)) = self.timestamp.as_ref().zip(timestamp) {
+            let text = plain(json).unwrap_or_default();
+            let time = match instant(&text) {
+                None => instant(
+                    &to_iso(&text, self.date_order).with_context(|| format!("line {line}"))?,
+                ),
+                time => time,
+            };
+            record.timestamp = Some(time.with_context(|| {
                 format!(
                     "line {line}: `{text:.40}` in `{name}` is not a date from 1970 on such as \
                      2026-12-24T08:30:00Z, nor seconds or milliseconds since 1970"

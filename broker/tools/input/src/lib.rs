@@ -4,13 +4,14 @@
 //! bytes ──> source: gzip, zstd, UTF-16 ──> one file per Format ──> Sink
 //! ```
 //!
-//! It holds one record at a time. The user chooses the format; an input that looks like another one
-//! gets a warning.
+//! It holds one record at a time, and the first lines of a CSV file. The user chooses the format; an
+//! input that looks like another one gets a warning.
 
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test panics"))]
 
 mod csv;
+mod dates;
 mod exports;
 mod fields;
 mod json_values;
@@ -25,7 +26,8 @@ use std::io::Read;
 
 use anyhow::{Result, ensure};
 
-pub use self::csv::{CellType, CsvOptions};
+pub use self::csv::{CellType, CsvOptions, DecimalMark, Quoting};
+pub use self::dates::DateOrder;
 pub use self::fields::Fields;
 pub use self::source::{Encoding, encoding};
 pub use self::text::unescaped;
@@ -69,12 +71,20 @@ pub trait Sink {
     fn record(&mut self, record: Record<'_>) -> Result<()>;
 
     fn warn(&mut self, text: String);
+
+    /// Says how the input is read.
+    fn note(&mut self, text: String);
+
+    /// Waits a limited time for more input, and returns whether none has arrived. It is called
+    /// while records are held back as a sample.
+    fn is_input_slow(&mut self) -> bool;
 }
 
 /// Reads all of `input`. `encoding` applies to text without a byte order mark; the default is UTF-8.
 ///
 /// # Errors
-/// If the input is invalid. The message names the line, and `sink` has got all records before it.
+/// If the input is invalid. The message names the line, and `sink` has got all records before it,
+/// or none if the line is in the sample of a CSV file.
 pub fn read(
     input: &mut dyn Read,
     format: &Format,

@@ -1,11 +1,12 @@
 //! Splits an input at LF, CRLF or CR.
 
+use std::borrow::Cow;
 use std::io::{BufRead as _, BufReader};
 
 use anyhow::{Context as _, Result};
 
 use crate::check_size;
-use crate::source::{BUFFER_BYTES, Source};
+use crate::source::{BUFFER_BYTES, Source, as_text};
 
 /// Whether a CR without an LF ends a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,6 +18,14 @@ pub(crate) enum LoneCr {
     Undecided,
 }
 
+/// A line of text, without its end.
+pub(crate) struct Line<'a> {
+    pub(crate) text: Cow<'a, str>,
+    pub(crate) number: u64,
+    /// The end of the previous line. Its own is not known yet, because an LF may follow a CR.
+    pub(crate) break_before: &'static str,
+}
+
 pub(crate) struct Lines<'a> {
     input: BufReader<Source<'a>>,
     line: Vec<u8>,
@@ -24,13 +33,39 @@ pub(crate) struct Lines<'a> {
     lone_cr: LoneCr,
     /// Whether the last line ended with CR, so that an LF may follow.
     is_after_cr: bool,
+    /// Whether an LF has then followed, before the current line.
+    is_after_crlf: bool,
     has_ended: bool,
 }
 
 impl<'a> Lines<'a> {
     pub(crate) fn new(input: Source<'a>, lone_cr: LoneCr) -> Self {
         let input = BufReader::with_capacity(BUFFER_BYTES, input);
-        Self { input, line: Vec::new(), number: 0, lone_cr, is_after_cr: false, has_ended: false }
+        Self {
+            input,
+            line: Vec::new(),
+            number: 0,
+            lone_cr,
+            is_after_cr: false,
+            is_after_crlf: false,
+            has_ended: false,
+        }
+    }
+
+    /// Whether the next line is complete without another read.
+    pub(crate) fn has_buffered_line(&self) -> bool {
+        let buffered = self.input.buffer();
+        let rest = buffered.strip_prefix(b"\n").filter(|_| self.is_after_cr).unwrap_or(buffered);
+        memchr::memchr2(b'\n', b'\r', rest).is_some()
+    }
+
+    /// The next line, which must be UTF-8. Only for [`LoneCr::Ends`].
+    pub(crate) fn next_text(&mut self) -> Result<Option<Line<'_>>> {
+        let lone_break = if self.is_after_cr { "\r" } else { "\n" };
+        self.is_after_crlf = false;
+        let Some((_, number)) = self.next()? else { return Ok(None) };
+        let break_before = if self.is_after_crlf { "\r\n" } else { lone_break };
+        Ok(Some(Line { text: as_text(&self.line, number)?.into(), number, break_before }))
     }
 
     /// The next line without its end, and its number from 1.
@@ -42,6 +77,7 @@ impl<'a> Lines<'a> {
                 self.input.fill_buf().with_context(|| format!("line {}", self.number))?;
             if std::mem::take(&mut self.is_after_cr) && buffered.starts_with(b"\n") {
                 self.input.consume(1);
+                self.is_after_crlf = true;
                 continue;
             }
             if self.lone_cr == LoneCr::Undecided {

@@ -9,6 +9,8 @@ use flate2::read::MultiGzDecoder;
 const GZIP: &[u8] = b"\x1f\x8b\x08";
 /// `pzstd` begins with a skippable frame.
 const ZSTD: [&[u8]; 2] = [b"\x28\xb5\x2f\xfd", b"\x50\x2a\x4d\x18"];
+/// That of `zstd --long=31`. A file takes only as much memory as its own window needs.
+const ZSTD_WINDOW_LOG_MAX: u32 = 31;
 const MARKS: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
 
 /// Containers that are not read, by their first bytes.
@@ -38,7 +40,11 @@ pub(crate) fn open(input: &mut dyn Read, encoding: Option<Encoding>) -> Result<S
     let input: Source<'_> = match magic {
         None => input,
         Some(0) => Box::new(Unpacked(MultiGzDecoder::new(input), "gzip")),
-        Some(_) => Box::new(Unpacked(zstd::Decoder::new(input)?, "zstd")),
+        Some(_) => {
+            let mut decoder = zstd::Decoder::new(input)?;
+            decoder.window_log_max(ZSTD_WINDOW_LOG_MAX)?;
+            Box::new(Unpacked(decoder, "zstd"))
+        }
     };
     let (mark, mut input) = recognize(input, &MARKS)?;
     if let Some(mark) = mark {

@@ -1,3 +1,6 @@
+mod csv_dialects;
+mod csv_files;
+
 use std::io::Write as _;
 
 use proptest::prelude::*;
@@ -9,6 +12,8 @@ use super::*;
 struct Collected {
     records: Vec<Record<'static>>,
     warnings: Vec<String>,
+    notes: Vec<String>,
+    is_slow: bool,
 }
 
 impl Sink for Collected {
@@ -22,6 +27,14 @@ impl Sink for Collected {
 
     fn warn(&mut self, text: String) {
         self.warnings.push(text);
+    }
+
+    fn note(&mut self, text: String) {
+        self.notes.push(text);
+    }
+
+    fn is_input_slow(&mut self) -> bool {
+        self.is_slow
     }
 }
 
@@ -93,7 +106,7 @@ fn each_format_reads_a_file_however_it_was_saved() {
         (Format::Kcat, "{\"ts\":5,\"headers\":[\"h\",null],\"key\":null,\"payload\":\"ü\"}\n", 1),
         (json(), "[\n {\"a\": 1.10,\n  \"b\": \"ü \\\" x\"},\n -1e5, true\n]\n", 3),
         (json(), "{\"a\":1}\n\n{\n \"a\": [2]\n}\n12345", 3),
-        (csv(), "Sales;\n\nname;note\n\"Jörg\";\"two\n\nlines\"\n;\nb;\n", 2),
+        (csv(), "Sales;\n\nname;note\n\"Jörg\";\"two; words\"\n;\nb;\n", 2),
     ] {
         let expected = collect(text.as_bytes(), usize::MAX, &format).unwrap().records;
         assert_eq!(expected.len(), count, "{text}");
@@ -101,6 +114,13 @@ fn each_format_reads_a_file_however_it_was_saved() {
             assert_eq!(collect(file, piece, &format).unwrap().records, expected, "{file:?}");
         }
     }
+}
+
+#[test]
+fn zstd_with_the_longest_window_is_read() {
+    // From `echo tea | zstd --long=31 --no-check`.
+    let packed = b"\x28\xb5\x2f\xfd\x00\xa8\x21\x00\x00tea\n";
+    assert_eq!(values(packed, &Format::Text(None)), ["tea"]);
 }
 
 #[test]
@@ -155,7 +175,6 @@ fn errors_name_the_line_and_the_cause() {
         (b"{\"id\":1}", Format::Kcat, "line 1: missing field `payload`"),
         (b"a,b\n1,2\n1,2,3\n", csv(), "line 3 has 3 cells"),
         (b"a,b\n1,\"2\n3,4\n", csv(), "line 2: a quote is never closed"),
-        (b"a,a\n1,2", csv(), "two columns"),
         (b"a,b\nM\xfcnchen,1", csv(), "line 2: the input is not UTF-8"),
         (&truncated[..truncated.len() - 4], Format::Text(None), "gzip"),
         (b"\xff\xfea\0\n\0b", Format::Text(None), "line 2: the input is not valid UTF-16LE"),
@@ -189,7 +208,8 @@ fn csv_is_read_as_spreadsheets_save_it() {
 fn a_schema_types_cells_and_fields_give_key_and_time() {
     let schema = [("id", CellType::Number), ("paid", CellType::Boolean), ("sum", CellType::Number)];
     let schema = schema.map(|(name, kind)| (name.to_owned(), kind)).into();
-    let fields = Fields { key: Some("ID".to_owned()), timestamp: Some("at".to_owned()) };
+    let fields =
+        Fields { key: Some("ID".to_owned()), timestamp: Some("at".to_owned()), date_order: None };
     let format = Format::Csv(fields, CsvOptions { schema, ..CsvOptions::default() });
     let input = "Id;Paid;sum;At\n7;TRUE;1,50;2026-12-24\n8;;x;1798070400.5\n";
     let expected = [
@@ -203,7 +223,7 @@ fn a_schema_types_cells_and_fields_give_key_and_time() {
         found,
         [(Some(&b"7"[..]), Some(1_798_070_400_000)), (Some(b"8"), Some(1_798_070_400_500))]
     );
-    let nested = Format::JsonValues(Fields { key: Some("a.b".to_owned()), timestamp: None });
+    let nested = Format::JsonValues(Fields { key: Some("a.b".to_owned()), ..Fields::default() });
     let records = collect(br#"{"a":{"b":"\u00fc"}} {"a.b":null}"#, 5, &nested).unwrap().records;
     assert_eq!(
         [records[0].key.as_deref(), records[1].key.as_deref()],

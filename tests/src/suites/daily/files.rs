@@ -1,7 +1,9 @@
 //! `produce` with files. How each format is read is tested in `strandline-input`.
 
 use std::fs;
+use std::io::Write as _;
 use std::path::Path;
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -32,7 +34,7 @@ pub(super) fn formats(dir: &Path) -> Result<()> {
     let load = "produce sales --input csv --key-field id --timestamp-field at --schema sales-value sales.csv";
     shell.refuses(load, "--encoding windows-1252")?;
     shell.run(&format!("{load} --encoding windows-1252"))?;
-    let sale = r#"7 1798070400000 {"id":7,"item":"Müsli\n007","at":"2026-12-24"}"#;
+    let sale = r#"7 1798070400000 {"id":7,"item":"Müsli\r\n007","at":"2026-12-24"}"#;
     shell.expect("consume sales --decode --format '%k %T %s'", sale)?;
 
     fs::write(dir.join("a.json"), "[\n  {\"n\": 1.10},\n  {\"n\": 2}\n]\n")?;
@@ -56,7 +58,45 @@ pub(super) fn formats(dir: &Path) -> Result<()> {
         "consume copy --format %S",
         &fs::metadata(dir.join("a.json.gz"))?.len().to_string(),
     )?;
+    dialect(&shell, dir)?;
+    typing(&shell, dir)?;
     broker.stop()
+}
+
+fn dialect(shell: &Shell, dir: &Path) -> Result<()> {
+    shell.run("topic create costs")?;
+    let fields = r#"[{"name":"day","type":{"type":"int","logicalType":"date"}},{"name":"sum","type":"long"}]"#;
+    fs::write(
+        dir.join("cost.avsc"),
+        format!(r#"{{"type":"record","name":"Cost","fields":{fields}}}"#),
+    )?;
+    shell.run("schema register costs-value cost.avsc")?;
+    fs::write(dir.join("costs.csv"), "Costs\n\"5\\\"\";24/12/2026;12.000\n")?;
+    let load = "produce costs costs.csv --input csv --schema costs-value --skip-lines 1 --escape \\ \
+                --columns id,day,sum --key-field id --decimal-mark , --date-order dmy";
+    shell.refuses(load, "--ignore-columns")?;
+    let load = format!("{load} --ignore-columns id");
+    shell
+        .expect(&format!("{load} --dry-run"), "key=5\" {\"day\":\"2026-12-24\",\"sum\":12000}\n")?;
+    shell.run(&load)?;
+    shell.expect("consume costs --decode --format '%k %s'", r#"5" {"day":20811,"sum":12000}"#)
+}
+
+/// A typed row arrives before the input ends. It waits a second for the sample, so progress is due.
+fn typing(shell: &Shell, dir: &Path) -> Result<()> {
+    shell.run("topic create typed")?;
+    let produce = shell.command("")?.into_std();
+    let line = format!("'{}' produce typed --input csv", produce.get_program().display());
+    let script = Cmd::new("script").args(["-qec", &line, "/dev/null"]);
+    let mut script = script.env("XDG_CONFIG_HOME", dir).env_remove("BOOTSTRAP_SERVERS").into_std();
+    let mut script = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    script.stdin.as_mut().context("it is piped")?.write_all(b"a;b\n1;2\n")?;
+    let arrived = wait_until("the row arrives", TIMEOUT, || {
+        Ok(shell.run("consume typed")? == "{\"a\":\"1\",\"b\":\"2\"}\n")
+    });
+    let shown = String::from_utf8(script.wait_with_output()?.stdout)?;
+    ensure!(shown.contains("1 records written") && !shown.contains("per second"), "{shown}");
+    arrived
 }
 
 pub(super) fn ends(dir: &Path) -> Result<()> {
@@ -64,6 +104,12 @@ pub(super) fn ends(dir: &Path) -> Result<()> {
     shell.run("topic create small -c max.message.bytes=2000")?;
     shell.run("topic create large slow -c max.message.bytes=8MiB")?;
     fs::write(dir.join("lines"), "some text\n".repeat(1_000) + &"x".repeat(3 << 20) + "\nlast\n")?;
+    shell.refuses("produce small lines --dry-run", "line 1001: the record takes")?;
+    let checked = shell.json("produce large lines --dry-run")?;
+    ensure!(
+        checked["checked"] == 1_002 && checked["first"][4]["value"] == "some text",
+        "{checked}"
+    );
     shell.refuses("produce small lines", "1000 records written to small: lines: line 1001")?;
     ensure!(shell.json("produce large lines")?["records"] == 1_002);
     shell.refuses("produce large lines missing", "cannot read missing")?;

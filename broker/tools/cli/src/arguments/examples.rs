@@ -19,6 +19,7 @@ pub(super) const TOPIC: &str = "Examples:
 pub(super) const PRODUCE: &str = r#"Examples:
   echo hello | strandline produce orders -k customer-5
   printf 'id;item\n7;tea\n' > orders.csv
+  strandline produce orders --input csv --dry-run orders.csv
   strandline produce orders --input csv --key-field id orders.csv
   echo '[{"id": 8}, {"id": 9}]' | gzip | strandline produce orders --input json-values
   strandline produce orders --input whole *.csv"#;

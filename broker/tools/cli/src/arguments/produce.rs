@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use strandline_input::{DateOrder, DecimalMark};
 use strandline_protocol::compression::Codec;
 
 use super::{Acks, Bootstrap, Encoding, Output, codec};
@@ -40,12 +41,12 @@ pub(crate) struct Produce {
     /// milliseconds [default: now]
     #[arg(long, value_name = "NAME")]
     pub(crate) timestamp_field: Option<String>,
-    /// The character between the cells of a CSV file; \t is a tab [default: detected]
-    #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
-    pub(crate) delimiter: Option<u8>,
-    /// The line of a CSV file that has the names of the columns [default: detected]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100))]
-    pub(crate) header_line: Option<u64>,
+    /// The order in dates such as 01/02/2026: dmy or mdy [default: dmy if they have dots]
+    #[arg(long, value_name = "ORDER", value_parser = date_order)]
+    pub(crate) date_order: Option<DateOrder>,
+    /// Check the whole input and show its first records, but write nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
     /// The encoding of text without a byte order mark, such as windows-1252 [default: utf-8]
     #[arg(long = "encoding", value_name = "NAME", value_parser = strandline_input::encoding)]
     pub(crate) text_encoding: Option<strandline_input::Encoding>,
@@ -67,6 +68,41 @@ pub(crate) struct Produce {
     pub(crate) rate: Option<u32>,
     #[command(flatten)]
     pub(crate) encoding: Encoding,
+    #[command(flatten)]
+    pub(crate) csv: CsvFlags,
+}
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "CSV options")]
+pub(crate) struct CsvFlags {
+    /// The character between cells; \t is a tab [default: detected]
+    #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
+    pub(crate) delimiter: Option<u8>,
+    /// The character before a quote within a quoted cell, such as " or \ [default: detected]
+    #[arg(long, value_name = "CHARACTER", value_parser = escape)]
+    pub(crate) escape: Option<u8>,
+    /// Read quotes as ordinary text
+    #[arg(long, conflicts_with = "escape")]
+    pub(crate) no_quotes: bool,
+    /// The decimal mark in the numbers of --schema: . or , [default: detected]
+    #[arg(long, value_name = "CHARACTER", value_parser = decimal_mark, requires = "schema")]
+    pub(crate) decimal_mark: Option<DecimalMark>,
+    /// The line that has the names of the columns [default: detected]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) header_line: Option<u64>,
+    /// The names of the columns in a file without a header. With --header-line, they replace those
+    /// in the header
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub(crate) columns: Vec<String>,
+    /// The file has no header, and its columns are column_1, column_2 and so on
+    #[arg(long, conflicts_with = "header_line")]
+    pub(crate) no_header: bool,
+    /// Leave out this many lines at the beginning
+    #[arg(long, value_name = "N", conflicts_with = "header_line")]
+    pub(crate) skip_lines: Option<u64>,
+    /// Leave these columns out of the value. They can still be the key or the timestamp
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub(crate) ignore_columns: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -90,5 +126,28 @@ fn delimiter(text: &str) -> Result<u8, &'static str> {
     match strandline_input::unescaped(text)[..] {
         [byte] if !b"\"\r\n".contains(&byte) => Ok(byte),
         _ => Err("expected one ASCII character, such as ; or \\t"),
+    }
+}
+
+fn escape(text: &str) -> Result<u8, &'static str> {
+    match strandline_input::unescaped(text)[..] {
+        [byte] if byte.is_ascii_punctuation() => Ok(byte),
+        _ => Err("expected one punctuation character, such as \" or \\"),
+    }
+}
+
+fn decimal_mark(text: &str) -> Result<DecimalMark, &'static str> {
+    match text {
+        "." => Ok(DecimalMark::Point),
+        "," => Ok(DecimalMark::Comma),
+        _ => Err("expected a point or a comma"),
+    }
+}
+
+fn date_order(text: &str) -> Result<DateOrder, &'static str> {
+    match text {
+        "dmy" => Ok(DateOrder::DayFirst),
+        "mdy" => Ok(DateOrder::MonthFirst),
+        _ => Err("expected dmy or mdy"),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use strandline_admin::json_record::JsonRecord;
 use strandline_admin::partitioner::by_key;
 use strandline_input::{Bytes, Record};
 use strandline_protocol::clock::{Clock as _, SystemClock};
@@ -12,6 +13,7 @@ use strandline_protocol::record_batch::{HEADER_LEN, RecordBatchBuilder};
 use strandline_resources::random_bytes;
 use tokio::sync::mpsc;
 
+use super::dry_run;
 use crate::arguments::Produce;
 use crate::expiry::Expiry;
 use crate::output::assignment;
@@ -38,6 +40,8 @@ pub(super) struct Round {
     pub(super) place: String,
     /// Whether it was ended by its size, so that more is likely to follow.
     pub(super) is_full: bool,
+    /// Those of its records that a dry run shows.
+    pub(super) shown: Vec<JsonRecord>,
     /// The counts since the start.
     pub(super) left_out: u64,
     pub(super) expiry: Expiry,
@@ -57,6 +61,8 @@ pub(super) struct Batcher {
     batch_bytes: usize,
     encoders: Encoders,
     pace: Option<Pace>,
+    /// How many more records a dry run shows.
+    to_show: usize,
     clock: SystemClock,
     rounds: mpsc::Sender<Round>,
     round: Round,
@@ -90,7 +96,8 @@ impl Batcher {
             // Compression makes random bytes a little larger.
             batch_bytes: BATCH_BYTES_MAX.min(limit - limit / 32),
             encoders,
-            pace: arguments.rate.map(Pace::new),
+            pace: arguments.rate.filter(|_| !arguments.dry_run).map(Pace::new),
+            to_show: if arguments.dry_run { dry_run::SHOWN_RECORDS } else { 0 },
             clock: SystemClock::default(),
             rounds,
             round: Round { expiry, ..Round::default() },
@@ -112,6 +119,7 @@ impl Batcher {
         }
         record.key = self.key.clone().map(Bytes::Owned).or(record.key);
         record.value.take_if(|value| self.tombstones && value.is_empty());
+        let shown = (self.to_show > 0).then(|| dry_run::shown(&record));
         self.encoders
             .encode(&mut record, self.has_plain_keys)
             .with_context(|| format!("line {line}"))?;
@@ -147,6 +155,10 @@ impl Batcher {
             .entry(partition)
             .or_insert_with(|| RecordBatchBuilder::new(self.codec));
         batch.append(timestamp, key, value, &headers)?;
+        if let Some(shown) = shown {
+            self.to_show -= 1;
+            self.round.shown.push(shown);
+        }
         self.round_bytes += bytes;
         self.round.expiry.add(timestamp);
         if bytes > self.batch_bytes {

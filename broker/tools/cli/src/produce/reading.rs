@@ -2,24 +2,20 @@
 
 use std::cell::RefCell;
 use std::fs::File;
-use std::io::{self, Cursor, Read};
+use std::io::{self, IsTerminal as _, Read};
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, sync_channel};
 
 use anyhow::{Context as _, Result, ensure};
-use strandline_input::{CsvOptions, Encoding, Fields, Format, Record, Sink, unescaped};
+use strandline_input::{CsvOptions, Encoding, Fields, Format, Quoting, Record, Sink, unescaped};
 
 use super::batcher::Batcher;
+use super::pipe::Pipe;
 use crate::arguments::{Input, Produce};
 use crate::output::note;
 use crate::schema::Encoders;
 
 const STANDARD_INPUT: &str = "-";
-
-/// The most that is read from a pipe at once, and the reads that may wait for the batcher.
-const CHUNK_BYTES: usize = 64 << 10;
-const CHUNKS_MAX: usize = 16;
 
 pub(super) struct Reading {
     paths: Vec<PathBuf>,
@@ -30,19 +26,27 @@ pub(super) struct Reading {
 impl Reading {
     /// Checks the options and the files, before anything is written.
     pub(super) fn new(arguments: &Produce) -> Result<Self> {
-        let Produce { input, delimiter, header_line, text_encoding: encoding, .. } = *arguments;
+        let Produce { input, date_order, text_encoding: encoding, .. } = *arguments;
         let fields = Fields {
             key: arguments.key_field.clone(),
             timestamp: arguments.timestamp_field.clone(),
+            date_order,
         };
+        let csv = csv_options(arguments);
         ensure!(
             matches!(input, Input::Csv | Input::JsonValues)
                 || fields.key.is_none() && fields.timestamp.is_none(),
             "--key-field and --timestamp-field need --input csv or --input json-values"
         );
         ensure!(
-            input == Input::Csv || delimiter.is_none() && header_line.is_none(),
-            "--delimiter and --header-line need --input csv"
+            input == Input::Csv || csv == CsvOptions::default(),
+            "--delimiter, --header-line and the other CSV options need --input csv"
+        );
+        ensure!(
+            date_order.is_none()
+                || fields.timestamp.is_some()
+                || input == Input::Csv && arguments.encoding.schema.is_some(),
+            "--date-order needs --timestamp-field, or --input csv with --schema"
         );
         ensure!(input != Input::Whole || encoding.is_none(), "--input whole has no --encoding");
         let mut paths = [&arguments.file[..], &arguments.files].concat();
@@ -63,15 +67,19 @@ impl Reading {
         }
         let format = match input {
             Input::Text => Format::Text(arguments.key_separator.as_deref().map(unescaped)),
-            Input::Csv => {
-                Format::Csv(fields, CsvOptions { delimiter, header_line, schema: Vec::new() })
-            }
+            Input::Csv => Format::Csv(fields, csv),
             Input::JsonValues => Format::JsonValues(fields),
             Input::Json => Format::Export,
             Input::Kcat => Format::Kcat,
             Input::Whole => Format::Whole,
         };
         Ok(Self { paths, format, encoding })
+    }
+
+    /// Whether a person types an input.
+    pub(super) fn is_interactive(&self) -> bool {
+        let is_standard = |path: &PathBuf| path == STANDARD_INPUT || path == "/dev/stdin";
+        io::stdin().is_terminal() && self.paths.iter().any(is_standard)
     }
 
     pub(super) fn type_cells(&mut self, encoders: &Encoders) {
@@ -96,65 +104,56 @@ impl Reading {
             true => (io::stdin().as_fd().try_clone_to_owned()?.into(), String::new()),
             false => (File::open(path)?, format!("{}: ", path.display())),
         };
-        let mut input: Box<dyn Read> = match file.metadata()?.is_file() {
-            true => Box::new(file),
-            false => Box::new(Pipe::new(file, batcher)),
-        };
         batcher.borrow_mut().input_name = name;
-        strandline_input::read(&mut input, &self.format, self.encoding, &mut Shared(batcher))
+        let read = |input: &mut dyn Read, pipe: Option<&Pipe<'_>>| {
+            strandline_input::read(
+                input,
+                &self.format,
+                self.encoding,
+                &mut Shared { batcher, pipe },
+            )
+        };
+        if file.metadata()?.is_file() {
+            return read(&mut &file, None);
+        }
+        let pipe = Pipe::new(file, batcher);
+        read(&mut &pipe, Some(&pipe))
     }
 }
 
-struct Shared<'a>(&'a RefCell<Batcher>);
+fn csv_options(Produce { csv, .. }: &Produce) -> CsvOptions {
+    CsvOptions {
+        delimiter: csv.delimiter,
+        quoting: if csv.no_quotes { Some(Quoting::Off) } else { csv.escape.map(Quoting::Escape) },
+        decimal_mark: csv.decimal_mark,
+        header_line: csv.header_line,
+        skip_lines: csv.skip_lines.unwrap_or(0),
+        no_header: csv.no_header,
+        columns: csv.columns.clone(),
+        ignored: csv.ignore_columns.clone(),
+        schema: Vec::new(),
+    }
+}
+
+struct Shared<'a> {
+    batcher: &'a RefCell<Batcher>,
+    pipe: Option<&'a Pipe<'a>>,
+}
 
 impl Sink for Shared<'_> {
     fn record(&mut self, record: Record<'_>) -> Result<()> {
-        self.0.borrow_mut().add(record)
+        self.batcher.borrow_mut().add(record)
     }
 
     fn warn(&mut self, text: String) {
-        note(format!("warning: {}{text}", self.0.borrow().input_name));
+        note(format!("warning: {}{text}", self.batcher.borrow().input_name));
     }
-}
 
-/// An input that can pause. The records so far are then sent.
-struct Pipe<'a> {
-    chunks: Receiver<io::Result<Vec<u8>>>,
-    chunk: Cursor<Vec<u8>>,
-    batcher: &'a RefCell<Batcher>,
-}
-
-impl<'a> Pipe<'a> {
-    fn new(mut file: File, batcher: &'a RefCell<Batcher>) -> Self {
-        let (sender, chunks) = sync_channel(CHUNKS_MAX);
-        std::thread::spawn(move || {
-            let mut buffer = vec![0; CHUNK_BYTES];
-            loop {
-                let read = match file.read(&mut buffer) {
-                    Ok(0) => return,
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                    read => read.map(|len| buffer[..len].to_vec()),
-                };
-                if sender.send(read).is_err() {
-                    return;
-                }
-            }
-        });
-        Self { chunks, chunk: Cursor::default(), batcher }
+    fn note(&mut self, text: String) {
+        note(format!("{}{text}", self.batcher.borrow().input_name));
     }
-}
 
-impl Read for Pipe<'_> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        if self.chunk.position() == self.chunk.get_ref().len() as u64 {
-            let linger = self.batcher.borrow().linger();
-            let mut next = self.chunks.recv_timeout(linger).ok();
-            if next.is_none() {
-                self.batcher.borrow_mut().flush().map_err(io::Error::other)?;
-                next = self.chunks.recv().ok();
-            }
-            self.chunk = Cursor::new(next.transpose()?.unwrap_or_default());
-        }
-        self.chunk.read(out)
+    fn is_input_slow(&mut self) -> bool {
+        self.pipe.is_some_and(Pipe::is_slow)
     }
 }

@@ -44,8 +44,13 @@ pub(super) struct Sender<'a> {
 }
 
 impl<'a> Sender<'a> {
-    pub(super) fn new(client: &'a Client, arguments: &'a Produce, expiry: Expiry) -> Self {
-        let (tally, progress) = (Tally { expiry, ..Tally::default() }, Progress::new(false));
+    pub(super) fn new(
+        client: &'a Client,
+        arguments: &'a Produce,
+        expiry: Expiry,
+        progress: Progress,
+    ) -> Self {
+        let tally = Tally { expiry, ..Tally::default() };
         Self { client, arguments, producer: None, sequences: HashMap::new(), tally, progress }
     }
 

@@ -58,6 +58,7 @@ impl Encoders {
                 Shape::Boolean => CellType::Boolean,
                 Shape::Text | Shape::Bytes | Shape::TimeText => CellType::Text,
                 Shape::Json | Shape::List(_) | Shape::Map(_) | Shape::Struct(_) => CellType::Json,
+                Shape::Date | Shape::Timestamp | Shape::LocalTimestamp => CellType::Date,
                 _ => CellType::Number,
             };
             (name, kind)

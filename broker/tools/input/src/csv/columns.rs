@@ -1,11 +1,14 @@
-//! Writes a row as a JSON object with the names in the header.
+//! The names and types of the columns of a CSV file.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
-use anyhow::{Result, ensure};
-use serde_json::value::RawValue;
+use anyhow::{Context as _, Result, ensure};
 
+use super::CsvOptions;
 use super::rows::Row;
+
+/// The most names that a message lists.
+const SHOWN_NAMES: usize = 20;
 
 /// What a schema expects in a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,101 +16,116 @@ pub enum CellType {
     Text,
     Number,
     Boolean,
+    /// A date or a timestamp, as text or as a number.
+    Date,
     /// A list or an object, written as JSON in the cell.
     Json,
 }
 
+pub(super) struct Column {
+    pub(super) name: String,
+    /// The name as JSON, with the colon after it.
+    pub(super) label: String,
+    /// `None` if the schema has no such field.
+    pub(super) kind: Option<CellType>,
+    pub(super) is_ignored: bool,
+    /// Whether a number was appended to a repeated name.
+    pub(super) is_renamed: bool,
+}
+
 pub(super) struct Columns {
-    pub(super) line: u64,
-    pub(super) columns: Vec<(String, CellType)>,
+    pub(super) all: Vec<Column>,
     /// Those after this number have no names, and count only in rows that use them.
     pub(super) width: usize,
-    /// Spreadsheets use semicolons where the comma is the decimal mark.
-    has_decimal_commas: bool,
 }
 
 impl Columns {
-    /// A column takes the name and type of the schema's field, whatever the letter case.
-    pub(super) fn new(header: &Row, schema: &[(String, CellType)], delimiter: u8) -> Result<Self> {
-        let (mut columns, mut names) = (Vec::new(), HashSet::new());
-        for (cell, number) in header.cells.iter().zip(1..) {
-            let name = match cell.trim() {
-                "" => format!("column_{number}"),
-                name => name.to_owned(),
+    /// `first` is the header, or else the first record. A column takes the name and type of the
+    /// schema's field, whatever the letter case.
+    pub(super) fn new(first: &Row, options: &CsvOptions) -> Result<Self> {
+        let mut names: Vec<&str> = options.columns.iter().map(|name| name.trim()).collect();
+        if names.is_empty() {
+            names = if options.has_header() {
+                first.trimmed().collect()
+            } else {
+                vec![""; first.len()]
             };
-            let field = named(schema, &name).cloned().unwrap_or((name, CellType::Text));
-            ensure!(
-                names.insert(field.0.clone()),
-                "line {}: the header has two columns `{}`",
-                header.line,
-                field.0
-            );
-            columns.push(field);
         }
-        Ok(Self {
-            line: header.line,
-            columns,
-            width: header.width(),
-            has_decimal_commas: delimiter == b';',
+        let width = names.len();
+        ensure!(
+            !options.has_header() || first.width <= width,
+            "the header in line {} has {} names, but --columns has {width}",
+            first.line,
+            first.width
+        );
+        if options.columns.is_empty() {
+            names.resize(first.len(), "");
+        }
+        let field =
+            |name: String| match position(options.schema.iter().map(|(name, _)| &**name), &name) {
+                Some(at) => (options.schema[at].0.clone(), Some(options.schema[at].1)),
+                None => (name, None),
+            };
+        let fields = names.into_iter().zip(1..).map(|(name, number)| match name {
+            "" => field(format!("column_{number}")),
+            name => field(name.to_owned()),
+        });
+        let fields: Vec<_> = fields.collect();
+        let mut taken: HashSet<String> = fields.iter().map(|(name, _)| name.clone()).collect();
+        let mut counts = HashMap::new();
+        let mut columns = Self { all: Vec::new(), width };
+        for (name, kind) in fields {
+            let count = counts.entry(name.clone()).or_insert(0);
+            let (name, kind) = loop {
+                *count += 1;
+                if *count == 1 {
+                    break (name, kind);
+                }
+                let numbered = field(format!("{name}_{count}"));
+                if taken.insert(numbered.0.clone()) {
+                    break numbered;
+                }
+            };
+            let label = serde_json::to_string(&name)? + ":";
+            columns.all.push(Column {
+                name,
+                label,
+                kind,
+                is_ignored: false,
+                is_renamed: *count > 1,
+            });
+        }
+        for name in &options.ignored {
+            let at = columns.find(name.trim(), first.line)?;
+            columns.all[at].is_ignored = true;
+        }
+        Ok(columns)
+    }
+
+    /// The index of a column that an option names.
+    pub(super) fn find(&self, name: &str, line: u64) -> Result<usize> {
+        position(self.all.iter().map(|column| &*column.name), name).with_context(|| {
+            let names = self.names(|_| true).unwrap_or_default();
+            format!(
+                "line {line}: no column `{name}` among {names}; see --header-line and --columns"
+            )
         })
     }
 
-    pub(super) fn names(&self) -> String {
-        let names: Vec<_> =
-            self.columns[..self.width].iter().map(|(name, _)| format!("{name:?}")).collect();
-        names.join(", ")
-    }
-
-    /// Cells that a short row lacks are empty.
-    pub(super) fn object(&self, row: &Row) -> Result<String> {
-        ensure!(
-            row.width() <= self.columns.len(),
-            "line {} has {} cells, but the header in line {} has {}; see --delimiter and \
-             --header-line",
-            row.line,
-            row.width(),
-            self.line,
-            self.columns.len()
-        );
-        ensure!(
-            !row.has_stray_quote,
-            "line {}: text follows a closing quote; quote the whole cell, and double the quotes in it",
-            row.line
-        );
-        let mut json = b"{".to_vec();
-        for (at, (name, kind)) in self.columns.iter().take(self.width.max(row.width())).enumerate()
-        {
-            let cell = row.cells.get(at).map_or("", String::as_str);
-            json.extend((at > 0).then_some(b','));
-            serde_json::to_writer(&mut json, name)?;
-            json.push(b':');
-            match self.typed(cell.trim(), *kind) {
-                Some(typed) => json.extend_from_slice(typed.as_bytes()),
-                None => serde_json::to_writer(&mut json, cell)?,
-            }
-        }
-        json.push(b'}');
-        Ok(String::from_utf8(json)?)
-    }
-
-    /// `None` if the cell stays text. The schema then refuses it, and says what it expects.
-    fn typed(&self, cell: &str, kind: CellType) -> Option<String> {
-        let json = match kind {
-            CellType::Text => return None,
-            _ if cell.is_empty() => "null".to_owned(),
-            CellType::Number if self.has_decimal_commas => cell.replacen(',', ".", 1),
-            CellType::Boolean => cell.to_ascii_lowercase(),
-            CellType::Number | CellType::Json => cell.to_owned(),
-        };
-        serde_json::from_str::<&RawValue>(&json).is_ok().then_some(json)
+    /// Lists the selected columns for a message. `None` if there are none.
+    pub(super) fn names(&self, selects: impl Fn(&Column) -> bool) -> Option<String> {
+        let mut selected = self.all[..self.width].iter().filter(|column| selects(column));
+        let shown = selected.by_ref().take(SHOWN_NAMES);
+        let shown: Vec<_> = shown.map(|it| format!("{:?}", format!("{:.60}", it.name))).collect();
+        (!shown.is_empty()).then(|| match selected.count() {
+            0 => shown.join(", "),
+            more => format!("{} and {more} more", shown.join(", ")),
+        })
     }
 }
 
-/// The entry with this name, or else with the same letters in another case.
-pub(super) fn named<'a>(
-    entries: &'a [(String, CellType)],
-    name: &str,
-) -> Option<&'a (String, CellType)> {
-    let exact = entries.iter().find(|(own, _)| own == name);
-    exact.or_else(|| entries.iter().find(|(own, _)| own.to_lowercase() == name.to_lowercase()))
+/// The index of this name, or else of the same letters in another case.
+fn position<'a>(mut names: impl Iterator<Item = &'a str> + Clone, name: &str) -> Option<usize> {
+    let exact = names.clone().position(|own| own == name);
+    exact.or_else(|| names.position(|own| own.to_lowercase() == name.to_lowercase()))
 }

@@ -1,47 +1,119 @@
-//! Finds the delimiter and the header row in the first lines of a CSV file.
+//! Finds the dialect and the beginning of the table in the sample of a CSV file.
 
 use super::CsvOptions;
-use super::rows::{Row, Rows};
+use super::header::{self, Header};
+use super::rows::{Dialect, Quoting, Row, Rows};
+use super::sample::{End, Sample};
 
 /// Of equally good ones, the last is taken.
 const DELIMITERS: [u8; 4] = [b'|', b',', b';', b'\t'];
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Layout {
-    pub(super) delimiter: u8,
-    pub(super) header_line: u64,
+    pub(super) dialect: Dialect,
+    /// Whether the user or the sample has ruled out another escape character.
+    pub(super) is_quoting_certain: bool,
+    /// The lines before this one are a title.
+    pub(super) first_line: u64,
+    /// A later line that may be the header instead.
+    pub(super) rival_line: Option<u64>,
+    /// Another delimiter with which all rows match a header.
+    pub(super) rival_delimiter: Option<u8>,
 }
 
-/// The delimiter that Excel's first line `sep=;` names.
-pub(super) fn declared(line: &str) -> Option<u8> {
-    match line.trim_matches('"').as_bytes() {
-        [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', delimiter] => Some(*delimiter),
-        _ => None,
+/// How well a delimiter divides the sample. The fields are compared in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Score {
+    is_table: bool,
+    /// The rows that match the header, less those that do not.
+    balance: isize,
+    /// The rows with exactly as many cells as the header.
+    exact: usize,
+    width: usize,
+    matches_all: bool,
+}
+
+/// Takes the delimiter with which most rows match a header. Without one, there is one column.
+pub(super) fn find(sample: &Sample, options: &CsvOptions) -> Layout {
+    let given = options.delimiter.or(sample.declared);
+    let candidates = given.as_ref().map_or(&DELIMITERS[..], std::slice::from_ref);
+    let judged = candidates.iter().filter_map(|delimiter| judge(sample, options, *delimiter));
+    let mut judged: Vec<_> = judged.collect();
+    judged.sort_by_key(|(score, _)| *score);
+    match judged.pop() {
+        Some((best, layout)) if best.is_table => {
+            // Decimal commas divide the rows under a header too, but not the header itself.
+            let rival = judged.iter().rfind(|(score, other)| {
+                score.matches_all && (other.first_line <= layout.first_line || !best.matches_all)
+            });
+            Layout { rival_delimiter: rival.map(|(_, other)| other.dialect.delimiter), ..layout }
+        }
+        best => Layout {
+            rival_line: best
+                .filter(|(score, _)| score.balance > 1 && options.detects_header())
+                .map(|(_, layout)| layout.rival_line.unwrap_or(layout.first_line)),
+            ..split(sample, options, given.unwrap_or(b',')).0
+        },
     }
 }
 
-/// Takes the delimiter with which most rows fit under a header. Without one, there is one column.
-pub(super) fn find(lines: &[String], options: &CsvOptions) -> Layout {
-    let declared = lines.first().and_then(|line| declared(line));
-    let first_line = options.header_line.unwrap_or_else(|| 1 + u64::from(declared.is_some()));
-    let given = options.delimiter.or(declared);
-    let judge = |delimiter| {
-        let mut reader = Rows::new(delimiter);
-        let lines = lines.iter().zip(1..).filter(|(_, number)| *number >= first_line);
-        let rows: Vec<Row> = lines.filter_map(|(line, at)| reader.push(line, at)).collect();
-        // A title has only a first cell.
-        let is_title = |row: &&Row| options.header_line.is_none() && row.width() == 1;
-        let table = &rows[rows.iter().take_while(is_title).count()..];
-        let header = table.first()?;
-        let fits = |row: &&Row| row.cells.len() > 1 && row.width() <= header.cells.len();
-        let fitting = table.iter().filter(fits).count();
-        let exact = table.iter().filter(|row| row.cells.len() == header.cells.len()).count();
-        let layout = Layout { delimiter, header_line: header.line };
-        (2 * fitting >= rows.len() || header.line == rows[0].line && header.width() > 1)
-            .then_some(((fitting, exact, header.width()), layout))
+fn judge(sample: &Sample, options: &CsvOptions, delimiter: u8) -> Option<(Score, Layout)> {
+    let (mut layout, rows) = split(sample, options, delimiter);
+    let header = if options.detects_header() { header::find(&rows)? } else { Header::default() };
+    layout.first_line = rows.get(header.at)?.line;
+    layout.rival_line = header.rival.map(|at| rows[at].line);
+    let score = |at: usize| {
+        let (above, table) = rows.split_at(at);
+        let first = &table[0];
+        let cells = if options.columns.is_empty() { first.len() } else { options.columns.len() };
+        let matches = |row: &&Row| row.len() > 1 && row.width <= cells && !row.has_stray_quote;
+        let matching = table.iter().filter(matches).count();
+        let titles = above.iter().filter(|row| row.width == 1 && !header::is_comment(row)).count();
+        let is_plain = matching == table.len() && header::names_values(first, &table[1..]);
+        Score {
+            is_table: 2 * matching >= titles + table.len()
+                || at == 0 && first.width > 1
+                || is_plain && first.follows_blank,
+            balance: (2 * matching).cast_signed() - table.len().cast_signed(),
+            exact: table.iter().filter(|row| row.len() == cells).count(),
+            width: first.width,
+            matches_all: matching == table.len(),
+        }
     };
-    let candidates = given.as_ref().map_or(&DELIMITERS[..], std::slice::from_ref);
-    let best = candidates.iter().copied().filter_map(judge).max_by_key(|(score, _)| *score);
-    let one_column = Layout { delimiter: given.unwrap_or(b','), header_line: first_line };
-    best.map_or(one_column, |(_, layout)| layout)
+    // A doubt about the header must not count against the delimiter.
+    Some((header.rival.into_iter().chain([header.at]).map(score).max()?, layout))
+}
+
+/// The rows of the whole sample. A backslash escapes quotes only if they are invalid otherwise.
+fn split(sample: &Sample, options: &CsvOptions, delimiter: u8) -> (Layout, Vec<Row>) {
+    let parse = |quoting| {
+        let mut reader = Rows::new(Dialect { delimiter, quoting });
+        let rows = reader.push_all(&sample.lines);
+        let is_unclosed = sample.end == End::Input && reader.open().is_some();
+        let is_valid =
+            !is_unclosed && !rows.iter().chain(reader.open()).any(|row| row.has_stray_quote);
+        (rows, is_valid)
+    };
+    let mut quoting = options.quoting.unwrap_or(Quoting::DOUBLED);
+    let mut is_quoting_certain = true;
+    let (mut rows, is_valid) = parse(quoting);
+    if options.quoting.is_none() {
+        let (escaped, is_escaped_valid) = parse(Quoting::BACKSLASH);
+        is_quoting_certain = is_valid != is_escaped_valid;
+        if is_escaped_valid && !is_valid {
+            quoting = Quoting::BACKSLASH;
+            rows = escaped;
+        }
+    }
+    let dialect = Dialect { delimiter, quoting };
+    (
+        Layout {
+            dialect,
+            is_quoting_certain,
+            first_line: 0,
+            rival_line: None,
+            rival_delimiter: None,
+        },
+        rows,
+    )
 }

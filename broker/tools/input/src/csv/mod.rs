@@ -1,41 +1,62 @@
-//! CSV as spreadsheets save it. Each row under the header becomes a JSON object.
+//! CSV as spreadsheets and databases save it. Each row under the header becomes a JSON object.
+//!
+//! ```text
+//! sample ──> layout, header ──> columns ──> report
+//! lines ──> rows ──> table, numbers ──> Sink
+//! ```
+//!
+//! The layout is decided once, from the sample. A later row that contradicts it is an error.
 
 mod columns;
+mod header;
 mod layout;
+mod numbers;
+mod report;
 mod rows;
+mod sample;
+mod table;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 
 pub use self::columns::CellType;
-use self::columns::{Columns, named};
 use self::layout::Layout;
-use self::rows::Rows;
+pub use self::numbers::DecimalMark;
+pub use self::rows::Quoting;
+use self::rows::{Row, Rows};
+use self::sample::{End, Sample};
+use self::table::{Table, quote_advice};
 use crate::lines::{Lines, LoneCr};
-use crate::source::{Source, as_text};
+use crate::source::Source;
 use crate::{Fields, Sink, check_size};
 
-/// How much of the beginning the layout is taken from.
-const SAMPLE_LINES: usize = 200;
-const SAMPLE_BYTES: usize = 1 << 20;
-
-#[derive(Debug, Clone, Default)]
+/// What is `None` is detected.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CsvOptions {
+    /// An ASCII character.
     pub delimiter: Option<u8>,
+    pub quoting: Option<Quoting>,
+    pub decimal_mark: Option<DecimalMark>,
     /// From 1. The lines before it are left out.
     pub header_line: Option<u64>,
+    /// The lines to leave out if there is no `header_line`.
+    pub skip_lines: u64,
+    pub no_header: bool,
+    /// Names for the columns. The file then has no header, unless `header_line` says so.
+    pub columns: Vec<String>,
+    /// The columns that values leave out. They can still be the key or the timestamp.
+    pub ignored: Vec<String>,
     /// The fields of the schema, if there is one.
     pub schema: Vec<(String, CellType)>,
 }
 
-struct Table<'a> {
-    layout: Layout,
-    rows: Rows,
-    /// `None` before the header.
-    columns: Option<Columns>,
-    fields: Fields,
-    options: &'a CsvOptions,
-    has_title: bool,
-    has_short_row: bool,
+impl CsvOptions {
+    fn has_header(&self) -> bool {
+        self.header_line.is_some() || self.detects_header()
+    }
+
+    fn detects_header(&self) -> bool {
+        self.header_line.is_none() && !self.no_header && self.columns.is_empty()
+    }
 }
 
 pub(crate) fn read(
@@ -44,82 +65,63 @@ pub(crate) fn read(
     options: &CsvOptions,
     sink: &mut dyn Sink,
 ) -> Result<()> {
-    let (mut lines, mut sample, mut bytes) = (Lines::new(input, LoneCr::Ends), Vec::new(), 0);
-    while sample.len() < SAMPLE_LINES
-        && bytes < SAMPLE_BYTES
-        && let Some((line, number)) = lines.next()?
-    {
-        bytes += line.len();
-        sample.push(as_text(line, number)?.to_owned());
-    }
+    let mut lines = Lines::new(input, LoneCr::Ends);
+    let sample = Sample::read(&mut lines, options, sink)?;
     let layout = layout::find(&sample, options);
-    let mut table = Table {
-        layout,
-        rows: Rows::new(layout.delimiter),
-        columns: None,
-        fields: fields.clone(),
-        options,
-        has_title: false,
-        has_short_row: false,
+    report::delimiter_doubt(&layout, sink);
+    let mut reader = Reader { lines, rows: Rows::new(layout.dialect), layout };
+    let mut rows = reader.rows.push_all(&sample.lines);
+    rows.retain(|row| row.line >= layout.first_line);
+    // This finds a quote that the input leaves open, or a first row that outlasts the sample.
+    if sample.end == End::Input || rows.is_empty() {
+        rows.extend(reader.next(|row| Ok(row.clone()))?);
+    }
+    let Some((first, under)) = rows.split_first() else {
+        return options
+            .header_line
+            .map_or(Ok(()), |line| bail!("there is no header in line {line}"));
     };
-    for (line, number) in sample.iter().zip(1..) {
-        table.push(line, number, sink)?;
+    let sampled = if options.has_header() { under } else { &rows };
+    let mut table = Table::new(layout, first, sampled, fields, options)?;
+    sink.note(report::decisions(&table));
+    report::header_doubts(&table, &sample, first, under, sink)?;
+    table.check(first, sink)?;
+    // Nothing is written unless the layout holds for the whole sample.
+    sampled.iter().try_for_each(|row| table.record(row, sink).map(drop))?;
+    for (at, row) in sampled.iter().enumerate() {
+        let sent = table.record(row, sink).and_then(|record| sink.record(record));
+        if at == 0 && sent.is_err() {
+            report::unknown_columns(&table, sink);
+        }
+        sent?;
     }
-    while let Some((line, number)) = lines.next()? {
-        table.push(as_text(line, number)?, number, sink)?;
+    while let Some(record) = reader.next(|row| table.record(row, sink))? {
+        sink.record(record)?;
     }
-    match (table.rows.open(), options.header_line) {
-        (Some((line, _)), _) => bail!("line {line}: a quote is never closed"),
-        (_, Some(line)) if table.columns.is_none() => bail!("there is no header in line {line}"),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
-impl Table<'_> {
-    fn push(&mut self, line: &str, number: u64, sink: &mut dyn Sink) -> Result<()> {
-        if number < self.layout.header_line {
-            self.has_title |=
-                layout::declared(line).is_none() && line.contains(char::is_alphanumeric);
-            return Ok(());
-        }
-        let Some(row) = self.rows.push(line, number) else {
-            return self.rows.open().map_or(Ok(()), |(line, bytes)| check_size(bytes, line));
-        };
-        let Some(columns) = &self.columns else {
-            let columns = Columns::new(&row, &self.options.schema, self.layout.delimiter)?;
-            return self.begin(columns, sink);
-        };
-        if row.cells.len() < columns.width && !std::mem::replace(&mut self.has_short_row, true) {
-            sink.warn(format!(
-                "line {} has fewer cells than the header; the others are empty",
-                row.line
-            ));
-        }
-        sink.record(self.fields.record(&columns.object(&row)?, row.line)?)
-    }
+/// The rows after the sample.
+struct Reader<'a> {
+    lines: Lines<'a>,
+    rows: Rows,
+    layout: Layout,
+}
 
-    fn begin(&mut self, columns: Columns, sink: &mut dyn Sink) -> Result<()> {
-        if self.has_title && self.options.header_line.is_none() {
-            sink.warn(format!(
-                "the text above line {} is left out as a title, and the columns are {}; \
-                 --header-line names another header",
-                columns.line,
-                columns.names()
-            ));
+impl Reader<'_> {
+    /// Converts the next row. `None` at the end of the input.
+    fn next<T>(&mut self, convert: impl FnOnce(&Row) -> Result<T>) -> Result<Option<T>> {
+        while let Some(line) = self.lines.next_text()? {
+            if let Some(row) = self.rows.push(&line) {
+                return convert(row).map(Some);
+            }
+            if let Some(row) = self.rows.open()
+                && let Err(error) = check_size(row.bytes(), row.line)
+            {
+                bail!("{error}; {}", quote_advice(row, &self.layout));
+            }
         }
-        let is_number = |(name, _): &(String, _)| {
-            name.starts_with(|c: char| c.is_ascii_digit()) && name.parse::<f64>().is_ok()
-        };
-        if self.options.header_line.is_none() && columns.columns.iter().any(is_number) {
-            sink.warn(format!("line {} is taken as the header, although it has numbers: {}; if it is a row, put a header above it", columns.line, columns.names()));
-        }
-        for name in [&mut self.fields.key, &mut self.fields.timestamp].into_iter().flatten() {
-            let found = named(&columns.columns, name).with_context(|| {
-                format!("line {}: no column `{name}` among {}", columns.line, columns.names())
-            })?;
-            name.clone_from(&found.0);
-        }
-        self.columns = Some(columns);
-        Ok(())
+        let Some(row) = self.rows.open() else { return Ok(None) };
+        bail!("line {}: a quote is never closed; {}", row.line, quote_advice(row, &self.layout))
     }
 }

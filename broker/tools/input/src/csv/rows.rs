@@ -1,77 +1,145 @@
 //! Joins lines into the rows of a CSV file.
+//!
+//! The `csv` crates repair misplaced quotes without reporting them. Here they must be reported,
+//! because they show that a file has another dialect.
 
-use csv_core::{ReadFieldResult, Reader, ReaderBuilder, Terminator};
+use crate::lines::Line;
+
+/// How a quoted cell holds a quote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Quoting {
+    /// The quote follows this ASCII character. In RFC 4180, that is another quote.
+    Escape(u8),
+    /// No cell is quoted, and quotes are ordinary text.
+    Off,
+}
+
+impl Quoting {
+    pub(super) const DOUBLED: Self = Self::Escape(b'"');
+    pub(super) const BACKSLASH: Self = Self::Escape(b'\\');
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Dialect {
+    /// An ASCII character.
+    pub(super) delimiter: u8,
+    pub(super) quoting: Quoting,
+}
 
 #[derive(Debug, Default, Clone)]
 pub(super) struct Row {
     /// Where it begins.
     pub(super) line: u64,
-    pub(super) cells: Vec<String>,
-    /// Whether text follows the closing quote of a cell, whose quotes the reader has then dropped.
+    /// All cells, and where each of them ends.
+    text: String,
+    ends: Vec<usize>,
+    /// The cells up to the last one that is not blank. Spreadsheets pad rows to one width.
+    pub(super) width: usize,
+    pub(super) follows_blank: bool,
+    /// Whether text follows the closing quote of a cell.
     pub(super) has_stray_quote: bool,
+    /// Whether a quoted cell has `\"` or `\\`, and the backslash was read as text.
+    pub(super) has_backslash: bool,
 }
 
 impl Row {
-    /// The cells up to the last one that is not blank. Spreadsheets pad rows to one width.
-    pub(super) fn width(&self) -> usize {
-        self.cells.iter().rposition(|cell| !cell.trim().is_empty()).map_or(0, |last| last + 1)
+    pub(super) fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.text.len() + self.ends.len()
+    }
+
+    /// Cells that a short row lacks are empty.
+    pub(super) fn cell(&self, at: usize) -> &str {
+        let Some(end) = self.ends.get(at) else { return "" };
+        &self.text[at.checked_sub(1).map_or(0, |before| self.ends[before])..*end]
+    }
+
+    /// The cells within its width, without white space around them.
+    pub(super) fn trimmed(&self) -> impl Iterator<Item = &str> {
+        (0..self.width).map(|at| self.cell(at).trim())
+    }
+
+    /// Adds quoted text to the current cell. Returns what follows the closing quote, if there is one.
+    fn push_quoted<'a>(&mut self, mut rest: &'a str, escape: u8) -> Option<&'a str> {
+        while let Some(at) = memchr::memchr3(b'"', b'\\', escape, rest.as_bytes()) {
+            let found = rest.as_bytes()[at];
+            self.text.push_str(&rest[..at]);
+            rest = &rest[at + 1..];
+            match rest.bytes().next() {
+                Some(next) if found == escape && (next == b'"' || next == escape) => {
+                    self.text.push(next.into());
+                    rest = &rest[1..];
+                }
+                _ if found == b'"' => return Some(rest),
+                next => {
+                    self.has_backslash |= matches!(next, Some(b'"' | b'\\'));
+                    self.text.push(found.into());
+                }
+            }
+        }
+        self.text.push_str(rest);
+        None
     }
 }
 
 pub(super) struct Rows {
-    reader: Box<Reader>,
-    /// A row with a quoted cell that goes on in the next line.
-    open: Option<Row>,
-    open_bytes: usize,
-    cell: Vec<u8>,
-    /// The first and the last byte of the cell as it is written.
-    ends: Option<(u8, u8)>,
+    dialect: Dialect,
+    row: Row,
+    /// Whether a quoted cell continues in the next line.
+    is_open: bool,
 }
 
 impl Rows {
-    pub(super) fn new(delimiter: u8) -> Self {
-        let reader =
-            ReaderBuilder::new().delimiter(delimiter).terminator(Terminator::Any(b'\n')).build();
-        Self { reader: Box::new(reader), open: None, open_bytes: 0, cell: Vec::new(), ends: None }
+    pub(super) fn new(dialect: Dialect) -> Self {
+        Self { dialect, row: Row::default(), is_open: false }
     }
 
-    /// The line in which the unfinished row begins, and its size so far.
-    pub(super) fn open(&self) -> Option<(u64, usize)> {
-        self.open.as_ref().map(|row| (row.line, self.open_bytes))
+    /// The unfinished row.
+    pub(super) fn open(&self) -> Option<&Row> {
+        self.is_open.then_some(&self.row)
     }
 
-    /// Takes a line without its end. Returns the row that it completes, unless that is blank.
-    pub(super) fn push(&mut self, line: &str, number: u64) -> Option<Row> {
-        if line.is_empty() && self.open.is_none() {
-            return None;
+    pub(super) fn push_all(&mut self, lines: &[Line<'_>]) -> Vec<Row> {
+        lines.iter().filter_map(|line| self.push(line).cloned()).collect()
+    }
+
+    /// Returns the row that the line completes, unless that is blank.
+    pub(super) fn push(&mut self, line: &Line<'_>) -> Option<&Row> {
+        let row = &mut self.row;
+        if self.is_open {
+            row.text.push_str(line.break_before);
+        } else {
+            row.follows_blank = row.line > 0 && row.width == 0;
+            row.line = line.number;
+            row.text.clear();
+            row.ends.clear();
+            row.has_stray_quote = false;
+            row.has_backslash = false;
         }
-        let row = self.open.get_or_insert_with(|| Row { line: number, ..Row::default() });
-        self.open_bytes += line.len() + 1;
-        let mut output = [0; 256];
-        for mut input in [line.as_bytes(), b"\n"] {
-            while !input.is_empty() {
-                let (result, read, written) = self.reader.read_field(input, &mut output);
-                self.cell.extend_from_slice(&output[..written]);
-                let own =
-                    &input[..read - usize::from(matches!(result, ReadFieldResult::Field { .. }))];
-                if let Some((first, last)) = own.first().zip(own.last()) {
-                    self.ends = Some((self.ends.map_or(*first, |(first, _)| first), *last));
-                }
-                input = &input[read..];
-                if let ReadFieldResult::Field { record_end } = result {
-                    row.has_stray_quote |= self
-                        .ends
-                        .take()
-                        .is_some_and(|(first, last)| first == b'"' && !matches!(last, b'"' | b' '));
-                    row.cells.push(String::from_utf8_lossy(&self.cell).into_owned());
-                    self.cell.clear();
-                    if record_end {
-                        self.open_bytes = 0;
-                        return self.open.take().filter(|row| row.width() > 0);
-                    }
-                }
+        let mut rest = &*line.text;
+        loop {
+            let mut was_quoted = false;
+            if let Quoting::Escape(escape) = self.dialect.quoting
+                && let Some(inside) = if self.is_open { Some(rest) } else { rest.strip_prefix('"') }
+            {
+                let after = row.push_quoted(inside, escape);
+                self.is_open = after.is_none();
+                rest = after?;
+                was_quoted = true;
             }
+            let end = memchr::memchr(self.dialect.delimiter, rest.as_bytes());
+            let plain = &rest[..end.unwrap_or(rest.len())];
+            row.has_stray_quote |= was_quoted && plain.bytes().any(|byte| byte != b' ');
+            row.text.push_str(plain);
+            row.ends.push(row.text.len());
+            let Some(end) = end else { break };
+            rest = &rest[end + 1..];
         }
-        None
+        let last = (0..row.len()).rfind(|at| !row.cell(*at).trim().is_empty());
+        row.width = last.map_or(0, |last| last + 1);
+        last.map(|_| &self.row)
     }
 }

@@ -1,4 +1,5 @@
-//! Loads an export with `strandline produce`, whose count must be what has arrived.
+//! Loads an export with `strandline produce`, whose count must be what has arrived. A dry run
+//! before it must count the same, and write nothing.
 
 use anyhow::Result;
 use rand::rngs::SmallRng;
@@ -31,6 +32,17 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         session.offset(local, partition, LATEST)
     })?;
     let words = format!("produce {} -p {partition} --input json -o json", split(&name).1);
+    let dry_run =
+        world.client_of(&name, &format!("{words} --dry-run"))?.input(file.clone()).finish()?;
+    if dry_run.is_success() {
+        let checked = serde_json::from_str::<Value>(&dry_run.stdout)?["checked"].take();
+        Mismatch::unless_equal(
+            "a dry run counts other records",
+            &name,
+            &json!(records.len()),
+            &checked,
+        )?;
+    }
     let ended = world.client_of(&name, &words)?.input(file).finish()?;
     let Some(log) = world.timeline.change().topics.get_mut(&name).map(|it| &mut it.logs[index])
     else {

@@ -1,0 +1,209 @@
+//! Turns the rows under the header into records, and refuses those that contradict the layout.
+
+use std::borrow::Cow;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::value::RawValue;
+
+use super::CsvOptions;
+use super::columns::{CellType, Columns};
+use super::layout::Layout;
+use super::numbers::Numbers;
+use super::rows::{Quoting, Row};
+use crate::{Fields, Record, Sink, dates};
+
+/// As PostgreSQL and spreadsheets write them.
+const TRUE: [&str; 6] = ["true", "t", "yes", "y", "1", "wahr"];
+const FALSE: [&str; 6] = ["false", "f", "no", "n", "0", "falsch"];
+
+/// The years 1982 to 2064 as spreadsheets count days. Counted from 1970, they are 2052 to 2134.
+const SERIAL_DAYS: std::ops::Range<u32> = 30_000..60_000;
+
+pub(super) struct Table<'a> {
+    pub(super) layout: Layout,
+    pub(super) columns: Columns,
+    pub(super) numbers: Numbers,
+    pub(super) options: &'a CsvOptions,
+    fields: &'a Fields,
+    key_column: Option<usize>,
+    timestamp_column: Option<usize>,
+    /// The size of the last value, which the next one probably has too.
+    value_bytes: usize,
+    has_short_row: bool,
+    has_backslash: bool,
+    has_serial_day: bool,
+}
+
+impl<'a> Table<'a> {
+    /// `first` is the header, or else the first of the sample's `records`.
+    pub(super) fn new(
+        layout: Layout,
+        first: &Row,
+        records: &[Row],
+        fields: &'a Fields,
+        options: &'a CsvOptions,
+    ) -> Result<Self> {
+        check_quotes(first, &layout)?;
+        let columns = Columns::new(first, options)?;
+        let mut numbers =
+            Numbers::new(options.decimal_mark, layout.dialect.delimiter, columns.all.len());
+        for (at, column) in columns.all.iter().enumerate() {
+            if column.kind == Some(CellType::Number) && !column.is_ignored {
+                records.iter().for_each(|row| numbers.observe(at, row.cell(at).trim()));
+            }
+        }
+        let find = |name| columns.find(name, first.line);
+        Ok(Self {
+            key_column: fields.key.as_deref().map(find).transpose()?,
+            timestamp_column: fields.timestamp.as_deref().map(find).transpose()?,
+            layout: Layout { first_line: first.line, ..layout },
+            columns,
+            numbers,
+            options,
+            fields,
+            value_bytes: 0,
+            has_short_row: false,
+            has_backslash: false,
+            has_serial_day: false,
+        })
+    }
+
+    /// `sink` gets only the warnings.
+    pub(super) fn record(&mut self, row: &Row, sink: &mut dyn Sink) -> Result<Record<'static>> {
+        self.check(row, sink)?;
+        let mut json = Vec::with_capacity(self.value_bytes + 32);
+        json.push(b'{');
+        for at in 0..self.columns.width.max(row.width) {
+            let column = &self.columns.all[at];
+            if !column.is_ignored {
+                if json.len() > 1 {
+                    json.push(b',');
+                }
+                json.extend_from_slice(column.label.as_bytes());
+                self.write_cell(row, at, &mut json, sink)?;
+            }
+        }
+        json.push(b'}');
+        self.value_bytes = json.len();
+        let Self { fields, key_column, timestamp_column, .. } = *self;
+        let mut cell = |at| {
+            let mut json = Vec::new();
+            self.write_cell(row, at, &mut json, sink)?;
+            anyhow::Ok(String::from_utf8(json)?)
+        };
+        let key = key_column.map(&mut cell).transpose()?;
+        let timestamp = timestamp_column.map(&mut cell).transpose()?;
+        fields.assemble(json.into(), key.as_deref(), timestamp.as_deref(), row.line)
+    }
+
+    /// Rejects a row with misplaced quotes or too many cells.
+    pub(super) fn check(&mut self, row: &Row, sink: &mut dyn Sink) -> Result<()> {
+        let Row { line, width, .. } = *row;
+        check_quotes(row, &self.layout)?;
+        if row.has_backslash
+            && !self.layout.is_quoting_certain
+            && !std::mem::replace(&mut self.has_backslash, true)
+        {
+            sink.warn(format!(
+                "line {line}: backslashes within quotes are kept; if they escape the next \
+                 character, as in files of Spark, pass --escape '\\'"
+            ));
+        }
+        let count = self.columns.all.len();
+        if width > count {
+            let first = self.layout.first_line;
+            let (origin, flags) = match self.options.columns.is_empty() {
+                false => ("--columns".to_owned(), "--skip-lines"),
+                true if self.options.no_header => (format!("line {first}"), "--skip-lines"),
+                true => (format!("the header in line {first}"), "--header-line, --columns"),
+            };
+            bail!(
+                "line {line} has {width} cells, but {origin} has {count}; see {flags} and --delimiter"
+            );
+        }
+        if row.len() < self.columns.width && !std::mem::replace(&mut self.has_short_row, true) {
+            sink.warn(format!(
+                "line {line} has fewer cells than there are columns, so the others are empty; see \
+                 --delimiter and --header-line"
+            ));
+        }
+        Ok(())
+    }
+
+    fn write_cell(
+        &mut self,
+        row: &Row,
+        at: usize,
+        json: &mut Vec<u8>,
+        sink: &mut dyn Sink,
+    ) -> Result<()> {
+        let typed = self.typed(row, at, sink);
+        match typed
+            .with_context(|| format!("line {}, column `{}`", row.line, self.columns.all[at].name))?
+        {
+            Some(typed) => json.extend_from_slice(typed.as_bytes()),
+            None => serde_json::to_writer(json, row.cell(at))?,
+        }
+        Ok(())
+    }
+
+    /// `None` if the cell stays text. If the schema refuses that, it says what it expects.
+    fn typed<'r>(
+        &mut self,
+        row: &'r Row,
+        at: usize,
+        sink: &mut dyn Sink,
+    ) -> Result<Option<Cow<'r, str>>> {
+        let Some(kind) = self.columns.all[at].kind.filter(|kind| *kind != CellType::Text) else {
+            return Ok(None);
+        };
+        let cell = row.cell(at).trim();
+        let is = |word: &str| word.eq_ignore_ascii_case(cell);
+        let typed =
+            match kind {
+                _ if cell.is_empty() => Some("null".into()),
+                CellType::Number => self.numbers.read(at, cell, row.line, sink)?,
+                CellType::Boolean if TRUE.into_iter().any(is) => Some("true".into()),
+                CellType::Boolean if FALSE.into_iter().any(is) => Some("false".into()),
+                CellType::Boolean if is("null") => Some("null".into()),
+                CellType::Date if dates::is_date(cell) => Some(
+                    serde_json::to_string(&dates::to_iso(row.cell(at), self.fields.date_order)?)?
+                        .into(),
+                ),
+                CellType::Date
+                    if !self.has_serial_day
+                        && cell.parse().is_ok_and(|day| SERIAL_DAYS.contains(&day)) =>
+                {
+                    self.has_serial_day = true;
+                    sink.warn(format!(
+"line {}: the date `{cell}` is counted from 1970, but spreadsheets count from \
+                     1900; if it comes from one, format its column as a date", row.line));
+                    None
+                }
+                _ => None,
+            };
+        Ok(typed.or_else(|| serde_json::from_str::<&RawValue>(cell).is_ok().then(|| cell.into())))
+    }
+}
+
+fn check_quotes(row: &Row, layout: &Layout) -> Result<()> {
+    ensure!(
+        !row.has_stray_quote,
+        "line {}: text follows a closing quote; {}",
+        row.line,
+        quote_advice(row, layout)
+    );
+    Ok(())
+}
+
+/// What to do about a row whose quotes are invalid.
+pub(super) fn quote_advice(row: &Row, layout: &Layout) -> &'static str {
+    if layout.dialect.quoting != Quoting::DOUBLED {
+        "if the quotes within cells are doubled, pass --escape '\"'"
+    } else if row.has_backslash {
+        "if a backslash escapes quotes, as in files of Spark, pass --escape '\\'"
+    } else {
+        "quote the whole cell and double the quotes in it, or pass --no-quotes if quotes are \
+         ordinary text; see also --delimiter and --escape"
+    }
+}

@@ -1,0 +1,213 @@
+//! CSV files that are easy to misread.
+
+use super::*;
+
+fn with(options: CsvOptions) -> Format {
+    Format::Csv(Fields::default(), options)
+}
+
+/// The columns `a` and `b` have this type.
+fn typed(kind: CellType) -> CsvOptions {
+    CsvOptions { schema: vec![("a".into(), kind), ("b".into(), kind)], ..CsvOptions::default() }
+}
+
+fn warnings(input: &str, format: &Format) -> String {
+    collect(input.as_bytes(), usize::MAX, format).unwrap().warnings.join("\n")
+}
+
+/// The count of records before the error, and all messages.
+fn refusal(input: &str, format: &Format) -> (usize, String) {
+    let mut sink = Collected::default();
+    let error = read(&mut input.as_bytes(), format, None, &mut sink).unwrap_err();
+    (sink.records.len(), format!("{}\n{error:#}", sink.warnings.join("\n")))
+}
+
+#[test]
+fn a_number_with_two_meanings_follows_the_others() {
+    let format = with(typed(CellType::Number));
+    for (input, first, warns) in [
+        ("a;b\n12.000;1\n12,5;2", r#"{"a":12000,"b":1}"#, false),
+        ("a;b\n12.000;1,5\n12.5;2", r#"{"a":12.000,"b":1.5}"#, false),
+        ("a;b\n12.000;1,5", r#"{"a":12000,"b":1.5}"#, true),
+        ("a;b\n12.000;1", r#"{"a":12.000,"b":1}"#, true),
+        ("a;b\n12,000;1", r#"{"a":12.000,"b":1}"#, false),
+        ("a,b\n12.000,1", r#"{"a":12.000,"b":1}"#, false),
+        ("a;b\n-1.234.567,5;0.125", r#"{"a":-1234567.5,"b":0.125}"#, false),
+        ("a,b\n\"1,250\",5.\n.5,1", r#"{"a":1250,"b":5}"#, false),
+        ("a,b\n.5,-.5E+3", r#"{"a":0.5,"b":-0.5E+3}"#, false),
+        ("a,b\n007,1.2.3\n1,1", r#"{"a":"007","b":"1.2.3"}"#, false),
+    ] {
+        assert_eq!(values(input, &format)[0], first, "{input}");
+        assert_eq!(warnings(input, &format).contains("--decimal-mark"), warns, "{input}");
+    }
+    for input in ["a,b\n1,1\n\"1,250\",1", "a;b\n1,5;1\n1.5;1\n1.250;1", "a;b\n1.250;1\n1,250;1"] {
+        assert!(
+            matches!(refusal(input, &format), (0, said) if said.contains("--decimal-mark")),
+            "{input}"
+        );
+    }
+    let comma =
+        with(CsvOptions { decimal_mark: Some(DecimalMark::Comma), ..typed(CellType::Number) });
+    assert_eq!(values("a,b\n1.250,\"1,250\"", &comma), [r#"{"a":1250,"b":1.250}"#]);
+    assert!(error("a,b\n1.5,1", &comma).contains("line 2, column `a`"));
+}
+
+#[test]
+fn a_contradiction_after_the_sample_stops_and_names_the_flag() {
+    let start = format!("a;b\n{}", "1.250;1\n".repeat(1_500));
+    for (last, flag) in [
+        ("12,5;1", "from line 2 on"),
+        (r#"1;"\"x\"""#, r"--escape '\'"),
+        (r#"1;"5\"""#, r"--escape '\'"),
+        ("1;2;3", "--header-line"),
+    ] {
+        let (count, said) = refusal(&format!("{start}{last}"), &with(typed(CellType::Number)));
+        assert!(count == 1_500 && said.contains("line 1502") && said.contains(flag), "{said}");
+    }
+}
+
+#[test]
+fn quotes_and_line_breaks_in_cells_are_kept() {
+    for (cell, meant, warns) in [
+        (r#""{\"k\":\"v\",\"l\":\"\\\"}""#, r#"{"k":"v","l":"\"}"#, false),
+        (r#""5\"""#, "5\"", false),
+        (r#""C:\""#, r"C:\", false),
+        (r#""""a\""b""""#, r#""a\"b""#, false),
+        (r#""a,\\b""#, r"a,\\b", true),
+        ("5\" disk", "5\" disk", false),
+        ("\"a\r\nb\nc\rd\r\n\r\n\"", "a\r\nb\nc\rd\r\n\r\n", false),
+    ] {
+        let input = format!("a,b\r\n1,{cell}\r\n");
+        let expected = serde_json::json!({ "a": "1", "b": meant }).to_string();
+        for piece in [1, 100] {
+            let read = collect(input.as_bytes(), piece, &csv()).unwrap();
+            assert_eq!(read.records[0].value.as_deref(), Some(expected.as_bytes()), "{cell}");
+        }
+        assert_eq!(warnings(&input, &csv()).contains("--escape"), warns, "{cell}");
+    }
+    let input = "a,b\n1,x\n2,\"Big\" and \"small\"";
+    assert!(matches!(refusal(input, &csv()), (0, said) if said.contains("--no-quotes")));
+    let plain = with(CsvOptions { quoting: Some(Quoting::Off), ..CsvOptions::default() });
+    assert_eq!(values(input, &plain)[1], r#"{"a":"2","b":"\"Big\" and \"small\""}"#);
+}
+
+#[test]
+fn a_preamble_is_left_out() {
+    let comments = "# Free to use, copy, and share, with credit\n#\n".repeat(150);
+    for (input, expected) in [
+        (
+            "\"Source\",\"Office\",\n\n\"Updated\",\"2026-12-24\",\n\n\"land\",\"1960\",\"1961\",\n\"PE\",\"\",\"7\",\n",
+            r#"{"land":"PE","1960":"","1961":"7"}"#,
+        ),
+        (&format!("{comments}year,mean\n1959,315.98"), r#"{"year":"1959","mean":"315.98"}"#),
+        (
+            "Land, May\nUnits: K\nMissing: -999\nyear,mean\n1880,-0.1",
+            r#"{"year":"1880","mean":"-0.1"}"#,
+        ),
+        ("Sales;Q4;\na;b;c\nx;y;1,5", r#"{"a":"x","b":"y","c":"1,5"}"#),
+        ("Sales,,Q4\n,,\na,b,c\nx,y,z", r#"{"a":"x","b":"y","c":"z"}"#),
+    ] {
+        assert_eq!(values(input, &csv()), [expected]);
+        assert!(warnings(input, &csv()).contains("left out as a title"), "{input}");
+    }
+    let notes = collect(b"Sales\na\tb\n1\t2", 9, &csv()).unwrap().notes;
+    assert_eq!(
+        notes,
+        [
+            r#"reading with --delimiter '\t' --escape '"' --header-line 2; the --columns are "a", "b""#
+        ]
+    );
+}
+
+#[test]
+fn rows_that_may_be_records_are_not_left_out() {
+    for (input, count, flag) in [
+        ("time,heat\ns,K\n1,2", 2, "--header-line 2"),
+        ("item,count\n\ntea,unknown\nrice,3", 2, "--header-line 3"),
+        ("A-1,tea,2026-01-02\nA-2,rice,2026-01-03", 1, "--columns"),
+        ("1,\n2,\n3,\n4,t\n5,f", 4, "--columns"),
+        ("tea,t\nrice,t", 1, "--columns"),
+        ("a,b;c\nx,y;z", 1, "--delimiter ','"),
+        ("a;b\nx;1,5\ny;2,5", 2, ""),
+        ("# a,b\nx,y\nz,w", 2, ""),
+        (",a\nx,NA\ny,1", 2, ""),
+    ] {
+        assert_eq!(values(input, &csv()).len(), count, "{input}");
+        let said = warnings(input, &csv());
+        assert!(said.contains(flag) && said.is_empty() == flag.is_empty(), "{input}: {said}");
+    }
+    for (input, flag) in [
+        ("a,b\nx,y\np,q,r\ns,t,u", "--header-line 3"),
+        ("a,b\nx,1\ny,2\n\nc,d,e\n1,2,3", "--header-line 5"),
+        ("1,1\n2,3", "--no-header"),
+    ] {
+        assert!(matches!(refusal(input, &csv()), (0, said) if said.contains(flag)), "{input}");
+    }
+}
+
+#[test]
+fn columns_are_named_numbered_and_ignored() {
+    assert_eq!(values("a,a,a_2\n1,2,3", &csv()), [r#"{"a":"1","a_3":"2","a_2":"3"}"#]);
+    assert!(warnings("a,a\n1,2", &csv()).contains("a_2"));
+    let numbered = with(CsvOptions { no_header: true, skip_lines: 1, ..CsvOptions::default() });
+    assert_eq!(values("Title\n1;", &numbered), [r#"{"column_1":"1","column_2":""}"#]);
+    let named = CsvOptions { columns: vec!["a".into(), "b".into()], ..CsvOptions::default() };
+    assert_eq!(values("1,5;2,5", &with(named.clone())), [r#"{"a":"1,5","b":"2,5"}"#]);
+    assert!(warnings("A,B\nx,y", &with(named.clone())).contains("--header-line 1"));
+    let options = CsvOptions { header_line: Some(1), ignored: vec!["A".into()], ..named };
+    let format = Format::Csv(Fields { key: Some("a".into()), ..Fields::default() }, options);
+    assert_eq!(values("x,y\n1,2", &format), [r#"{"b":"2"}"#]);
+    assert_eq!(
+        collect(b"x,y\n1,2", 9, &format).unwrap().records[0].key.as_deref(),
+        Some(&b"1"[..])
+    );
+    assert!(error("x,y,z\n1,2,3", &format).contains("--columns has 2"));
+    let unknown = with(CsvOptions { ignored: vec!["c".into()], ..CsvOptions::default() });
+    assert!(error("a,b\n1,2", &unknown).contains("no column `c`"));
+}
+
+#[test]
+fn booleans_and_dates_are_read_as_databases_and_spreadsheets_write_them() {
+    assert_eq!(values("a,b\nt,f", &with(typed(CellType::Boolean))), [r#"{"a":true,"b":false}"#]);
+    let dated = |date_order| {
+        Format::Csv(
+            Fields { timestamp: Some("a".into()), date_order, key: None },
+            CsvOptions::default(),
+        )
+    };
+    for (cell, order, minutes) in [
+        ("2026/12/24", None, 0),
+        ("24.12.2026 8:30", None, 510),
+        ("24/12/2026 12:05 AM", Some(DateOrder::DayFirst), 5),
+        ("12/24/2026 1:00:00 PM", Some(DateOrder::MonthFirst), 780),
+    ] {
+        let read = collect(format!("a\n{cell}").as_bytes(), 9, &dated(order)).unwrap();
+        assert_eq!(read.records[0].timestamp, Some(1_798_070_400_000 + minutes * 60_000), "{cell}");
+    }
+    assert!(warnings("a\n46380", &with(typed(CellType::Date))).contains("from 1900"));
+    assert!(error("a\n01/02/2026", &dated(None)).contains("--date-order"));
+    assert_eq!(
+        values("a,b\n2026/1/2,7", &with(typed(CellType::Date))),
+        [r#"{"a":"2026-01-02","b":7}"#]
+    );
+}
+
+#[test]
+fn records_of_a_slow_input_do_not_wait_for_the_sample() {
+    /// Fails where a pipe would block.
+    struct Stalled;
+
+    impl Read for Stalled {
+        fn read(&mut self, _: &mut [u8]) -> std::io::Result<usize> {
+            Err(std::io::ErrorKind::TimedOut.into())
+        }
+    }
+
+    for (input, piece) in [("a;b\r\n1;2\r\n", 99), ("a;b\n1;2\n3", 99), ("# x\n# y\na;b\n1;2\n", 1)]
+    {
+        let mut sink = Collected { is_slow: true, ..Collected::default() };
+        read(&mut Pieces(input.as_bytes(), piece).chain(Stalled), &csv(), None, &mut sink)
+            .unwrap_err();
+        assert_eq!(sink.records[0].value.as_deref(), Some(&br#"{"a":"1","b":"2"}"#[..]));
+    }
+}
