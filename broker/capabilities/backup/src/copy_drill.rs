@@ -18,7 +18,7 @@ use strandline_tiering::{BackupStore, Catalog, Erasures};
 use crate::completeness::missing_objects;
 use crate::drill::damaged_in_manifest;
 use crate::error::RestoreError;
-use crate::log_restore::{LogRestore, Scratch, blocking};
+use crate::log_restore::{COMMIT_IN_DOUBT, LogRestore, Scratch, blocking};
 use crate::point_reader::{
     Point, UNCERTAIN, cluster_in, partition_name, partitions, point_date, topic_name,
 };
@@ -137,6 +137,9 @@ async fn read_records(
         let restored = logs.restore(wanted).await?;
         blocking(move || Ok(journal.delete_log(tp, 0)?)).await?;
         report.offsets += restored.readable;
+        if restored.is_commit_in_doubt {
+            report.problems.push(format!("{}: {COMMIT_IN_DOUBT}", partition_name(topology, &tp)));
+        }
         if let missing @ 1.. = restored.missing + damaged_in_manifest(logs, tp).await? {
             report.problems.push(format!(
                 "{}: {missing} offsets cannot be restored",

@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::comparison::{Compared, Comparison};
 use crate::error::RestoreError;
-use crate::log_restore::{LogRestore, Moment, Scratch, WantedLog, blocking};
+use crate::log_restore::{COMMIT_IN_DOUBT, LogRestore, Moment, Scratch, WantedLog, blocking};
 use crate::point_reader::{Point, UNCERTAIN, partition_name, partitions, point_date, topic_name};
 use crate::records::Sample;
 use crate::restore_points::{Effort, RestorePoints};
@@ -247,6 +247,11 @@ impl Drills {
             if !is_light || (number + day * LIGHT_PARTITIONS) % all < LIGHT_PARTITIONS {
                 let restored = logs.restore(wanted.clone()).await?;
                 report.offsets += restored.readable;
+                if restored.is_commit_in_doubt {
+                    report
+                        .problems
+                        .push(format!("{}: {COMMIT_IN_DOUBT}", partition_name(topology, &tp)));
+                }
                 missing += restored.missing;
                 let samples = take_samples(logs, tp).await?;
                 if self.has_same_history(point, &tp) {

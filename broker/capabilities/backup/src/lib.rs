@@ -78,6 +78,7 @@ pub use error::{RestoreError, RestorePointError};
 pub use health::StoreHealth;
 pub use last_backup::LastBackup;
 pub use lineage::LineageCheck;
+pub use log_restore::COMMIT_IN_DOUBT;
 pub use point_reader::{date, point_date};
 pub use read_only::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory};
 pub use recovery::{PartitionRecovery, RecoveryOptions};

@@ -77,7 +77,7 @@ pub(crate) struct WantedLog {
     /// Segments after the manifest that the restore point names.
     pub(crate) segments: Vec<NamedSegment>,
     /// See [`PointEnd::marked_producers`].
-    pub(crate) marked_producers: Vec<i64>,
+    pub(crate) marked_producers: Option<Vec<i64>>,
 }
 
 /// A log that was restored to the local disk.
@@ -94,7 +94,13 @@ pub(crate) struct RestoredLog {
     pub(crate) purged: i64,
     /// Number of offsets after the point that were either deleted or lost.
     pub(crate) unexplained: i64,
+    /// See [`COMMIT_IN_DOUBT`].
+    pub(crate) is_commit_in_doubt: bool,
 }
+
+/// Why a restored log may show records as committed that were not.
+pub const COMMIT_IN_DOUBT: &str = "a transaction was being committed while records were deleted, and \
+    a restore point from before level 7 cannot tell it from the producer's next transaction";
 
 /// An empty local log, and the first batches to append to it.
 struct EmptyLog {
@@ -167,9 +173,13 @@ impl LogRestore {
         let mut purged = 0;
         let mut unexplained = 0;
         let mut has_later_gap = false;
+        // Otherwise the producer state of the last segment knows the markers.
+        let lacks_markers = start > self.tables.partition_state(&wanted.tp).tiered_end_offset;
+        let mut is_commit_in_doubt = false;
         while let Some(gap) = self.extend_to_gap(&log, &mut source, &mut first).await? {
             let cause = source.cause(&gap).await?;
             let is_later = source.is_after_point(gap.start);
+            is_commit_in_doubt |= is_later && self.transactions.may_commit_next(&log, &point_end);
             let point_end = point_end.clone();
             let transactions = Arc::clone(&self.transactions);
             let log = Arc::clone(&log);
@@ -195,6 +205,7 @@ impl LogRestore {
         let (transactions, is_tiered) = (Arc::clone(&self.transactions), wanted.is_tiered);
         blocking(move || {
             log.flush()?;
+            is_commit_in_doubt |= transactions.may_commit_next(&log, &point_end);
             if has_later_gap {
                 transactions.end_after_gap(&log, &point_end, now)?;
             } else if start > 0 {
@@ -203,7 +214,15 @@ impl LogRestore {
             transactions.end_unknown(&log, now)?;
             let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
             let readable = offsets.end - start - skipped;
-            Ok(RestoredLog { offsets, missing, readable, undeleted, purged, unexplained })
+            Ok(RestoredLog {
+                offsets,
+                missing,
+                readable,
+                undeleted,
+                purged,
+                unexplained,
+                is_commit_in_doubt: is_commit_in_doubt && lacks_markers,
+            })
         })
         .await
     }

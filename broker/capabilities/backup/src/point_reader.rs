@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use object_store::ObjectStore;
-use strandline_metadata::{Erasure, RestoredMetadata, StoreErasure, Tables, Topology};
+use strandline_metadata::{Erasure, RestoredMetadata, StoreErasure, Tables, Topology, level};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
 use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
@@ -247,7 +247,8 @@ impl Point {
             start_offset: end.map_or(0, |end| end.start_offset),
             known_end: end.map(|end| end.end_offset).or_else(uploaded),
             moment: Moment::Point,
-            marked_producers: end.map(|end| end.marked_producers.clone()).unwrap_or_default(),
+            marked_producers: (self.metadata.topology().level >= level::SEVENTH)
+                .then(|| end.map(|end| end.marked_producers.clone()).unwrap_or_default()),
             is_tiered: self.is_tiered(&tp).unwrap_or_else(is_stored),
             leader_epochs: crate::life_epochs(partition.map_or(0, |p| p.leader_epoch)),
             segments: end.map(|end| end.segments.clone()).unwrap_or_default(),

@@ -84,6 +84,8 @@ pub struct Restored {
     pub has_unreadable_tails: bool,
     /// The partitions whose ends the point does not know, as `TOPIC-NUMBER`.
     pub uncertain: Vec<String>,
+    /// The partitions that may show an uncommitted transaction as committed.
+    pub commits_in_doubt: BTreeSet<String>,
     /// Topics by tenant and name.
     pub topics: BTreeMap<(String, String), RestoredTopic>,
     /// The topics that have partitions which are newer than the point, with their number.
@@ -111,7 +113,7 @@ pub struct RestoredTopic {
     pub purged: i64,
     /// Offsets after the point that stay empty, and were either deleted or lost.
     pub unexplained: i64,
-    /// Partitions that may lack more records, because the point does not know their ends.
+    /// Partitions whose ends the point does not know, or that have a commit in doubt.
     pub uncertain: usize,
     /// Whether its records are uploaded to the store.
     pub is_tiered: bool,
@@ -168,6 +170,9 @@ impl Restore {
         let erased = point.erased.clone();
         let uncertain = point.uncertain().map(|tp| partition_name(point.metadata.topology(), &tp));
         let uncertain = uncertain.collect();
+        let in_doubt = restored.iter().filter(|(_, log)| log.is_commit_in_doubt);
+        let commits_in_doubt =
+            in_doubt.map(|(tp, _)| partition_name(point.metadata.topology(), tp)).collect();
         let former_retention = self.retention.restore(&mut point.metadata);
         self.begin_life(&logs, &catalog, point, &restored).await?;
         let revoked_commits = logs.transactions.revoked_commits();
@@ -181,6 +186,7 @@ impl Restore {
             damaged,
             has_unreadable_tails,
             uncertain,
+            commits_in_doubt,
             topics,
             left_out,
             erased,
@@ -375,7 +381,7 @@ fn topics(
         restored.undeleted += log.undeleted;
         restored.purged += log.purged;
         restored.unexplained += log.unexplained;
-        restored.uncertain += usize::from(uncertain.contains(tp));
+        restored.uncertain += usize::from(uncertain.contains(tp) || log.is_commit_in_doubt);
         restored.is_tiered |= log.offsets.is_tiered;
         restored.replication_factor = topology.wanted_replication_factor(topic);
     }

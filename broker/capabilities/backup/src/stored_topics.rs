@@ -36,7 +36,7 @@ use thiserror::Error;
 
 use crate::admission::Admission;
 use crate::error::{RestoreError, RestorePointError};
-use crate::log_restore::{LogRestore, Moment, RestoredLog, Scratch, WantedLog};
+use crate::log_restore::{COMMIT_IN_DOUBT, LogRestore, Moment, RestoredLog, Scratch, WantedLog};
 use crate::point_reader::{Point, UNCERTAIN, point_date};
 use crate::restore_points::{Effort, RestorePoints, newest_tails};
 use crate::retention::changed_defaults;
@@ -410,11 +410,15 @@ impl StoredTopics {
         if !sources.iter().any(|source| source.wanted.is_tiered) {
             return Err(not_stored(&topic.name));
         }
+        let refusal = |partition: i32, reason: &str| {
+            let time = point_date(point.object.created_ms);
+            StoredTopicError::Incomplete(format!(
+                "{}-{partition} as of {time}: {reason}; choose another time",
+                &*topic.name
+            ))
+        };
         if let Some(tp) = point.uncertain().find(|tp| tp.topic_id == topic.id) {
-            let (name, time) = (&*topic.name, point_date(point.object.created_ms));
-            let reason =
-                format!("{name}-{}: {UNCERTAIN} of {time}; choose another time", tp.partition);
-            return Err(StoredTopicError::Incomplete(reason));
+            return Err(refusal(tp.partition, UNCERTAIN));
         }
         let (tenant, name) = (target.tenant.as_str().into(), target.name.as_str().into());
         self.metadata.propose(ReserveTopic { topic_id: target.id, tenant, name }).await?;
@@ -422,7 +426,11 @@ impl StoredTopics {
         if is_erased(&self.metadata.topology(), topic) {
             return Err(StoredTopicError::Unknown(format!("{} was erased", &*topic.name)));
         }
-        Ok(self.write(logs, &sources, target).await?)
+        let written = self.write(logs, &sources, target).await?;
+        match (0..).zip(&written.logs).find(|(_, log)| log.is_commit_in_doubt) {
+            Some((partition, _)) => Err(refusal(partition, COMMIT_IN_DOUBT)),
+            None => Ok(written),
+        }
     }
 
     /// The point at `at_ms`, or a new one that has all of `source`.
@@ -495,7 +503,7 @@ impl StoredTopics {
                 known_end: None,
                 segments: Vec::new(),
                 moment: Moment::Newest,
-                marked_producers: Vec::new(),
+                marked_producers: Some(Vec::new()),
                 is_tiered: true,
                 // Segments of earlier leaders that are in no manifest may belong to a history that
                 // a restore discarded.

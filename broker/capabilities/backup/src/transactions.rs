@@ -30,14 +30,14 @@ const OPEN: std::ops::RangeInclusive<i8> = ONGOING..=3;
 pub(crate) struct PointEnd {
     pub(crate) offset: i64,
     /// The producers whose decided transaction has its marker below `offset`, although the restored
-    /// metadata still waits for it.
-    pub(crate) marked_producers: Vec<i64>,
+    /// metadata still waits for it. `None` if the point is too old to record them.
+    pub(crate) marked_producers: Option<Vec<i64>>,
 }
 
 impl PointEnd {
     /// Whether a producer's open transaction follows the one that the point has decided.
     fn is_later(&self, producer: &ProducerState) -> bool {
-        self.marked_producers.contains(&producer.producer_id)
+        self.marked_producers.as_ref().is_some_and(|ids| ids.contains(&producer.producer_id))
             || producer.transaction_first_offset.is_some_and(|first| first >= self.offset)
     }
 }
@@ -263,6 +263,17 @@ impl RestoredTransactions {
         let mut later = log.producers();
         later.retain(|it| is_decided(it.producer_id) && point_end.is_later(it));
         later.iter().try_for_each(|producer| self.end(log, producer, None, now_ms))
+    }
+
+    /// Whether an open transaction is about to be committed that may be the producer's next one,
+    /// because nothing tells whether the commit marker was below the log start.
+    pub(crate) fn may_commit_next(&self, log: &PartitionLog, point_end: &PointEnd) -> bool {
+        point_end.marked_producers.is_none()
+            && log.producers().iter().any(|producer| {
+                producer.transaction_first_offset.is_some()
+                    && producer.last_marker_offset < 0
+                    && self.commit_at_point(log, producer, point_end).is_some()
+            })
     }
 
     /// The transaction that a producer has open in a log, if the restore point has committed it.

@@ -11,7 +11,8 @@ use object_store::ObjectStore;
 use serde_json::json;
 use strandline_admin_api::types;
 use strandline_backup::{
-    FormerSetting, Progress, Restore, RestoreError, Restored, RestoredTopic, Retention, point_date,
+    COMMIT_IN_DOUBT, FormerSetting, Progress, Restore, RestoreError, Restored, RestoredTopic,
+    Retention, point_date,
 };
 use strandline_log::{AppendError, JournalOptions, LogError};
 use strandline_node::cluster::{init_restored, joined_cluster, own_node};
@@ -170,8 +171,14 @@ pub(super) async fn finish(
             restored.uncertain.join(", ")
         ));
     }
+    for partition in &restored.commits_in_doubt {
+        note(format!(
+            "{partition} may show uncommitted records as committed: {COMMIT_IN_DOUBT}. Use --at \
+             with an earlier time and another data directory."
+        ));
+    }
     if restored.is_complete() {
-        return Ok(if restored.uncertain.is_empty() {
+        return Ok(if restored.uncertain.is_empty() && restored.commits_in_doubt.is_empty() {
             ExitCode::SUCCESS
         } else {
             ExitCode::FAILURE

@@ -202,6 +202,31 @@ async fn a_commit_whose_marker_is_purged_does_not_commit_the_next_transaction() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_point_that_cannot_tell_two_transactions_apart_says_so() {
+    for (level, is_purged) in [(level::SIXTH, true), (level::SIXTH, false), (level::SEVENTH, true)]
+    {
+        let mut world = quiet_world_at(level).await;
+        let id = PRODUCERS[0];
+        world.produce(PURGED, Some(id)).await;
+        world.decide(id, true).await;
+        world.mark(id);
+        if is_purged {
+            world.purge().await;
+        }
+        let broker = world.broker.clone();
+        let next_transaction = async {
+            sleep(SETTLING / 4).await;
+            world.produce(PURGED, Some(id)).await;
+        };
+        assert!(tokio::join!(broker.take_point(), next_transaction).0);
+
+        let (point, logs) = world.last_point(false).await;
+        let log = logs.restore(point.wanted(tp(PURGED), &logs.tails)).await.unwrap();
+        assert_eq!(log.is_commit_in_doubt, level == level::SIXTH && is_purged);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_commit_without_a_marker_keeps_its_records_after_the_log_start() {
     for id in PRODUCERS {
         let mut world = quiet_world().await;

@@ -212,7 +212,7 @@ impl Replica<'_> {
             start_offset: 0,
             known_end: end.map(|end| end.end_offset),
             moment: Moment::Newest,
-            marked_producers: Vec::new(),
+            marked_producers: Some(Vec::new()),
             is_tiered,
             leader_epochs: surviving_epochs(self.registration),
             segments: Vec::new(),
