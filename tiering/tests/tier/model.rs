@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures::{FutureExt as _, TryStreamExt};
 use object_store::memory::InMemory;
 use object_store::path::Path;
@@ -19,7 +20,9 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use strandline_log::compaction::batch_from;
 use strandline_protocol::clock::{Clock, ManualClock, SystemClock};
+use strandline_protocol::codec::Records;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_seeds::{check_seeds, only_seed, seed_count};
 use strandline_tiering::{
@@ -312,6 +315,12 @@ impl Broker {
     }
 }
 
+/// Drops the records below the log start from the first batch, as the repair of an object does.
+fn cut_at(start: i64, batches: Vec<u8>) -> Vec<Bytes> {
+    let records = Records::from(Bytes::from(batches));
+    records.batches().map(|batch| batch_from(&batch.unwrap(), start).unwrap()).collect()
+}
+
 struct World {
     rng: SmallRng,
     clock: Arc<ManualClock>,
@@ -601,7 +610,8 @@ impl World {
             let read = read.unwrap_or_else(|error| {
                 panic!("[{start}, {}) of {tp} is lost: {error}", log.local_start)
             });
-            let same = read == log.all.expected(start, log.local_start);
+            let same =
+                cut_at(start, read) == cut_at(start, log.all.expected(start, log.local_start));
             assert!(same, "bytes of [{start}, {}) of {tp} differ", log.local_start);
         }
         let stored = self.stored().await;
