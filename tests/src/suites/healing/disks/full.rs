@@ -173,6 +173,9 @@ fn after_an_outage(dir: &Path) -> Result<()> {
 fn download(dir: &Path) -> Result<()> {
     let mut cluster = Cluster::start(dir, [LARGE, LARGE, DISK_BYTES])?;
     cluster.write(90)?;
+    // A broker that has filled up before its first eviction would have nothing to download.
+    cluster.check_recovers()?;
+    cluster.api().command(&format!("tier offload {TOPIC}"))?.output()?;
     let command = strandline(&format!("tier home {TOPIC} -b {}", cluster.servers[0].address))?;
     let mut home = Process::start("tier home", command)?;
     wait_for_health(&cluster.api(), |health| {
