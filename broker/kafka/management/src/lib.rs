@@ -19,6 +19,7 @@ pub mod extents;
 pub mod groups;
 pub mod json_record;
 pub mod lag;
+pub mod missing;
 pub mod offsets;
 mod orphans;
 pub mod pages;

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use strandline_admin::json_record::Uncommitted;
+use strandline_admin::missing::missing_records;
 use strandline_admin::reading::Reading;
 use strandline_client::OffsetQuery;
 use strandline_client::{Client, ClientError, EARLIEST, Fetched, GroupConsumer, Isolation, LATEST};
@@ -25,7 +26,7 @@ use super::arguments::{Bootstrap, Consume, Position, Short};
 use super::group::within;
 use super::interrupt;
 use super::output::note;
-use super::range_notes::{note_deleted, note_range};
+use super::range_notes::note_range;
 use super::selector::SchemaSource;
 use super::slow_read::{self, SlowRead};
 
@@ -228,8 +229,10 @@ async fn explain(
     }
     let is_search = arguments.times().is_some() || !arguments.filter.options().is_empty();
     if is_search && arguments.from_offset.is_none() && !arguments.current {
-        note_deleted(client, &arguments.topic, arguments.from_timestamp.unwrap_or(0), positions)
-            .await?;
+        missing_records(client, &arguments.topic, arguments.from_timestamp.unwrap_or(0), positions)
+            .await?
+            .into_iter()
+            .for_each(note);
     }
     Ok(())
 }

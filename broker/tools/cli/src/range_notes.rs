@@ -1,13 +1,6 @@
-//! Says how `consume` and `replay` have understood a range, and which of its records may be gone.
+//! Says how `consume` and `replay` have understood a range.
 
-use std::collections::BTreeMap;
-
-use anyhow::Result;
-use strandline_admin::configs::topic_value;
-use strandline_admin::ends::{Asked, lookup};
 use strandline_admin::previews::time;
-use strandline_client::{Client, EARLIEST, OffsetQuery};
-use strandline_settings::topic_settings::CLEANUP_POLICY;
 
 use super::arguments::Position;
 use super::output::note;
@@ -39,44 +32,6 @@ fn describe(from: Option<Position>, to: Option<Position>) -> String {
         name(from, "its start"),
         name(to, "its end")
     )
-}
-
-/// Warns if records from the time `from_ms` on may have been deleted. `firsts` has the offset at which
-/// each partition is read.
-pub(super) async fn note_deleted(
-    client: &Client,
-    topic: &str,
-    from_ms: i64,
-    firsts: &BTreeMap<i32, i64>,
-) -> Result<()> {
-    let partitions = Vec::from_iter(firsts.keys().copied());
-    let mut starts = client.offsets(topic, &partitions, OffsetQuery::at(EARLIEST)).await?;
-    starts.retain(|_, start| *start > 0);
-    // This gives up quickly, so that a read of recent records does not depend on the object store.
-    let asked = starts.iter().map(|(partition, start)| (topic, *partition, Asked::TimeAt(*start)));
-    let times = lookup(client, asked).await?;
-    let mut shortened = Vec::new();
-    for (partition, start) in starts {
-        let oldest_ms = times.get(&(topic.to_owned(), partition)).copied().filter(|ms| *ms >= 0);
-        if firsts.get(&partition) <= Some(&start) || oldest_ms >= Some(from_ms) {
-            shortened.push((oldest_ms, partition, start));
-        }
-    }
-    if let Some((oldest_ms, partition, start)) = shortened.iter().max() {
-        let date = oldest_ms.map(|ms| format!(", dated {}", time(ms))).unwrap_or_default();
-        note(format!(
-            "warning: records may be missing, because the oldest ones were deleted in {} of {} \
-             partitions: {topic}-{partition} now begins at offset {start}{date}",
-            shortened.len(),
-            partitions.len()
-        ));
-    }
-    // Reading a topic needs no right on its configs.
-    let policy = topic_value(client, topic, CLEANUP_POLICY.name).await.ok().flatten();
-    if policy.is_some_and(|policy| policy.contains("compact")) {
-        note(format!("{topic} is compacted, so earlier records of a key may be missing"));
-    }
-    Ok(())
 }
 
 #[cfg(test)]

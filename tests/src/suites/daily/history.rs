@@ -44,19 +44,21 @@ pub(super) fn moved_key(dir: &Path) -> Result<()> {
 pub(super) fn ranges(dir: &Path) -> Result<()> {
     let (shell, mut broker) = Shell::with_broker(dir)?;
     let warns = |from: &str, file: &str| {
+        let page = format!("/console/topic/records?topic=events&start=time&at={from}");
         anyhow::Ok([
+            http::get(broker.admin(), &page)?.1.contains("may be missing"),
             shell.says(&format!("replay events --from {from} --out {file}"), "may be missing")?,
             shell.says(&format!("consume events --from-timestamp {from}"), "may be missing")?,
         ])
     };
     shell.run("topic create events -p 1 -c retention.ms=-1")?;
     shell.produce("events --input json", &record("a", 5))?;
-    ensure!(warns("2026-03-01", "whole")? == [false; 2]);
+    ensure!(warns("2026-03-01", "whole")? == [false; 3]);
     shell.run("topic empty events")?;
-    ensure!(warns("2026-03-01", "empty")? == [true; 2]);
+    ensure!(warns("2026-03-01", "empty")? == [true; 3]);
     shell.produce("events --input json", &[record("a", 15), record("a", 25)].concat())?;
-    ensure!(warns("2026-03-01", "half")? == [true; 2]);
-    ensure!(warns("2026-03-20", "late")? == [false; 2]);
+    ensure!(warns("2026-03-01", "half")? == [true; 3]);
+    ensure!(warns("2026-03-20", "late")? == [false; 3]);
     ensure!(shell.says("replay events --from 2025 --to 2026 --out years", "from offset 2025")?);
     ensure!(shell.says("consume events --until-timestamp 20991231", "1970-01-01")?);
     broker.stop()

@@ -2,6 +2,8 @@
 //! follows.
 
 use maud::{Markup, html};
+use strandline_admin::missing::missing_records;
+use strandline_admin::offsets::Target;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
 
 use super::export::{EXPORT, RECORDS_MAX};
@@ -19,7 +21,7 @@ use crate::html::paging::ROWS_MAX;
 use crate::html::table::table;
 use crate::html::url;
 use crate::html::widgets::{badge, notice};
-use crate::search::{Found, Outcome, Step};
+use crate::search::{Found, Outcome, Search, Step};
 
 const COLUMNS: [&str; 5] = ["Record", "~Time", "Key", "Value", "~#Size"];
 
@@ -51,6 +53,7 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
 async fn results(cx: &Context<'_>, topic: &MetadataResponseTopic) -> Result<(Markup, bool)> {
     let (search, coverage) = query::search(cx, topic).await?;
     let step = search.step().await?;
+    let warnings = range_warnings(cx, &search, &step).await?;
     // The records were fetched by topic name, so check that the topic was not recreated.
     if describe(cx).await?.topic_id != topic.topic_id {
         return Err(Error::not_found("The topic was deleted meanwhile."));
@@ -69,6 +72,7 @@ async fn results(cx: &Context<'_>, topic: &MetadataResponseTopic) -> Result<(Mar
     });
     let markup = html! {
         (limits(&coverage))
+        @for warning in warnings { (notice("warn", html! { (warning) })) }
         div #search {
             (table("Records", &COLUMNS, rows.chain(skipped)))
             @if is_live { (tail(cx, &step, &id)) }
@@ -80,6 +84,17 @@ async fn results(cx: &Context<'_>, topic: &MetadataResponseTopic) -> Result<(Mar
         }
     };
     Ok((markup, step.found.iter().any(|record| record.is_decoded)))
+}
+
+/// What a search of a range of time may lack, and its export too.
+async fn range_warnings(cx: &Context<'_>, search: &Search<'_>, step: &Step) -> Result<Vec<String>> {
+    let from_ms = match search.starts.values().next() {
+        Some(Target::Time(from_ms)) => *from_ms,
+        Some(Target::Earliest | Target::Latest) if search.filter.times.is_some() => 0,
+        _ => return Ok(Vec::new()),
+    };
+    let firsts = step.starts.iter().copied().collect();
+    Ok(missing_records(&cx.client, search.topic, from_ms, &firsts).await?)
 }
 
 fn limits(coverage: &Coverage) -> Markup {

@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
+use strandline_admin::missing::missing_records;
 use strandline_admin::time_range::{self, end_before_transactions};
 use strandline_client::{Client, EARLIEST, LATEST, OffsetQuery};
 
 use crate::arguments::{Bound, Position, Replay};
 use crate::group::note_nearest;
 use crate::output::{note, printable};
-use crate::range_notes::{note_deleted, note_range};
+use crate::range_notes::note_range;
 
 /// How long a replay waits for open transactions. Most producers' transactions time out by then.
 const TRANSACTION_WAIT: Duration = Duration::from_secs(75);
@@ -101,7 +102,8 @@ impl Request {
             None => 0,
         };
         let firsts = offsets.iter().map(|(partition, range)| (*partition, range.start)).collect();
-        note_deleted(client, &self.topic, from_ms, &firsts).await
+        missing_records(client, &self.topic, from_ms, &firsts).await?.into_iter().for_each(note);
+        Ok(())
     }
 
     /// The timestamps of the wanted records; `None` for all, also those without a timestamp.
