@@ -81,7 +81,8 @@ impl BackupStore {
         &self.store
     }
 
-    pub(crate) fn prefix(&self) -> Path {
+    /// The prefix of all backup objects.
+    pub fn prefix(&self) -> Path {
         Path::from(format!("{}/backup", self.keys.cluster()))
     }
 
@@ -114,6 +115,29 @@ impl BackupStore {
         Ok(catalog)
     }
 
+    /// Lists the keys below a prefix.
+    ///
+    /// # Errors
+    /// `Store` if the store does not answer.
+    pub async fn keys_below(&self, prefix: &Path) -> Result<Vec<Path>, TierError> {
+        let keys = self.store.list(Some(prefix)).map_ok(|object| object.location).try_collect();
+        keys.await.map_err(|error| classify("list", prefix, error))
+    }
+
+    /// Lists the tail objects of all lives.
+    ///
+    /// # Errors
+    /// `Store` if the store does not answer.
+    pub async fn all_tails(&self) -> Result<Vec<BackupObject>, TierError> {
+        let catalog = self.catalog().await?;
+        let mut tails = Vec::new();
+        for store_id in catalog.store_ids() {
+            tails.extend(self.tails(*store_id, 0).await?);
+            tails.extend(catalog.unindexed_tails(*store_id).cloned());
+        }
+        Ok(tails)
+    }
+
     /// Lists the tail objects of a life that were written at entry `since` of the metadata or
     /// later. Those from before level 4 have no index, and are in the [`Catalog`].
     ///
@@ -134,7 +158,7 @@ impl BackupStore {
     }
 
     /// The object that reads one version in a bucket.
-    pub(crate) fn version_of(&self, of: &Version) -> Option<BackupObject> {
+    pub fn version_of(&self, of: &Version) -> Option<BackupObject> {
         let (bytes, modified_ms, version) = (of.bytes, of.written_ms, Some(of.id.clone()));
         Some(BackupObject { bytes, modified_ms, version, ..self.object_at(&of.key)? })
     }

@@ -158,14 +158,18 @@ impl Collector<'_> {
     /// # Errors
     /// `Store` if the store fails.
     pub async fn stored_partitions(&self) -> Result<Vec<TopicPartition>, TierError> {
-        let keys = self.trash.keys;
-        let topics: Vec<Uuid> = self.folders(keys.cluster()).await?;
-        let partitions = stream::iter(topics).map(|topic_id| async move {
-            let partitions = self.folders(keys.topic(topic_id)).await?.into_iter();
-            let tp = move |partition| TopicPartition { topic_id, partition };
-            Ok::<_, TierError>(partitions.map(tp).collect::<Vec<_>>())
-        });
+        let topics: Vec<Uuid> = self.folders(self.trash.keys.cluster()).await?;
+        let partitions = stream::iter(topics).map(|topic_id| self.partitions_of(topic_id));
         partitions.buffered(CONCURRENT_REQUESTS).try_concat().await
+    }
+
+    /// The same for one topic.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn partitions_of(&self, topic_id: Uuid) -> Result<Vec<TopicPartition>, TierError> {
+        let numbers = self.folders(self.trash.keys.topic(topic_id)).await?.into_iter();
+        Ok(numbers.map(|partition| TopicPartition { topic_id, partition }).collect())
     }
 
     async fn folders<T: std::str::FromStr>(&self, prefix: Path) -> Result<Vec<T>, TierError> {

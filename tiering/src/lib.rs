@@ -64,6 +64,7 @@ mod sweep;
 mod tier;
 pub mod transfer;
 mod trash;
+mod unfinished;
 mod upload_plan;
 mod uploader;
 mod usage;
@@ -87,7 +88,7 @@ pub use manifest_log::{
     RootEntry, TailEntry,
 };
 pub use merge::{MergeOptions, MergeOutcome, Merger};
-pub use object::{EPOCHS_PER_LIFE, Keys, ParsedKey};
+pub use object::{EPOCHS_PER_LIFE, Keys, ParsedKey, is_same_life};
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;
 pub use options::{BLOCK_BYTES, CHUNK_BYTES, ChunkCacheOptions, TierOptions, Verify};
@@ -106,6 +107,7 @@ pub use stats::TierStats;
 pub use store::{Bucket, StoreJob, StoreLocation, StoreOptions, open_store};
 pub use sweep::Swept;
 pub use tier::{Lineage, MissingRange, Tier, TieredRange};
+pub use unfinished::UnfinishedUpload;
 pub use upload_plan::{
     Candidate, LedPartition, OtherReplicas, TierMode, UploadPlan, backlog_bytes, next_segment,
 };

@@ -26,6 +26,7 @@ use crate::store::classify::classify;
 use crate::store::copy::delete;
 use crate::store::{StoreLocation, open_versions};
 use crate::tier::Tier;
+use crate::unfinished::staged_files;
 
 /// Number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 16;
@@ -107,7 +108,7 @@ impl<'a> Purge<'a> {
         let (dir, staged) = match location {
             StoreLocation::Directory(dir) => {
                 let folder = dir.join(backup.prefix().as_ref());
-                (Some(dir.clone()), on_files(folder, |folder| staged_tails(folder, 2)).await?)
+                (Some(dir.clone()), on_files(folder, |folder| staged_files(folder, 2)).await?)
             }
             _ => (None, Vec::new()),
         };
@@ -227,21 +228,19 @@ impl<'a> Purge<'a> {
         &mut self,
         topics: &HashSet<Uuid>,
     ) -> Result<(usize, Option<Path>), PurgeError> {
-        let (catalog, mut found, mut damaged) = (self.backup.catalog().await?, 0, None);
-        for store_id in catalog.store_ids() {
-            let mut tails = self.backup.tails(*store_id, 0).await?;
-            tails.extend(catalog.unindexed_tails(*store_id).cloned());
-            let contents = self.inspect(&tails, topics).await?;
-            for (tail, contents) in tails.iter().zip(contents) {
-                match contents {
-                    Contents::Clean => {}
-                    Contents::Unknown => damaged = Some(tail.key.clone()),
-                    // The collector may have deleted it, which leaves an old version.
-                    Contents::Erased => match self.backup.rewrite_tail(tail, topics).await {
-                        Err(error) if !is_missing(&error) => return Err(error.into()),
-                        _ => found += 1,
-                    },
-                }
+        let mut found = 0;
+        let mut damaged = None;
+        let tails = self.backup.all_tails().await?;
+        let contents = self.inspect(&tails, topics).await?;
+        for (tail, contents) in tails.iter().zip(contents) {
+            match contents {
+                Contents::Clean => {}
+                Contents::Unknown => damaged = Some(tail.key.clone()),
+                // The collector may have deleted it, which leaves an old version.
+                Contents::Erased => match self.backup.rewrite_tail(tail, topics).await {
+                    Err(error) if !is_missing(&error) => return Err(error.into()),
+                    _ => found += 1,
+                },
             }
         }
         Ok((found, damaged))
@@ -409,7 +408,7 @@ fn is_missing(error: &TierError) -> bool {
 }
 
 /// Works on a file or directory. One that does not exist gives the default.
-async fn on_files<T: Default + Send + 'static>(
+pub(crate) async fn on_files<T: Default + Send + 'static>(
     path: PathBuf,
     work: fn(&FilePath) -> std::io::Result<T>,
 ) -> Result<T, PurgeError> {
@@ -420,21 +419,4 @@ async fn on_files<T: Default + Send + 'static>(
             done.map_err(|error| PurgeError::Blocked(format!("cannot erase `{shown}`: {error}")))
         }
     }
-}
-
-/// A directory store writes `NAME#NUMBER` and then renames it. A crash leaves that file behind.
-fn staged_tails(folder: &FilePath, depth: usize) -> std::io::Result<Vec<PathBuf>> {
-    let mut staged = Vec::new();
-    for entry in std::fs::read_dir(folder)? {
-        let path = entry?.path();
-        if path.file_name().is_some_and(|name| name.to_string_lossy().contains(".tail#")) {
-            staged.push(path);
-        } else if depth > 0 && path.is_dir() {
-            match staged_tails(&path, depth - 1) {
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                found => staged.extend(found?),
-            }
-        }
-    }
-    Ok(staged)
 }

@@ -98,6 +98,7 @@ pub(crate) const SUITES: &[Suite] = &[
     tables::SUITE,
     tenants::SUITE,
     tenants::PLANS_SUITE,
+    tenants::FORGET_SUITE,
     cluster::SUITE,
     share::SUITE,
     telemetry::SUITE,

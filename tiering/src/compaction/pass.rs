@@ -83,7 +83,7 @@ impl Pass<'_> {
     }
 
     async fn attempt(&self, dirty: Range<i64>) -> Result<Option<Compacted>, TierError> {
-        let (cleaner, dirty_start) = (Arc::new(Mutex::new(self.cleaner(&dirty))), dirty.start);
+        let (cleaner, dirty_start) = (Arc::new(Mutex::new(self.cleaner(&dirty)?)), dirty.start);
         let Some(known_end) = self.learn(&cleaner, dirty).await?.filter(|end| *end > dirty_start)
         else {
             return Ok(None);
@@ -157,11 +157,12 @@ impl Pass<'_> {
         self.unreadable.lock().contains_key(&entry.base_offset)
     }
 
-    fn cleaner(&self, dirty: &Range<i64>) -> Cleaner {
+    fn cleaner(&self, dirty: &Range<i64>) -> Result<Cleaner, TierError> {
         let options = CleanerOptions {
             now_ms: self.options.now_ms,
             delete_retention_ms: self.options.delete_retention_ms,
             deletes_below: self.options.deletes_below.min(dirty.start),
+            log_start_offset: self.reader.manifests().manifest(self.tp)?.log_start_offset,
             batch_bytes: BATCH_BYTES,
         };
         let offsets = u64::try_from(dirty.end - dirty.start).unwrap_or(0);
@@ -170,7 +171,7 @@ impl Pass<'_> {
             keys = keys.spilling_to(dir.clone(), *bytes_max, offsets);
         }
         // No batch has to be kept for the sake of producer state, which is in the snapshots.
-        Cleaner::new(options, keys, Vec::new(), &[])
+        Ok(Cleaner::new(options, keys, Vec::new(), &[]))
     }
 
     /// Adds the keys of a range to the key map, and returns the offset up to which all keys are known:

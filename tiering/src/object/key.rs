@@ -80,7 +80,7 @@ pub const EPOCHS_PER_LIFE: i32 = 100_000;
 
 /// Whether two leader epochs of a partition belong to the same life of the cluster. A life uses the
 /// objects of another one only as far as its manifests name them.
-pub(crate) fn is_same_life(one: i32, other: i32) -> bool {
+pub fn is_same_life(one: i32, other: i32) -> bool {
     one / EPOCHS_PER_LIFE == other / EPOCHS_PER_LIFE
 }
 

@@ -36,7 +36,10 @@ impl CurrentBucket {
     }
 
     /// `None` if the store is not a bucket.
-    pub(crate) async fn versions(&self) -> Result<Option<Arc<dyn Versions>>, TierError> {
+    ///
+    /// # Errors
+    /// If its client cannot be opened.
+    pub async fn versions(&self) -> Result<Option<Arc<dyn Versions>>, TierError> {
         let (location, mut opened) = (self.location()?, self.opened.lock().await);
         if opened.0 != location {
             let versions = open_versions(&location).boxed().await?;

@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use strandline_log::Dirtiness;
 use strandline_log::compaction::Compacted;
-use strandline_protocol::TopicPartition;
+use strandline_protocol::{TopicPartition, Uuid};
 use tokio::sync::watch;
 
 use super::Tier;
 use crate::compaction::{CompactionHost, Pass, Swapper, TierCompactionOptions, Unreadable};
 use crate::error::TierError;
 use crate::format::SegmentEntry;
+use crate::manifest::Manifest;
+use crate::manifest_log::ManifestState;
 use crate::merge::{MergeOutcome, rewrite};
 use crate::read::ManifestReader;
 
@@ -92,6 +94,30 @@ impl Tier {
             dirty_bytes,
             dirty_since_ms: (dirty_bytes > 0).then_some(checkpoint.dirty_since_ms),
         })
+    }
+
+    /// The ids of the objects in one state of a manifest, each with the offset up to which it is
+    /// compacted: no record below that offset supersedes one of the object.
+    ///
+    /// # Errors
+    /// `Store` or `Corrupt` if a page cannot be read.
+    pub async fn clean_ends(
+        &self,
+        tp: TopicPartition,
+        state: &ManifestState,
+    ) -> Result<Vec<(Uuid, i64)>, TierError> {
+        let manifest = Manifest::decode(tp, state)?;
+        let checkpoint = manifest.cleaner_checkpoint().clean_end_offset;
+        let mut next = manifest.start_offset().unwrap_or(i64::MAX);
+        let mut objects = Vec::new();
+        while let Some(entry) = self.manifests().entry_at(&manifest, next).await? {
+            // Compaction skips the objects that retention is about to remove.
+            let clean_end =
+                if entry.end_offset > manifest.log_start_offset { checkpoint } else { 0 };
+            objects.push((entry.object_id, clean_end.max(entry.base_offset)));
+            next = entry.end_offset;
+        }
+        Ok(objects)
     }
 
     /// Compacts the history of a partition in the store. Returns `None` if there was nothing to do,

@@ -9,6 +9,8 @@
 //! sees only states that the search has already treated as roots. Clocks only decide when a root
 //! expires, and nothing expires while they cannot be trusted.
 
+mod on_request;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +25,7 @@ use strandline_tiering::{
     BackupKind, BackupObject, Catalog, Erasures, Garbage, StoreJob, TailRange, TierError,
 };
 
+pub use self::on_request::{Root, RootKind};
 use crate::collection_log::{log_backup, log_partitions};
 use crate::error::{RestorePointError, is_damage};
 use crate::point_reader::Point;
@@ -104,15 +107,12 @@ impl Collection {
 
     async fn pass(&mut self) -> Result<(), RestorePointError> {
         let service = Arc::clone(&self.service);
-        let (metadata, location) = (&service.metadata, service.metadata.topology().tier_location());
+        let metadata = &service.metadata;
         if metadata.controller_id() != metadata.broker_id() {
             self.known = Known::default();
             return Ok(());
         }
-        // A move would copy objects after their deletion.
-        let is_moving = !location.target.is_empty() || !location.leaving.is_empty();
-        let may_delete = !is_moving && service.tier.may_delete();
-        let Some(now) = metadata.deletion_time_ms().filter(|_| may_delete) else {
+        let Ok(now) = self.deletion_time_ms() else {
             return Ok(());
         };
         let state = (metadata.applied_index(), service.uploads.written_bytes());
@@ -129,10 +129,23 @@ impl Collection {
         }
         let due = self.known.due.iter().filter(|(_, due)| **due <= now).map(|(tp, _)| *tp);
         for partitions in due.collect::<Vec<_>>().chunks(PARTITIONS_AT_ONCE) {
-            self.collect_partitions(partitions, now).await?;
+            self.collect_partitions(partitions, now, now).await?;
         }
         self.known.state = state;
         Ok(())
+    }
+
+    /// The time by which objects expire, or why nothing may be deleted now.
+    fn deletion_time_ms(&self) -> Result<i64, &'static str> {
+        let location = self.service.metadata.topology().tier_location();
+        // A move would copy objects after their deletion.
+        if !location.target.is_empty() || !location.leaving.is_empty() {
+            return Err("a move of the object store is in progress");
+        }
+        if !self.service.tier.may_delete() {
+            return Err("the broker has not confirmed that the object store is its own");
+        }
+        self.service.metadata.deletion_time_ms().ok_or("the clocks cannot be trusted")
     }
 
     fn live(&self) -> Manifests {
@@ -234,10 +247,12 @@ impl Collection {
         live.deleted().get(&tp.topic_id).copied().or(restored)
     }
 
+    /// Deletes the objects that are due by `due_ms`, and that no root needs `now`.
     async fn collect_partitions(
         &mut self,
         partitions: &[TopicPartition],
         now: i64,
+        due_ms: i64,
     ) -> Result<(), RestorePointError> {
         let (tier, live) = (Arc::clone(&self.service.tier), self.live());
         let (collector, roots) = (tier.collector(), self.roots(&live, now));
@@ -247,7 +262,7 @@ impl Collection {
                 Some(until) => due.push((*tp, until)),
                 None => {
                     let roots = roots.of(*tp);
-                    searches.push(async move { collector.find(*tp, &roots, now).await }.boxed());
+                    searches.push(async move { collector.find(*tp, &roots, due_ms).await }.boxed());
                 }
             }
         }

@@ -70,7 +70,7 @@ mod verification_cursor;
 
 pub use admission::Admission;
 pub use bucket_watch::{BucketWatch, transitions};
-pub use collection::Collection;
+pub use collection::{Collection, Root, RootKind};
 pub use completeness::Completeness;
 pub use copy_drill::CopyDrill;
 pub use drill::{DrillWatch, Drills};

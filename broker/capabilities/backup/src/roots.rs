@@ -108,6 +108,23 @@ impl Manifests {
         self.partitions.get(tp).filter(|_| !self.deleted.contains_key(&tp.topic_id))
     }
 
+    /// The topics that were cloned from one of `origins`, directly or not.
+    pub(crate) fn clones_of(&self, origins: &[Uuid]) -> impl Iterator<Item = Uuid> {
+        origins.iter().filter_map(|origin| self.clones.get(origin)).flatten().copied()
+    }
+
+    /// The manifests of some topics, and the segments that are named beside them.
+    pub(crate) fn of_topics(&self, topics: &HashSet<Uuid>, now_ms: i64) -> Roots {
+        let mut roots = Roots::default();
+        for tp in self.partitions.keys().filter(|tp| topics.contains(&tp.topic_id)) {
+            if let Some(root) = self.get(tp, now_ms) {
+                roots.manifests.push((*tp, Arc::clone(&root.manifest)));
+                roots.segments.extend(&root.segments);
+            }
+        }
+        roots
+    }
+
     /// Adds the manifests of a partition and of its clones.
     fn add_to(&self, roots: &mut Roots, tp: TopicPartition, now_ms: i64) {
         let clones = self.clones.get(&tp.topic_id).into_iter().flatten();
@@ -127,7 +144,7 @@ pub(crate) struct PointRoots {
     pub(crate) object: BackupObject,
     pub(crate) manifests: Manifests,
     /// `None` before level 4.
-    tails: Option<HashSet<Path>>,
+    pub(crate) tails: Option<HashSet<Path>>,
     /// Whether it was made for the undo of a deletion.
     pub(crate) is_kept: bool,
 }

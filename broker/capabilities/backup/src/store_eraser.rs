@@ -314,7 +314,7 @@ fn new_entry(erasure: &Erasure, store_id: Uuid, former_store_ids: Vec<Uuid>) -> 
 }
 
 /// Leaves out the points whose names their neighbours have too.
-fn spread(mut points: Vec<BackupObject>) -> Vec<BackupObject> {
+pub(crate) fn spread(mut points: Vec<BackupObject>) -> Vec<BackupObject> {
     points.sort_by_key(|point| (point.store_id, point.metadata_index));
     let (mut points, mut kept) = (points.into_iter().peekable(), Vec::<BackupObject>::new());
     while let Some(point) = points.next() {

@@ -78,20 +78,24 @@ impl StoreService {
     /// recovers everything. A deletion must not depend on the store, so this waits at most for
     /// `timeout`.
     pub(crate) async fn store_before_deletion(&self, deleted_topics: Vec<Uuid>, timeout: Duration) {
-        let topology = self.metadata.topology();
-        let request = StoreRequest { deleted_topics, ..self.request() };
-        if !topology.supports_backup() {
-            return;
-        }
-        let storing = topology.live_brokers().map(|broker| self.ask(broker.broker_id, &request));
-        let storing = join_all(storing.collect::<Vec<_>>());
-        let stored = tokio::time::timeout(timeout.min(DELETION_DELAY_MAX), storing).await;
-        if !stored.is_ok_and(|stored| stored.iter().all(Result::is_ok)) {
+        if self.metadata.topology().supports_backup()
+            && !self.upload_segments(deleted_topics, timeout.min(DELETION_DELAY_MAX)).await
+        {
             tracing::info!(
                 "the newest records of the deleted topics could not be uploaded to the object \
                  store: an undelete will not recover them"
             );
         }
+    }
+
+    /// Has all brokers upload their newest records, those of `topics` as segments. Returns whether
+    /// all have answered within `timeout`.
+    pub async fn upload_segments(&self, topics: Vec<Uuid>, timeout: Duration) -> bool {
+        let topology = self.metadata.topology();
+        let request = StoreRequest { deleted_topics: topics, ..self.request() };
+        let storing = topology.live_brokers().map(|broker| self.ask(broker.broker_id, &request));
+        let stored = tokio::time::timeout(timeout, join_all(storing.collect::<Vec<_>>())).await;
+        stored.is_ok_and(|stored| stored.iter().all(Result::is_ok))
     }
 
     /// Waits until every live broker has this broker's metadata, and has ended the operations that
@@ -102,8 +106,12 @@ impl StoreService {
         self.ask_all(&StoreRequest { awaits_operations: true, ..self.request() }).await.map(drop)
     }
 
-    /// Waits until no live broker uploads records of a topic that this broker knows to be deleted.
-    pub(crate) async fn wait_for_uploads(&self) -> Result<(), RestorePointError> {
+    /// Waits until no live broker uploads records of a topic that this broker knows to be deleted,
+    /// and the uploads of tails that are running have ended.
+    ///
+    /// # Errors
+    /// If a broker does not answer, or the store fails.
+    pub async fn wait_for_uploads(&self) -> Result<(), RestorePointError> {
         // A broker answers this after an upload of its own, which follows all earlier ones.
         self.ask_all(&self.request()).await?;
         self.wait_for_operations().await

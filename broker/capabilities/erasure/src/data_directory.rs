@@ -8,6 +8,7 @@ use std::time::Duration;
 use strandline_backup::{Drills, SUPERSEDED, StoredTopics};
 use strandline_log::{DiskLevel, Journal, LogError, Purge, PurgeError};
 use strandline_metadata::Topology;
+use strandline_protocol::Uuid;
 use strandline_replica::Partitions;
 use strandline_tables::Tables;
 use strandline_tiering::Tier;
@@ -95,10 +96,16 @@ impl DataDirectory {
         })
     }
 
-    /// Purges the journal, or continues the purge in `last`, which has failed.
-    pub(crate) async fn purge_journal(&self, last: &mut Option<Purge>) -> Result<(), String> {
+    /// Purges the journal of deleted logs and of the dead records of `topics`, or continues the
+    /// purge in `last`, which has failed.
+    pub(crate) async fn purge_journal(
+        &self,
+        topics: Vec<Uuid>,
+        last: &mut Option<Purge>,
+    ) -> Result<(), String> {
         let (journal, failed) = (Arc::clone(&self.journal), last.take());
-        let begin = move || failed.map_or_else(|| journal.purge(), |of| journal.retry_purge(&of));
+        let begin =
+            move || failed.map_or_else(|| journal.purge(&topics), |of| journal.retry_purge(&of));
         let purge = tokio::task::spawn_blocking(begin).await.map_err(|error| error.to_string())?;
         let purge = last.insert(purge);
         loop {

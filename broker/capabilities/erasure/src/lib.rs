@@ -21,9 +21,12 @@ mod completion;
 mod data_directory;
 mod local;
 mod purge_state;
+mod requests;
+pub mod state_file;
 mod status;
 
 pub use completion::Completion;
 pub use data_directory::DataDirectory;
 pub use local::LocalEraser;
+pub use requests::DiskPasses;
 pub use status::{ErasureStatus, describe};

@@ -18,10 +18,13 @@ use strandline_settings::own_settings::{
     ERASURE_DEADLINE, ERASURE_DELETED_DELAY, TIER_TRASH_RETENTION,
 };
 use strandline_supervisor::{Backoff, Phase, Supervisor};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::data_directory::DataDirectory;
 use crate::purge_state::PurgeState;
+use crate::requests::{DiskPasses, PassRequest, REQUESTS_MAX};
+use crate::state_file;
 
 /// A short `tier.trash.retention` must not make every deletion rewrite the journal.
 const DEFAULT_DELAY_MIN: Duration = Duration::from_secs(10);
@@ -58,6 +61,8 @@ pub struct LocalEraser {
 struct Pass {
     topology: Arc<Topology>,
     noticed_ms: i64,
+    /// The existing topics whose dead records are removed too.
+    topics: Vec<Uuid>,
     has_cleared_cache: bool,
     has_erased_log: bool,
     purge: Option<Purge>,
@@ -85,12 +90,15 @@ impl LocalEraser {
     }
 
     /// Runs until the supervisor stops it.
-    pub fn start(self, supervisor: &Supervisor) {
-        supervisor.spawn("local_erasure", Phase::Background, self.run());
+    pub fn start(self, supervisor: &Supervisor) -> DiskPasses {
+        let (requests, receiver) = mpsc::channel(REQUESTS_MAX);
+        let delay = self.delay;
+        supervisor.spawn("local_erasure", Phase::Background, self.run(receiver));
+        DiskPasses { requests, delay }
     }
 
-    async fn run(mut self) {
-        self.state = PurgeState::read(&self.state_path).await;
+    async fn run(mut self, mut requests: mpsc::Receiver<PassRequest>) {
+        self.state = state_file::read(&self.state_path).await;
         // A drill that began after the last pass may have been interrupted.
         if let Err(reason) = self.directory.clear_scratch().await {
             tracing::warn!("{reason}");
@@ -105,10 +113,25 @@ impl LocalEraser {
                     None => std::future::pending().await,
                 }
             };
+            let mut waiting = Vec::new();
             tokio::select! {
+                1.. = requests.recv_many(&mut waiting, REQUESTS_MAX) => {
+                    self.serve(waiting).boxed().await;
+                }
                 changed = changes.changed() => if changed.is_err() { return },
                 () = due => {}
             }
+        }
+    }
+
+    /// Makes one pass for all `requests`.
+    async fn serve(&self, requests: Vec<PassRequest>) {
+        let mut pass = Pass::new(self.metadata.topology(), self.state.noticed_ms);
+        pass.topics.extend(requests.iter().flat_map(|request| &request.topics));
+        let outcome = self.clear(&mut pass).await.and_then(|()| self.directory.check_superseded());
+        for request in requests {
+            // Its sender may have stopped waiting.
+            let _ = request.outcome.send(outcome.clone());
         }
     }
 
@@ -150,7 +173,7 @@ impl LocalEraser {
         let deleted = deleted.filter(|note| !note.is_reservation());
         let times: Vec<i64> = deleted.map(|note| note.deleted_timestamp).collect();
         if self.state.notice(&times) {
-            self.state.write(&self.state_path).await;
+            state_file::write(&self.state_path, self.state.clone()).await;
         }
     }
 
@@ -200,7 +223,7 @@ impl LocalEraser {
             pass.is_done = true;
             tracing::info!("removed the records of deleted topics from the data directory");
             (self.state.erasure, self.state.pending_ms) = (newest(&pass.topology), None);
-            self.state.write(&self.state_path).await;
+            state_file::write(&self.state_path, self.state.clone()).await;
         }
         if self.waiting(&pass.topology).next().is_some() {
             cleared = cleared.and_then(|()| self.directory.check_superseded());
@@ -216,7 +239,7 @@ impl LocalEraser {
     /// An obstacle in one place does not keep the others from being cleared.
     async fn clear(&self, pass: &mut Pass) -> Result<(), String> {
         self.directory.delete_logs(&pass.topology).await?;
-        let purged = self.directory.purge_journal(&mut pass.purge).await;
+        let purged = self.directory.purge_journal(pass.topics.clone(), &mut pass.purge).await;
         let mut cleared = Ok(());
         if !pass.has_cleared_cache {
             cleared = self.directory.clear_cache().await;
@@ -260,6 +283,7 @@ impl Pass {
         Self {
             topology,
             noticed_ms,
+            topics: Vec::new(),
             has_cleared_cache: false,
             has_erased_log: false,
             purge: None,

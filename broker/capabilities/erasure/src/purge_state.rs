@@ -3,8 +3,6 @@
 //! The file is copied with the journal, so an older copy of a data directory repeats the passes
 //! that it lacks. A file that is missing or damaged costs only a pass.
 
-use std::path::Path;
-
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,25 +17,6 @@ pub(crate) struct PurgeState {
 }
 
 impl PurgeState {
-    pub(crate) async fn read(path: &Path) -> Self {
-        let path = path.to_owned();
-        let read = move || serde_json::from_slice(&std::fs::read(path).ok()?).ok();
-        tokio::task::spawn_blocking(read).await.ok().flatten().unwrap_or_default()
-    }
-
-    pub(crate) async fn write(&self, path: &Path) {
-        let (path, state) = (path.to_owned(), self.clone());
-        let write = move || {
-            let partial = path.with_extension("tmp");
-            std::fs::write(&partial, serde_json::to_vec(&state)?)?;
-            std::fs::File::open(&partial)?.sync_data()?;
-            std::fs::rename(partial, path)
-        };
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
-            tracing::warn!(%error, "cannot record which deleted topics are still on the disk");
-        }
-    }
-
     /// Takes note of the times at which the topics were deleted that the metadata remembers. True if
     /// one of them is new.
     pub(crate) fn notice(&mut self, deletions: &[i64]) -> bool {

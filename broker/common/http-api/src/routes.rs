@@ -156,6 +156,9 @@ routes! {
     "Erasures" {
         EraseTopic: Post "/v1/topics/{name}/erase" => 202 Erasure,
             needs [Delete Topic(name)], audit [name, clones], errors [NotFound, Conflict];
+        ForgetValues: Post "/v1/topics/{name}/forget" => 202 Operation,
+            needs [Alter Cluster, Describe EveryTopic], audit [name, before_ms],
+            errors [NotFound, Conflict];
         ListErasures: Get "/v1/erasures" => 200 Page<Erasure>,
             needs [Describe AnyTopic], audit [];
         GetErasure: Get "/v1/erasures/{id}" => 200 Erasure,

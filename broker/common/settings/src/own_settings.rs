@@ -286,10 +286,10 @@ settings! {
             validator: Validator::AtLeast(1000),
         };
     ERASURE_DELETED_DELAY: Option<Duration> = BrokerStatic "erasure.deleted.delay",
-        "The time after the ordinary deletion of a topic at which each broker begins to remove its \
-         records from the journal files and caches. Such a pass copies the other records in these \
-         files, and covers all topics deleted until then. If not set: tier.trash.retention, but at \
-         least 10 seconds." {
+        "The time after the ordinary deletion of a topic, or after the compaction of a topic with \
+         max.compaction.lag.ms, at which each broker begins to remove the deleted records from its \
+         journal files and caches. Such a pass copies the other records in these files, and covers \
+         everything deleted until then. If not set: tier.trash.retention, but at least 10 seconds." {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };

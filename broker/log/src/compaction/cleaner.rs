@@ -32,6 +32,9 @@ pub struct CleanerOptions {
     /// Tombstones and markers below this offset go when their time has come: an earlier pass has removed what they
     /// delete, here and in every other copy of the log.
     pub deletes_below: i64,
+    /// Records below it are removed. Their keys are not compared, so a deleted value would otherwise
+    /// stay in the first batch or object forever.
+    pub log_start_offset: i64,
     /// Batches with fewer bytes of records are joined.
     pub batch_bytes: usize,
 }
@@ -377,7 +380,9 @@ impl Cleaner {
         let mut kept = KeptRecords::default();
         let _all = visit_records(batch, self.keys.hasher(), |record| {
             let is_last = record.key.is_some_and(|key| !self.keys.supersedes(key, record.offset));
-            let stays = is_last && !(record.is_tombstone && drops_tombstones);
+            let stays = is_last
+                && record.offset >= self.options.log_start_offset
+                && !(record.is_tombstone && drops_tombstones);
             kept.note(stays);
             kept.bytes += if stays { record.size + RECORD_GROWTH } else { 0 };
             kept.has_tombstone |= stays && record.is_tombstone;
@@ -604,6 +609,7 @@ mod tests {
             now_ms: HORIZON_MS,
             delete_retention_ms: 0,
             deletes_below: i64::MAX,
+            log_start_offset: 0,
             batch_bytes: 1 << 10,
         };
         let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 100), Vec::new(), &[]);

@@ -9,7 +9,7 @@
 //!
 //! 1. A record is removed if a later record with its key is committed, or if its transaction was
 //!    aborted. Records without a key are removed: they were written before the topic became
-//!    compacted.
+//!    compacted. So are records below the log start.
 //! 2. A tombstone gets a delete horizon in the first pass that writes it (KIP-534), and is removed
 //!    after that time. By then, everything that it deletes is gone. The same applies to transaction
 //!    markers.

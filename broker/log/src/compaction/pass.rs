@@ -126,6 +126,7 @@ impl Compaction {
             now_ms: options.now_ms,
             delete_retention_ms: options.delete_retention_ms,
             deletes_below: options.deletes_below.min(scope.clean_end),
+            log_start_offset: log.log_start_offset(),
             batch_bytes: log.core().store.options.run_bytes_max / 2,
         };
         let keys = KeyMap::new(options.key_bytes_max, keys);

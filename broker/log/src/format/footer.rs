@@ -236,6 +236,11 @@ pub(crate) struct DirectoryRow {
 }
 
 impl FileIndex {
+    /// Whether the writer has appended to the file, as opposed to a copy or a compaction.
+    pub(crate) fn is_hot(&self) -> bool {
+        self.footer().stream == 1
+    }
+
     /// Reads a footer whose checksum was checked; `None` if its parts are inconsistent.
     #[must_use]
     pub fn decode(bytes: Bytes) -> Option<Self> {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
+use strandline_protocol::{TopicPartition, Uuid};
 
 use super::logs::Logs;
 use super::purge::Purge;
@@ -151,23 +151,23 @@ impl Journal {
         waiting.iter().try_for_each(|(log, ticket)| log.wait_published(*ticket))
     }
 
-    /// Begins to remove every byte of the logs that were deleted so far from the files and the tail
-    /// cache. It replaces a purge that is still running, which then never ends. Blocks while logs
-    /// are being deleted.
+    /// Begins to remove every byte of the logs that were deleted so far, and of the records that the
+    /// logs of `topics` no longer have, from the files and the tail cache. It replaces a purge that
+    /// is still running, which then never ends. Blocks while logs are being deleted.
     #[must_use]
-    pub fn purge(&self) -> Purge {
+    pub fn purge(&self, topics: &[Uuid]) -> Purge {
         let _one = self.logs.lifecycle.lock();
-        self.request_purge(self.core.store.files.number_end())
+        let boundary = self.core.store.files.number_end();
+        self.request_purge(Purge::new(boundary, topics.iter().copied().collect()))
     }
 
     /// Continues a purge that has failed.
     #[must_use]
     pub fn retry_purge(&self, failed: &Purge) -> Purge {
-        self.request_purge(failed.boundary)
+        self.request_purge(Purge::new(failed.boundary, failed.topics.clone()))
     }
 
-    fn request_purge(&self, boundary: u64) -> Purge {
-        let purge = Purge::new(boundary);
+    fn request_purge(&self, purge: Purge) -> Purge {
         *self.logs.purge.lock() = Some(purge.clone());
         self.core.store.work.notify();
         purge

@@ -1,4 +1,5 @@
-//! Purge: removes every byte of deleted logs from the files and from the tail cache.
+//! Purge: removes every byte of deleted logs from the files and from the tail cache, and the dead
+//! records of chosen topics, such as those that compaction has removed.
 //!
 //! A purge has a **boundary**, the number of the next file when it was requested. Nothing of a log
 //! that was deleted before is ever written to a file at or above it. Housekeeping then does these
@@ -7,19 +8,22 @@
 //! 1. Unused slots that held a file below the boundary are removed or overwritten.
 //! 2. The hot file is sealed.
 //! 3. Every file whose footer names a log that no longer exists is emptied by copy-forward and
-//!    recycled, which leads to step 1. So is a file whose footer may not list all its records.
+//!    recycled, which leads to step 1. So is a file whose footer may not list all its records, and
+//!    one that may have dead records of the chosen topics.
 //! 4. In all other files, what earlier uses of the slot left after the last group is overwritten.
 //!
 //! A purge stores nothing. After a start every slot counts as one with old bytes, so a purge that
-//! was interrupted is simply requested again. It needs no names of topics, and so also covers logs
-//! that were truncated, compacted or moved to another broker before.
+//! was interrupted is simply requested again. It needs no names of deleted topics, and so also covers
+//! logs that were truncated, compacted or moved to another broker before.
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
-use super::copy_plan::{CopyPlan, Victim};
+use strandline_protocol::Uuid;
+
+use super::copy_plan::{CopyPlan, Victim, live_in};
 use super::housekeeping::Housekeeper;
 use crate::error::LogError;
 use crate::format::footer::FileIndex;
@@ -52,12 +56,13 @@ pub enum PurgeError {
 #[derive(Clone, Debug)]
 pub struct Purge {
     pub(super) boundary: u64,
+    pub(super) topics: HashSet<Uuid>,
     outcome: Arc<OnceLock<Result<(), PurgeError>>>,
 }
 
 impl Purge {
-    pub(super) fn new(boundary: u64) -> Self {
-        Self { boundary, outcome: Arc::default() }
+    pub(super) fn new(boundary: u64, topics: HashSet<Uuid>) -> Self {
+        Self { boundary, topics, outcome: Arc::default() }
     }
 
     /// `None` while it runs. A success is durable.
@@ -178,6 +183,7 @@ impl Housekeeper {
         let has_residue = store.files.has_residue(file.slot, pass.purge.boundary);
         let is_doomed = is_damaged
             || self.names_deleted_log(file, &index)
+            || self.may_have_dead_records(&pass.purge, file, &index)
             || (has_residue
                 && !(store.ends_with_whole_group(file, &index)
                     && store.clear_gap(file, &index)?));
@@ -196,6 +202,24 @@ impl Housekeeper {
             });
             !repeats_deletion || index.runs(&row).iter().next().is_some()
         })
+    }
+
+    fn may_have_dead_records(&self, purge: &Purge, file: &JournalFile, index: &FileIndex) -> bool {
+        let mut rows =
+            index.rows().filter(|it| purge.topics.contains(&it.topic_partition.topic_id));
+        file.number < purge.boundary
+            && rows.any(|row| {
+                let live =
+                    live_in(&self.logs, &row.topic_partition, file.number).unwrap_or_default();
+                // The footer of a hot file omits the runs that died before it was sealed.
+                index.is_hot()
+                    || !index.runs(&row).iter().all(|run| {
+                        live.iter().any(|extent| {
+                            extent.base_offset <= run.base_offset
+                                && run.end_offset() <= extent.end_offset
+                        })
+                    })
+            })
     }
 
     /// Copies the live records of some doomed files; false if there are none, or it has to wait.

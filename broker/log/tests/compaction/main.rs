@@ -10,6 +10,7 @@
 mod support;
 
 mod consumer;
+mod purge;
 #[cfg(feature = "sabotage")]
 mod sabotage;
 mod settings;

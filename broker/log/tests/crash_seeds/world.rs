@@ -517,7 +517,7 @@ impl World<'_> {
                 let _ = self.logs.remove(&partition);
                 // Housekeeping does the purge between the operations that follow.
                 if self.index.is_multiple_of(2) {
-                    let _ = journal.purge();
+                    let _ = journal.purge(&[tp(partition).topic_id]);
                 }
                 Ok(())
             }

@@ -49,7 +49,7 @@ fn has_secret(disk: &SimDisk) -> bool {
 }
 
 fn purge(journal: &Journal) -> Option<Result<(), PurgeError>> {
-    let purge = journal.purge();
+    let purge = journal.purge(&[]);
     while journal.maintain() {}
     purge.outcome()
 }

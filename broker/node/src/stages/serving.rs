@@ -10,7 +10,8 @@ use strandline_broker::server::Acceptor;
 use strandline_client::{Client, ClientError, Forwarder};
 use strandline_console::{Console, ConsoleOptions, Login, Usages, User};
 use strandline_deletion::{PreviewOptions, Previews};
-use strandline_erasure::{Completion, DataDirectory, ErasureStatus, LocalEraser};
+use strandline_erasure::{Completion, DataDirectory, DiskPasses, ErasureStatus, LocalEraser};
+use strandline_forget::{Forgetter, ForgetterOptions, Store};
 use strandline_health::AlertWatch;
 use strandline_link::{Forwarders, Links, LinksOptions};
 use strandline_metering::{History, Reporter};
@@ -44,6 +45,8 @@ pub(crate) struct Serving {
     pub(crate) tables: Option<Tables>,
     /// `None` on a read-only replica.
     pub(crate) links: Option<Links>,
+    /// `None` on a read-only replica.
+    pub(crate) forgetter: Option<Arc<Forgetter>>,
     pub(crate) forwarding: Forwarding,
     pub(crate) lags: Arc<LagWatch>,
     pub(crate) usage_history: History,
@@ -91,7 +94,7 @@ impl Serving {
             forwarding: &forwarding,
         };
         let tables = wiring.tables();
-        wiring.erasure(tables.clone());
+        let forgetter = wiring.forgetter(wiring.erasure(tables.clone()));
         let (links, lags, usage_history) = (wiring.links(), wiring.lags(), wiring.usage());
         let console = wiring.console(acceptors);
         let operations = Operations::new(
@@ -110,6 +113,7 @@ impl Serving {
             store,
             tables,
             links,
+            forgetter,
             forwarding,
             lags,
             usage_history,
@@ -268,7 +272,7 @@ impl Wiring<'_> {
         Some(tables)
     }
 
-    fn erasure(&self, tables: Option<Tables>) {
+    fn erasure(&self, tables: Option<Tables>) -> DiskPasses {
         let Process { settings, supervisor, .. } = self.process;
         let metadata = || self.joined.metadata.clone();
         let directory = DataDirectory {
@@ -280,7 +284,7 @@ impl Wiring<'_> {
             tables,
             stored_topics: self.store.map(|store| Arc::clone(&store.topics)),
         };
-        LocalEraser::new(metadata(), directory, settings).start(supervisor);
+        let passes = LocalEraser::new(metadata(), directory, settings).start(supervisor);
         self.process.metrics.add_source(Box::new(ErasureStatus(metadata())));
         self.joined.health.add(Arc::new(ErasureStatus(metadata())));
         if !self.process.is_read_only {
@@ -289,6 +293,25 @@ impl Wiring<'_> {
             Completion::new(metadata(), store, Arc::clone(&self.joined.access.audit))
                 .start(supervisor);
         }
+        passes
+    }
+
+    fn forgetter(&self, passes: DiskPasses) -> Option<Arc<Forgetter>> {
+        let options = ForgetterOptions {
+            metadata: self.joined.metadata.clone(),
+            settings: Arc::clone(&self.process.settings),
+            journal: Arc::clone(&self.joined.journal),
+            partitions: Arc::clone(&self.replicas.partitions),
+            link: self.joined.link.clone(),
+            passes,
+            store: self.store.zip(self.replicas.tier.clone()).map(|(store, tier)| Store {
+                tier,
+                bucket: Arc::clone(&store.versions),
+                service: Arc::clone(&store.service),
+                points: Arc::clone(&store.restore_points),
+            }),
+        };
+        (!self.process.is_read_only).then(|| Forgetter::start(options, &self.process.supervisor))
     }
 
     fn usage(&self) -> History {

@@ -421,6 +421,30 @@ pub(super) enum TopicCommand {
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
+    /// Physically remove the deleted and overwritten values of a compacted topic
+    ///
+    /// Write the tombstones first. This compacts the topic, clears the disks and the bucket, and
+    /// reports up to which time all replaced values are gone. It exits with status 1 while something
+    /// still has them, such as a restore point.
+    Forget {
+        /// Topic name
+        name: String,
+        /// Only the values that were replaced before this time have to be gone [default: now]
+        #[arg(long, value_name = "TIME", value_parser = timestamp)]
+        before: Option<i64>,
+        /// Continue until they are gone. Restore points keep them for tier.trash.retention
+        #[arg(long)]
+        wait: bool,
+        /// Leave out the topic's clones, and the topic that it was cloned from
+        #[arg(long)]
+        except_clones: bool,
+        /// Leave out the topic's Iceberg table
+        #[arg(long)]
+        except_table: bool,
+        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
+        #[arg(long, value_name = "HOST:PORT")]
+        admin: Option<String>,
+    },
     /// Verify a partition, and discard the damaged offsets that have no other copy
     ///
     /// Damaged records that a replica or the object store still has are restored, even without

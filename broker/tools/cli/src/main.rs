@@ -25,6 +25,7 @@ mod directory_owner;
 mod drained;
 mod erasure;
 mod expiry;
+mod forget;
 mod group;
 mod group_explain;
 mod group_reset;

@@ -70,6 +70,9 @@ fn result(ended: &Operation, format: DataFormat) -> Result<()> {
     if let Some(report) = &ended.drill {
         return tier_drill::drilled(report, format);
     }
+    if ended.forgotten.is_some() {
+        return super::forget::forgotten(ended, format);
+    }
     if ended.tenant_restore.is_some() {
         return super::tenant_restore::restored(ended, format);
     }

@@ -8,7 +8,9 @@ use strandline_admin::answer::assignment;
 use strandline_admin::extents::extents;
 use strandline_admin::previews::{Preview, warning_of_creation};
 use strandline_admin::topics::{self, SET_ON_TOPIC};
-use strandline_admin_api::types::{CloneTopic, DeletingChange, StoredTopic, UndeleteTopic};
+use strandline_admin_api::types::{
+    CloneTopic, DeletingChange, ForgetValues, StoredTopic, UndeleteTopic,
+};
 use strandline_client::Client;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::metadata_response::MetadataResponsePartition;
@@ -43,6 +45,11 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
         TopicCommand::Undelete { name, at, admin } => {
             made(bootstrap.admin(admin).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
+        TopicCommand::Forget { name, before, wait, except_clones, except_table, admin } => {
+            let request =
+                ForgetValues { name, before_ms: before, wait, except_clones, except_table };
+            super::forget::run(&bootstrap.admin(admin).await?, request, format).await
+        }
         TopicCommand::Delete { mut names, consent, erase } if erase.erase => {
             // The operator has no Kafka listener for the topics of a tenant.
             if names.iter().any(|name| is_pattern(name)) {
@@ -58,7 +65,9 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
 /// The commands that need no admin port.
 async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat) -> Result<()> {
     match command {
-        TopicCommand::Clone { .. } | TopicCommand::Undelete { .. } => Ok(()),
+        TopicCommand::Clone { .. }
+        | TopicCommand::Undelete { .. }
+        | TopicCommand::Forget { .. } => Ok(()),
         TopicCommand::Create { names, partitions, replication_factor, set, if_not_exists } => {
             let create = async |name: String| {
                 let count =

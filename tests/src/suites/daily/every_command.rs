@@ -101,6 +101,8 @@ const TIER: &str = "
     table connect --for trino
     topic alter orders --config table.mode=none
     table drop orders --yes
+    topic create people --config cleanup.policy=compact
+    topic forget people
     topic clone orders twin
     topic delete twin --dry-run
     topic delete twin

@@ -1,5 +1,7 @@
 //! Erasure in a bucket with old versions and with Object Lock, and the restores that follow it.
 
+use std::path::Path;
+
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::minio::{Minio, element};
@@ -31,14 +33,36 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("the log has no errors", site.check_logs(&[]));
     drop(site);
 
-    let dir = run.dir().join("lock");
+    let (minio, site) = site_with_object_lock(&run.dir().join("lock"), &[])?;
+    run.check("Object Lock blocks an erasure until it is lifted", locked(&site, &minio));
+    Ok(())
+}
+
+pub(super) fn site_with_object_lock(
+    dir: &Path,
+    settings: &[(&str, &str)],
+) -> Result<(Minio, Site)> {
     std::fs::create_dir_all(dir.join("minio"))?;
     let minio = Minio::start(&dir.join("minio"))?;
     eventually(|| minio.request("PUT", BUCKET, &["x-amz-bucket-object-lock-enabled: true"], ""))?;
     let url = minio.tier(BUCKET, "tier");
-    let site = Site::start(&dir, 1, Store::Directory, &[("tier.url", &url)])?;
-    run.check("Object Lock blocks an erasure until it is lifted", locked(&site, &minio));
-    Ok(())
+    let site = Site::start(dir, 1, Store::Directory, &[settings, &[("tier.url", &url)]].concat())?;
+    Ok((minio, site))
+}
+
+pub(super) fn version_of(minio: &Minio, key: &str) -> Result<String> {
+    let listed = minio.request("GET", &format!("{BUCKET}?versions="), &[], "")?;
+    Ok(element(listed.split_once(key).context("it is gone")?.1, "VersionId")?.to_owned())
+}
+
+pub(super) fn set_legal_hold(minio: &Minio, key: &str, version: &str, is_on: bool) -> Result<()> {
+    let (status, md5) = match is_on {
+        true => ("ON", "Content-MD5: oK1+ndJbG6HuGA87LDxznw=="),
+        false => ("OFF", "Content-MD5: An8G3mv4SfhAibzslQjGDw=="),
+    };
+    let body = format!("<LegalHold><Status>{status}</Status></LegalHold>");
+    let path = format!("{BUCKET}/{key}?legal-hold=&versionId={version}");
+    minio.request("PUT", &path, &[md5], &body).map(drop)
 }
 
 fn create(site: &Site, user: &str, topic: &str, record: &str) -> Result<()> {
@@ -52,17 +76,17 @@ fn produce(site: &Site, user: &str, topic: &str, record: &str) -> Result<()> {
 }
 
 /// Creates a restore point, and returns a time that selects it.
-fn point(site: &Site) -> Result<i64> {
+pub(super) fn point(site: &Site) -> Result<i64> {
     eventually(|| site.api(OPERATOR).expect(201, "POST /v1/tier/restore-points", &Value::Null))?;
     let time = now();
     eventually(|| (now() > time).then_some(time).context("the clock stands still"))
 }
 
-fn restore(site: &mut Site, at_ms: i64) -> Result<()> {
+pub(super) fn restore(site: &mut Site, at_ms: i64) -> Result<()> {
     site.found(1, &["cluster", "restore", "--yes", "--at", &at_ms.to_string()])
 }
 
-fn key(minio: &Minio, extension: &str) -> Result<String> {
+pub(super) fn key(minio: &Minio, extension: &str) -> Result<String> {
     let found = minio.objects(BUCKET)?.into_iter().find(|key| key.ends_with(extension));
     found.with_context(|| format!("the bucket has no {extension}"))
 }
@@ -158,15 +182,8 @@ fn locked(site: &Site, minio: &Minio) -> Result<()> {
     ensure!(replica.values("held", 0)? == ["record-of-held"]);
 
     let path = format!("{BUCKET}/{segment}");
-    let listed = minio.request("GET", &format!("{BUCKET}?versions="), &[], "")?;
-    let version = element(listed.split_once(&segment).context("it is gone")?.1, "VersionId")?;
-    let hold = |status: &str, md5: &str| {
-        let body = format!("<LegalHold><Status>{status}</Status></LegalHold>");
-        let (path, md5) =
-            (format!("{path}?legal-hold=&versionId={version}"), format!("Content-MD5: {md5}"));
-        minio.request("PUT", &path, &[&md5], &body)
-    };
-    hold("ON", "oK1+ndJbG6HuGA87LDxznw==")?;
+    let version = &version_of(minio, &segment)?;
+    set_legal_hold(minio, &segment, version, true)?;
     let erasure = site.api(OPERATOR).expect(202, "POST /v1/topics/held/erase", &json!({}))?;
     let blocked = wait_for(site, &erasure["id"], "blocked")?;
     ensure!(blocked["store_reason"].to_string().contains("Object Lock"), "{blocked}");
@@ -183,7 +200,7 @@ fn locked(site: &Site, minio: &Minio) -> Result<()> {
     let shown = strandline("tier cat")?.arg(minio.tier(BUCKET, &segment)).finish()?;
     ensure!(!shown.is_success() && !shown.all().contains("record-of-held"), "{}", shown.all());
 
-    hold("OFF", "An8G3mv4SfhAibzslQjGDw==")?;
+    set_legal_hold(minio, &segment, version, false)?;
     wait_for(site, &erasure["id"], "completed")?;
     let found = super::search(&site.dir.join("minio").join(BUCKET), &["record-of-held"])?;
     ensure!(found.is_empty(), "the records are still in {found:?}");

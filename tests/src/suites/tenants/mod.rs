@@ -8,6 +8,7 @@ mod commands;
 mod customer;
 mod deletions;
 mod erasure;
+mod forget;
 mod kafka;
 mod life_cycle;
 mod limits;
@@ -48,6 +49,17 @@ pub(crate) const PLANS_SUITE: Suite = Suite {
     needs: &[Need::Minio, Need::Faketime],
     inputs: &["docs/operations/tenants.md"],
     run: run_parts,
+};
+
+pub(crate) const FORGET_SUITE: Suite = Suite {
+    name: "forget",
+    about: "a value with a tombstone leaves all disks and object versions, on request and by itself",
+    when: When::Changed,
+    class: Class::Waiting,
+    budget_seconds: 240,
+    needs: &[Need::Minio],
+    inputs: &[],
+    run: forget::run,
 };
 
 const SELECTED: &str = "STRANDLINE_TEST_PARTS";

@@ -1,6 +1,6 @@
 //! Long work, which continues without the client that started it.
 
-use super::{Comparison, Cutover, DrillReport, Repair, TenantRestore, Verification};
+use super::{Comparison, Cutover, DrillReport, Forgotten, Repair, TenantRestore, Verification};
 use crate::page::lists;
 use crate::problem::{Code, Problem, Result};
 use crate::shape::{choices, objects};
@@ -27,6 +27,7 @@ choices! {
         Cutover = "cutover",
         Import = "import",
         RestoreTenant = "restore_tenant",
+        Forget = "forget",
     }
 
     /// The state of an operation.
@@ -104,6 +105,8 @@ objects! {
         repair: Option<Repair>,
         /// The plan and the result of `restore_tenant`.
         tenant_restore: Option<TenantRestore>,
+        /// The result of `forget`.
+        forgotten: Option<Forgotten>,
         /// The result of `replace`: the number of partitions that stay assigned to the lost broker,
         /// because only it has their records.
         stranded_partitions: Option<usize>,
@@ -148,6 +151,7 @@ impl Operation {
             cutover: None,
             repair: None,
             tenant_restore: None,
+            forgotten: None,
             stranded_partitions: None,
             ..self
         }

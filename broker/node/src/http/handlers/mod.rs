@@ -11,6 +11,7 @@ mod cutover;
 mod erasures;
 mod exceeded_limit;
 mod explanation;
+mod forget;
 mod groups;
 mod health;
 mod links;
@@ -116,6 +117,7 @@ handlers! {
     SetPlan => plans::set,
     DeletePlan => plans::delete,
     EraseTopic => erasures::erase_topic,
+    ForgetValues => forget::forget,
     ListErasures => erasures::list,
     GetErasure => erasures::get,
     GetHealth => health::get,

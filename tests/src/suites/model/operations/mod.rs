@@ -28,6 +28,7 @@ mod every_point;
 mod evict;
 mod expire;
 mod follow;
+mod forget;
 mod grant;
 mod health;
 mod inherit_tails;
@@ -112,6 +113,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     certificate::OPERATION,
     suspend::OPERATION,
     erase::OPERATION,
+    forget::OPERATION,
     delete_tenant::OPERATION,
     restore_tenant::OPERATION,
     apply::OPERATION,

@@ -148,6 +148,21 @@ impl Log {
         self.entries.values().map(|(record, _)| &record.id)
     }
 
+    /// The ids of the records that a later committed one with the same key has replaced.
+    pub(crate) fn replaced_ids(&self) -> Vec<String> {
+        let mut later_keys = std::collections::HashSet::new();
+        let is_certain = |offset: &i64| self.may_be_purged.iter().all(|it| !it.contains(offset));
+        let mut replaced = Vec::new();
+        for (offset, (record, outcome)) in self.entries.iter().rev() {
+            if later_keys.contains(&record.key) {
+                replaced.push(record.id.clone());
+            } else if outcome.is_visible() && is_certain(offset) {
+                later_keys.insert(&record.key);
+            }
+        }
+        replaced
+    }
+
     /// Whether the record with `id` can be a committed one that is no longer at `offset`.
     pub(crate) fn may_have_had(&self, offset: i64, id: &str) -> bool {
         match self.entries.get(&offset) {

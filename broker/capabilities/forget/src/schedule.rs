@@ -1,0 +1,130 @@
+//! Meets the deadline of topics with `max.compaction.lag.ms` without a command.
+//!
+//! A purge may copy the whole journal, so all compactions within `erasure.deleted.delay` share one.
+//! The store needs nothing more: a compaction is followed by a new restore point, and the collector
+//! deletes the old objects when the earlier points have expired.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use strandline_metadata::{Topic, level};
+use strandline_protocol::{TopicPartition, Uuid};
+use strandline_settings::topic_settings::MAX_COMPACTION_LAG_MS;
+use strandline_supervisor::{JobSpec, Supervisor};
+use tokio::time::Instant;
+
+use crate::forgetter::Forgetter;
+
+const JOB: JobSpec = JobSpec {
+    attempt_timeout: Duration::from_hours(24),
+    ..JobSpec::new("forget", "Values that compaction has removed stay on this broker's disk.")
+};
+
+const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+const MARK_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Each attempt empties the chunk cache, so a failed one is repeated only after this many checks.
+const CHECKS_PER_RETRY: u32 = 10;
+
+/// The offsets that change when records of a partition die in the journal or the chunk cache.
+#[derive(Debug, PartialEq, Eq)]
+struct Progress {
+    local_start: Option<i64>,
+    local_clean_end: Option<i64>,
+    stored_clean_end: i64,
+}
+
+struct Schedule {
+    forgetter: Arc<Forgetter>,
+    /// Empty after a start, which therefore counts as a compaction.
+    seen: BTreeMap<TopicPartition, Progress>,
+    mark_at: Instant,
+}
+
+pub(crate) fn start(forgetter: Arc<Forgetter>, supervisor: &Supervisor) {
+    let interval =
+        (forgetter.parts.passes.delay / 10).clamp(CHECK_INTERVAL_MIN, CHECK_INTERVAL_MAX);
+    let mut schedule = Schedule { forgetter, seen: BTreeMap::new(), mark_at: Instant::now() };
+    supervisor.spawn_job(JOB, |job| async move {
+        loop {
+            let checked = job.attempt(schedule.check().boxed()).await;
+            tokio::time::sleep(interval * checked.map_or(CHECKS_PER_RETRY, |()| 1)).await;
+        }
+    });
+}
+
+impl Schedule {
+    async fn check(&mut self) -> Result<(), String> {
+        let topics = self.topics();
+        if topics.is_empty() {
+            return Ok(());
+        }
+        let ids: Vec<Uuid> = topics.iter().map(|topic| topic.id).collect();
+        let forgetter = &self.forgetter;
+        let now_ms = forgetter.parts.metadata.cluster_now_ms();
+        if self.mark_at <= Instant::now()
+            && forgetter.parts.metadata.clock_problem().is_none()
+            && forgetter.mark(&ids, now_ms, false).await.is_ok()
+        {
+            self.mark_at = Instant::now() + MARK_INTERVAL;
+        }
+        let progress = self.progress(&topics);
+        let changed_ms = (progress != self.seen).then_some(now_ms);
+        self.seen = progress;
+        let pending_ms = forgetter.with_state(|state| {
+            state.pending_ms = state.pending_ms.or(changed_ms);
+            state.pending_ms
+        });
+        let age = pending_ms.await.map(|since| Duration::from_millis(now_ms.abs_diff(since)));
+        if age.is_some_and(|age| age >= forgetter.parts.passes.delay) {
+            forgetter.parts.passes.purge(ids).await?;
+            tracing::info!(
+                topics = topics.len(),
+                "removed compacted records from the data directory"
+            );
+            // What was compacted meanwhile may be left, and its delay has already begun.
+            let pending_ms = (self.progress(&topics) != self.seen).then_some(now_ms);
+            forgetter.with_state(|state| state.pending_ms = pending_ms).await;
+        }
+        Ok(())
+    }
+
+    /// The topics with a deadline.
+    fn topics(&self) -> Vec<Arc<Topic>> {
+        let settings = &self.forgetter.parts.settings;
+        let topology = self.forgetter.parts.metadata.topology();
+        if topology.level < level::SEVENTH {
+            return Vec::new();
+        }
+        let has_default = settings.topic(&BTreeMap::new()).compaction_lag_max.is_some();
+        let candidates = topology
+            .topics()
+            .filter(|topic| has_default || topic.configs.contains_key(MAX_COMPACTION_LAG_MS.name));
+        let has_deadline = |topic: &&Arc<Topic>| {
+            let config = settings.topic(&topic.configs);
+            config.cleanup_compact && config.compaction_lag_max.is_some()
+        };
+        candidates.filter(has_deadline).cloned().collect()
+    }
+
+    fn progress(&self, topics: &[Arc<Topic>]) -> BTreeMap<TopicPartition, Progress> {
+        let mut all = BTreeMap::new();
+        for topic in topics {
+            for partition in (0..).take(topic.partitions.len()) {
+                let tp = TopicPartition { topic_id: topic.id, partition };
+                let log = self.forgetter.parts.journal.log(&tp);
+                let progress = Progress {
+                    local_start: log.as_ref().map(|log| log.local_log_start_offset()),
+                    local_clean_end: log.map(|log| log.clean_end_offset()),
+                    stored_clean_end: self.forgetter.stored_clean_end(tp),
+                };
+                all.insert(tp, progress);
+            }
+        }
+        all
+    }
+}
