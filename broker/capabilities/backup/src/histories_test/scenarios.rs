@@ -206,6 +206,8 @@ async fn a_point_that_cannot_tell_two_transactions_apart_says_so() {
     for (level, is_purged) in [(level::SIXTH, true), (level::SIXTH, false), (level::SEVENTH, true)]
     {
         let mut world = quiet_world_at(level).await;
+        // This waits for the point that follows every start.
+        assert!(world.broker.take_point().await);
         let id = PRODUCERS[0];
         world.produce(PURGED, Some(id)).await;
         world.decide(id, true).await;
