@@ -108,11 +108,11 @@ impl Forgetter {
             state.drop_outdated(&topology);
             for (tp, &end_offset) in &ends {
                 let topic = state.marks.entry(tp.topic_id.to_string()).or_default();
-                topic.entry(tp.partition).or_default().add(Mark {
+                topic.entry(tp.partition).or_default().add(Mark::new(
                     time_ms,
                     end_offset,
                     is_requested,
-                });
+                ));
             }
         };
         self.with_state(add).await;

@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn the_least_compacted_copy_of_any_partition_decides() {
-        let mark = |end_offset| Mark { time_ms: end_offset * 100, end_offset, is_requested: false };
+        let mark = |end_offset| Mark::new(end_offset * 100, end_offset, false);
         let marks = [Marks([10, 20, 30].map(mark).into()), Marks([15, 30].map(mark).into())];
         let point = |until_ms| Holder {
             until_ms: Some(until_ms),
@@ -110,7 +110,7 @@ mod tests {
     fn a_copy_that_cannot_be_examined_allows_no_claim() {
         let mut holds = Holds::new(&[0]);
         (0..100).for_each(|broker| holds.add_unknown(HolderKind::Broker.because(broker)));
-        let marks = Marks(vec![Mark { time_ms: 1, end_offset: 0, is_requested: true }]);
+        let marks = Marks(vec![Mark::new(1, 0, true)]);
         assert_eq!(holds.gone_before_ms(&[marks], 2), None);
         assert_eq!(holds.holders.len(), HOLDERS_MAX);
     }

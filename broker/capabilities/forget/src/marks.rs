@@ -10,8 +10,16 @@ const MARKS_MAX: usize = 48;
 pub(crate) struct Mark {
     pub(crate) time_ms: i64,
     pub(crate) end_offset: i64,
+    /// When the log was first seen to end there.
+    pub(crate) since_ms: i64,
     /// Whether a user has asked for this time, and may ask for it again.
     pub(crate) is_requested: bool,
+}
+
+impl Mark {
+    pub(crate) fn new(time_ms: i64, end_offset: i64, is_requested: bool) -> Self {
+        Self { time_ms, end_offset, since_ms: time_ms, is_requested }
+    }
 }
 
 /// The marks of one partition.
@@ -23,6 +31,7 @@ impl Marks {
     pub(crate) fn add(&mut self, mut new: Mark) {
         for outdated in self.0.extract_if(.., |old| old.end_offset >= new.end_offset) {
             new.is_requested |= outdated.is_requested;
+            new.since_ms = new.since_ms.min(outdated.since_ms);
         }
         // The clock may have gone back.
         self.0.retain(|old| old.time_ms < new.time_ms);
@@ -43,6 +52,11 @@ impl Marks {
         self.0.iter().filter(|mark| mark.time_ms >= time_ms).map(|mark| mark.end_offset).min()
     }
 
+    /// The earliest time at which the log is known to have had a record at `offset`.
+    pub(crate) fn passed_at(&self, offset: i64) -> Option<i64> {
+        self.0.iter().filter(|mark| mark.end_offset > offset).map(|mark| mark.since_ms).min()
+    }
+
     /// The latest time before which all records are known to be below `offset`.
     pub(crate) fn time_of(&self, offset: i64) -> Option<i64> {
         self.0.iter().filter(|mark| mark.end_offset <= offset).map(|mark| mark.time_ms).max()
@@ -60,11 +74,7 @@ mod tests {
         let mut marks = Marks::default();
         // One record per hour for three years.
         for hour in 0..=26_000 {
-            marks.add(Mark {
-                time_ms: hour * HOUR_MS,
-                end_offset: hour,
-                is_requested: hour == 777,
-            });
+            marks.add(Mark::new(hour * HOUR_MS, hour, hour == 777));
         }
         assert_eq!(marks.0.len(), MARKS_MAX + 1);
         assert_eq!(marks.end_at(777 * HOUR_MS), Some(777));
@@ -77,13 +87,14 @@ mod tests {
 
     #[test]
     fn a_quiet_log_has_one_mark_and_a_clock_that_went_back_leaves_none_in_the_future() {
-        let mark = |time_ms, end_offset, is_requested| Mark { time_ms, end_offset, is_requested };
+        let mark = Mark::new;
         let mut marks = Marks::default();
         marks.add(mark(10, 5, true));
         marks.add(mark(20, 5, false));
         marks.add(mark(9_000, 6, false));
         marks.add(mark(30, 7, false));
-        assert_eq!(marks.0, [mark(20, 5, true), mark(30, 7, false)]);
+        assert_eq!(marks.0, [Mark { since_ms: 10, ..mark(20, 5, true) }, mark(30, 7, false)]);
+        assert_eq!([4, 5, 7].map(|offset| marks.passed_at(offset)), [Some(10), Some(30), None]);
         assert_eq!(marks.time_of(4), None);
     }
 }

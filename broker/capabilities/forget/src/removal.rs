@@ -76,7 +76,9 @@ impl Removal {
             return Err(Code::Invalid.because("the time is in the future"));
         }
         if request.before_ms.is_some_and(|time_ms| time_ms < 1_000_000_000_000) {
-            return Err(Code::Invalid.because("the time is before 2002; write it as 2026-12-24"));
+            return Err(
+                Code::Invalid.because("the time is decades ago; write a date as YYYY-MM-DD")
+            );
         }
         let removal = Self { forgetter, request, topic_id };
         removal.topic()?;
@@ -223,8 +225,8 @@ impl Removal {
         }
     }
 
-    /// Adds the clones and the table, which the topic's compaction does not reach. Returns those
-    /// that the request leaves out.
+    /// Adds the clones and the table, which the topic's compaction does not reach. Returns the
+    /// copies that are left out.
     fn add_copies(&self, topic: &Topic, has_table: bool, holds: &mut Holds) -> Vec<Holder> {
         let topology = self.forgetter.parts.metadata.topology();
         let ancestors = topic.origins.iter().chain([&topic.id]);
@@ -249,6 +251,10 @@ impl Removal {
                 "the files of its Iceberg table",
                 advice,
             );
+        }
+        if !topology.tier_location().former.is_empty() {
+            let subject = "the locations that `tier move` has left, unless you have deleted them";
+            excepted.add_unknown(HolderKind::Store.because(subject));
         }
         excepted.holders
     }

@@ -1,7 +1,7 @@
 //! Meets the deadline of topics with `max.compaction.lag.ms` without a command.
 //!
 //! A purge may copy the whole journal, so all compactions within `erasure.deleted.delay` share one.
-//! The store needs nothing more: a compaction is followed by a new restore point, and the collector
+//! In the store, a compaction is followed by a new restore point, and the collector
 //! deletes the old objects when the earlier points have expired.
 
 use std::collections::BTreeMap;
@@ -11,21 +11,26 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use strandline_metadata::{Topic, level};
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_settings::own_settings::TIER_SEAL_MAX_AGE;
 use strandline_settings::topic_settings::MAX_COMPACTION_LAG_MS;
 use strandline_supervisor::{JobSpec, Supervisor};
 use tokio::time::Instant;
 
 use crate::forgetter::Forgetter;
+use crate::state::State;
 
 const JOB: JobSpec = JobSpec {
     attempt_timeout: Duration::from_hours(24),
-    ..JobSpec::new("forget", "Values that compaction has removed stay on this broker's disk.")
+    ..JobSpec::new("forget", "Deleted values stay on disks or in the bucket after their deadline.")
 };
 
 const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 const MARK_INTERVAL: Duration = Duration::from_hours(1);
+
+/// How long a compaction that is due may take before it is reported.
+const COMPACTION_TIME: Duration = Duration::from_hours(1);
 
 /// Each attempt empties the chunk cache, so a failed one is repeated only after this many checks.
 const CHECKS_PER_RETRY: u32 = 10;
@@ -51,7 +56,11 @@ pub(crate) fn start(forgetter: Arc<Forgetter>, supervisor: &Supervisor) {
     let mut schedule = Schedule { forgetter, seen: BTreeMap::new(), mark_at: Instant::now() };
     supervisor.spawn_job(JOB, |job| async move {
         loop {
-            let checked = job.attempt(schedule.check().boxed()).await;
+            let checked = job.watch(schedule.check().boxed()).await;
+            match checked.clone().and(schedule.check_deadlines().await) {
+                Ok(()) => job.succeeded(),
+                Err(reason) => job.failed(reason),
+            }
             tokio::time::sleep(interval * checked.map_or(CHECKS_PER_RETRY, |()| 1)).await;
         }
     });
@@ -61,6 +70,7 @@ impl Schedule {
     async fn check(&mut self) -> Result<(), String> {
         let topics = self.topics();
         if topics.is_empty() {
+            self.seen.clear();
             return Ok(());
         }
         let ids: Vec<Uuid> = topics.iter().map(|topic| topic.id).collect();
@@ -72,6 +82,7 @@ impl Schedule {
         {
             self.mark_at = Instant::now() + MARK_INTERVAL;
         }
+        self.seal_neighbours(&topics, now_ms);
         let progress = self.progress(&topics);
         let changed_ms = (progress != self.seen).then_some(now_ms);
         self.seen = progress;
@@ -91,6 +102,56 @@ impl Schedule {
             forgetter.with_state(|state| state.pending_ms = pending_ms).await;
         }
         Ok(())
+    }
+
+    /// All topics share tails, which stay until each of them has a segment. A topic with a long
+    /// `tier.seal.max.age` must not keep the values of another beyond their deadline.
+    fn seal_neighbours(&self, topics: &[Arc<Topic>], now_ms: i64) {
+        let parts = &self.forgetter.parts;
+        let lags = topics
+            .iter()
+            .filter_map(|topic| parts.settings.topic(&topic.configs).compaction_lag_max);
+        let age_max =
+            lags.min().unwrap_or(Duration::MAX).max(parts.settings.get(&TIER_SEAL_MAX_AGE));
+        for partition in
+            parts.partitions.with_config(|it| it.tiered && it.tier_seal_max_age > age_max)
+        {
+            let active = partition.log().segments().pop().filter(|segment| segment.size_bytes > 0);
+            if active
+                .is_some_and(|it| Duration::from_millis(now_ms.abs_diff(it.created_ms)) > age_max)
+            {
+                partition.log().roll();
+                parts.partitions.tier_waker().wake(partition.topic_partition());
+            }
+        }
+    }
+
+    /// Fails if a partition that this broker leads has missed its lag by far, whatever the cause is.
+    async fn check_deadlines(&self) -> Result<(), String> {
+        if self.seen.is_empty() {
+            return Ok(());
+        }
+        let parts = &self.forgetter.parts;
+        let overdue = |state: &mut State| {
+            self.seen.iter().find_map(|(tp, progress)| {
+                let replica = parts.partitions.get(tp).filter(|it| it.leader_epoch().is_some())?;
+                let config = replica.topic().config();
+                let lags = config.compaction_lag_max?.saturating_add(config.compaction_lag_min);
+                let allowed =
+                    lags.saturating_add(config.tier_seal_max_age).saturating_add(COMPACTION_TIME);
+                let due_ms =
+                    parts.metadata.cluster_now_ms() - i64::try_from(allowed.as_millis()).ok()?;
+                let marks = state.marks.get(&tp.topic_id.to_string())?.get(&tp.partition)?;
+                let clean_end = progress.local_clean_end?.min(progress.stored_clean_end);
+                (marks.passed_at(clean_end)? < due_ms).then(|| replica.topic().label().into_owned())
+            })
+        };
+        self.forgetter.with_state(overdue).await.map_or(Ok(()), |topic| {
+            Err(format!(
+                "{topic} was not compacted within its max.compaction.lag.ms; `strandline topic \
+                 forget {topic}` says why"
+            ))
+        })
     }
 
     /// The topics with a deadline.

@@ -423,12 +423,15 @@ pub(super) enum TopicCommand {
     },
     /// Physically remove the deleted and overwritten values of a compacted topic
     ///
-    /// Write the tombstones first. This compacts the topic, clears the disks and the bucket, and
-    /// reports up to which time all replaced values are gone. It exits with status 1 while something
-    /// still has them, such as a restore point.
+    /// This compacts the topic, clears the disks and the bucket, and reports up to which time all
+    /// replaced values are gone. It exits with status 1 while something still has them, such as a
+    /// restore point.
     Forget {
         /// Topic name
         name: String,
+        /// First delete this key: read the topic, and write a tombstone to every partition that has it
+        #[arg(long, allow_hyphen_values = true, conflicts_with = "before")]
+        key: Option<String>,
         /// Only the values that were replaced before this time have to be gone [default: now]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         before: Option<i64>,

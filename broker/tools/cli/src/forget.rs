@@ -1,23 +1,43 @@
 //! `strandline topic forget`.
 
+mod tombstones;
+
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_admin_api::types::{ForgetValues, Forgotten, Operation};
+use strandline_registry::client::Client as Registry;
 
-use super::admin::AdminPort;
-use super::arguments::DataFormat;
+use super::arguments::{Bootstrap, DataFormat};
+use super::command_config::check_same_cluster;
 use super::operation::{Interrupt, follow};
-use super::output::report;
+use super::output::{note, report};
+use super::selector::SchemaSource;
 
 pub(super) async fn run(
-    admin: &AdminPort,
+    bootstrap: Bootstrap,
+    admin: Option<String>,
     request: ForgetValues,
+    key: Option<String>,
     format: DataFormat,
 ) -> Result<()> {
-    let started = admin.call(request).await?;
-    forgotten(&follow(admin, started, Interrupt::Cancels).await?, format)
+    let port = bootstrap.admin(admin.clone()).await?;
+    if let Some(key) = &key {
+        let client = Arc::new(bootstrap.connect().await?);
+        let cluster_id = Registry::new(&port, None).cluster_id().await?;
+        check_same_cluster(&cluster_id, &client, "the brokers").await?;
+        let topic = SchemaSource { client, bootstrap, admin, topic: request.name.clone() };
+        Box::pin(tombstones::delete_key(topic, key)).await?;
+    } else if request.before_ms.is_none() {
+        note(
+            "A tombstone removes values only from its own partition, and clients choose partitions \
+             differently. To delete a key from all partitions, add --key.",
+        );
+    }
+    let started = port.call(request).await?;
+    forgotten(&follow(&port, started, Interrupt::Cancels).await?, format)
 }
 
 /// Prints the result, and fails unless the values are gone.
@@ -27,7 +47,8 @@ pub(super) fn forgotten(ended: &Operation, format: DataFormat) -> Result<()> {
     report(format, &json!(result), describe(result))?;
     ensure!(
         result.holders.is_empty(),
-        "not all values are gone yet. Repeat the command later with --before {}, or add --wait",
+        "not all values are gone yet. Add --wait, or check later with: strandline topic forget {} --before {}",
+        result.topic,
         date(result.before_ms)
     );
     Ok(())

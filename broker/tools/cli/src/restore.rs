@@ -293,7 +293,9 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
     for ((tenant, name), _) in restored.topics.iter().filter(|(_, t)| !t.is_tiered && t.missing > 0)
     {
         let slash = if tenant.is_empty() { "" } else { "/" };
-        note(format!("Left out: records of {tenant}{slash}{name}, which is not tiered"));
+        note(format!(
+            "Left out: records of {tenant}{slash}{name}, which is not tiered or whose uploads were paused"
+        ));
     }
     for erased in &restored.erased {
         note(format!("Left out: {erased}, which was erased"));

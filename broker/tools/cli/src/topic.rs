@@ -45,10 +45,10 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
         TopicCommand::Undelete { name, at, admin } => {
             made(bootstrap.admin(admin).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
-        TopicCommand::Forget { name, before, wait, except_clones, except_table, admin } => {
+        TopicCommand::Forget { name, key, before, wait, except_clones, except_table, admin } => {
             let request =
                 ForgetValues { name, before_ms: before, wait, except_clones, except_table };
-            super::forget::run(&bootstrap.admin(admin).await?, request, format).await
+            Box::pin(super::forget::run(bootstrap.clone(), admin, request, key, format)).await
         }
         TopicCommand::Delete { mut names, consent, erase } if erase.erase => {
             // The operator has no Kafka listener for the topics of a tenant.

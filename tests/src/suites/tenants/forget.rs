@@ -48,7 +48,9 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
 
 fn create_topics(site: &Site, lag_ms: &str) -> Result<()> {
     let compacted = json!({ "cleanup.policy": "compact", "max.compaction.lag.ms": lag_ms });
-    for (name, configs) in [(TOPIC, compacted), (NEIGHBOUR, json!({}))] {
+    for (name, configs) in
+        [(TOPIC, compacted), (NEIGHBOUR, json!({ "tier.seal.max.age": "3600000" }))]
+    {
         let topic = json!({ "name": name, "partitions": 3, "configs": configs });
         site.api(OPERATOR).expect(201, "POST /v1/topics", &topic)?;
     }
@@ -125,10 +127,16 @@ fn everywhere(site: &Site) -> Result<()> {
     for _ in 0..2 {
         ensure!(site.kafka(OPERATOR)?.values(TOPIC, 0)?.contains(&secret("ann")));
     }
-    delete(site, "ann")?;
     ensure!(site.search_disks(&secret("ann"))?.len() >= 3, "the search misses the journals");
     ensure!(site.search_store(&secret("ann"))?.len() > 3, "the search misses tails or segments");
-    forget(site, "--wait")?;
+    let by_key = |key: &str| {
+        site.client(
+            OPERATOR,
+            &format!("topic forget {TOPIC} --key {key} --wait --admin {}", site.admin_address(1)),
+        )
+    };
+    ensure!(!by_key("an")?.finish()?.is_success(), "a key that does not exist is forgotten");
+    by_key("ann")?.output()?;
     expect_gone(site, "ann")
 }
 

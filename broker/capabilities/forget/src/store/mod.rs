@@ -16,13 +16,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures::stream::{self, StreamExt as _};
 use strandline_admin_api::types::HolderKind;
 use strandline_backup::{Collection, Effort, RestorePointError, RestorePoints, Root, StoreService};
 use strandline_metadata::{Metadata, Topic};
 use strandline_protocol::Uuid;
 use strandline_tiering::store::CurrentBucket;
-use strandline_tiering::{Keys, Tier, TierError, UnfinishedUpload};
+use strandline_tiering::{Keys, StoreFaultClass, Tier, TierError, UnfinishedUpload};
 
 use self::needs::{Epochs, Needs};
 use self::search::Search;
@@ -182,9 +182,16 @@ impl<'a> StoreCleaner<'a> {
                 .iter()
                 .map(|(tp, state)| self.store.tier.clean_ends(*tp, state).boxed());
             let reads = stream::iter(reads.collect::<Vec<_>>()).buffered(CONCURRENT_REQUESTS);
-            let contents: Vec<_> = reads.try_collect().boxed().await?;
+            let contents: Vec<_> = reads.collect().boxed().await;
             for ((tp, _), segments) in objects.manifests.iter().zip(contents) {
-                for (segment, clean_end) in segments {
+                // After `tier.trash.retention` was raised, a deleted topic is a root again although
+                // its pages are gone.
+                let is_deleted = tp.topic_id != topic.id && needs.examined.contains(&tp.topic_id);
+                let failure = segments.as_ref().err().and_then(TierError::store_class);
+                if is_deleted && failure == Some(StoreFaultClass::NotFound) {
+                    continue;
+                }
+                for (segment, clean_end) in segments? {
                     needs.keep(segment, kind);
                     needs.prove(tp.topic_id, is_own_life, segment, clean_end);
                 }
