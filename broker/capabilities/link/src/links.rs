@@ -155,7 +155,7 @@ impl Links {
     /// The names of the settings that [`Self::set`] would change.
     ///
     /// # Errors
-    /// If the link is too large for a tenant.
+    /// If the link is too large for a tenant, or its topics need another prefix.
     pub fn changes(&self, definition: &Definition) -> Result<Vec<String>, OpenError> {
         let topology = self.inner.options.metadata.topology();
         let stored =
@@ -172,6 +172,17 @@ impl Links {
         let (mut definition, former) = (definition.clone(), self.inner.definitions());
         let former = former.get(&definition.name);
         for linked in self.inner.states.written_by(&definition.name) {
+            if let Some(former) = former.filter(|former| {
+                former.prefix != definition.prefix && former.selects_local(linked.name())
+            }) {
+                return Err(OpenError::Unknown(format!(
+                    "the link {} would stop copying {} if its prefix changed; pass --prefix '{}', \
+                     or create a link with another name",
+                    former.name,
+                    linked.name(),
+                    former.prefix
+                )));
+            }
             let source = definition.source_name(linked.name());
             let was_selected = former.is_some_and(|former| former.local_name(source).is_some());
             if was_selected && definition.local_name(source).is_none() {

@@ -144,14 +144,15 @@ impl Session {
         if topics.is_empty() {
             return Ok(());
         }
-        // No reason to refuse: a consumer that commits without joining its group looks the same.
-        report.warnings.extend(self.offsets_ahead(topics).await?.iter().map(ToString::to_string));
+        let groups = self.source_groups().await?;
+        report.differences.extend(self.offsets_ahead(&groups, topics).await?);
         // During an upgrade, the cutover may be driven by a broker that does not copy these.
-        self.copy_group_configs(&self.source_groups().await?, topics).await?;
+        self.copy_group_configs(&groups, topics).await?;
         let inventory = self.inventory(&self.source_names(topics)).await;
         inventory.add_to(report);
-        // An operator who has selected some groups has decided about the others.
-        if self.definition.groups.is_empty() {
+        // An operator who has selected some groups has decided about the others, unless a name
+        // is misspelt.
+        if self.definition.groups.is_empty() || inventory.has_unmatched_groups {
             report.differences.extend(inventory.skipping.into_iter().take(SKIPPING_MAX));
         }
         Ok(())
@@ -189,7 +190,7 @@ impl Links {
     }
 
     /// Starts the cutover of the selected topics, or of none if any of them was never copied, or if a
-    /// link without groups would let one skip records.
+    /// group would skip records.
     ///
     /// # Errors
     /// If a source is unavailable, a pattern matches nothing, or the metadata refuses the change.
@@ -237,7 +238,11 @@ impl Links {
         let catalog = session.catalog(|_| true).await?;
         session.check_start(&catalog, import.full, &mut report).await?;
         let linkable = session.linkable(&catalog);
-        session.inventory(&linkable).await.add_to(&mut report);
+        let inventory = session.inventory(&linkable).await;
+        inventory.add_to(&mut report);
+        if inventory.has_unmatched_groups {
+            report.differences.extend(inventory.skipping.into_iter().take(SKIPPING_MAX));
+        }
         let request = request(true, import.full, &import.accept);
         let started = judge(report, &request);
         if !started.refused.is_empty() {

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail, ensure};
 use serde_json::json;
 use strandline_admin_api::types::{
-    CancelCutover, CutOver, DeleteLink, GetLinkInventory, ImportTopics, ListLinkDefinitions,
-    ListLinks, OpenTopic, SetLink, VerifyLinks,
+    CancelCutover, CutOver, DeleteLink, GetLinkInventory, ImportTopics, LinkedState,
+    ListLinkDefinitions, ListLinkedTopics, ListLinks, OpenTopic, SetLink, VerifyLinks,
 };
 use strandline_admin_api::{Code, Problem, Secret};
 use strandline_client::ClientProperties;
@@ -62,7 +62,11 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
         }
         LinkCommand::Failback(arguments) => failback::run(&admin, &here, arguments, format).await,
         LinkCommand::Delete { name } => {
-            admin.call(DeleteLink { name: name.clone(), tenant }).await?;
+            admin.call(DeleteLink { name: name.clone(), tenant: tenant.clone() }).await?;
+            // The link is deleted whether or not this is answered.
+            if let Err(error) = note_stranded(&admin, tenant).await {
+                note(format!("warning: cannot list the topics that stay read-only: {error:#}"));
+            }
             Ok(report(format, &json!({ "link": name }), format!("deleted link {name}"))?)
         }
     }
@@ -71,7 +75,13 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
 async fn create(admin: &AdminPort, link: SetLink, format: DataFormat) -> Result<()> {
     let name = link.name.clone();
     let request = GetLinkInventory { name: name.clone(), tenant: link.tenant.clone() };
+    let former = ListLinkDefinitions { tenant: link.tenant.clone(), ..Default::default() };
+    let drops_acls = !link.acls
+        && admin.all(former).await.is_ok_and(|all| all.iter().any(|it| it.name == name && it.acls));
     define(link, |link| admin.call(link)).await?;
+    if drops_acls {
+        note(format!("warning: link {name} no longer copies ACLs; to keep that, add --acls"));
+    }
     // The link exists whether or not this is answered.
     let inventory = admin.call(request).await.map(|inventory| inventory.items);
     match &inventory {
@@ -82,6 +92,27 @@ async fn create(admin: &AdminPort, link: SetLink, format: DataFormat) -> Result<
     }
     let text = format!("created link {name}; follow it with: strandline link status");
     Ok(report(format, &json!({ "link": name, "inventory": inventory.ok() }), text)?)
+}
+
+/// Warns about the read-only topics whose links are deleted.
+async fn note_stranded(admin: &AdminPort, tenant: Option<String>) -> Result<()> {
+    let request = ListLinkedTopics { tenant: tenant.clone(), ..Default::default() };
+    let mut topics = admin.all(request).await?;
+    topics.retain(|it| it.state != LinkedState::Open);
+    if topics.is_empty() {
+        return Ok(());
+    }
+    let copied = lags(admin, tenant.as_deref()).await?;
+    let names: Vec<_> =
+        topics.into_iter().map(|it| it.topic).filter(|it| !copied.contains_key(it)).collect();
+    if !names.is_empty() {
+        note(format!(
+            "warning: these topics stay read-only, and no link copies them: {}. Create their link \
+             again and cut over, or make them writable as they are with `strandline link promote`",
+            names.join(", ")
+        ));
+    }
+    Ok(())
 }
 
 /// A link that copies no ACLs.

@@ -100,7 +100,8 @@ pub(super) fn leaving(site: &mut Site) -> Result<()> {
     })?;
     reset(5)?;
     expect_failure(&node.admin("link verify --full")?.finish()?, "group app is at offset 20")?;
-    let said = node.admin("link cutover orders")?.finish()?.succeeded()?.all();
+    expect_failure(&node.admin("link cutover orders")?.finish()?, "group app is at offset 20")?;
+    let said = node.admin("link cutover orders --accept groups")?.finish()?.succeeded()?.all();
     ensure!(said.contains("group app"), "the cutover says: {said}");
 
     node.client("topic delete orders")?.output()?;

@@ -34,8 +34,20 @@ impl Groups {
     }
 
     pub(super) fn commit(&self, group: &str, topic: &str, offset: i64) -> Result<()> {
+        self.commit_with_epoch(group, topic, offset, -1)
+    }
+
+    /// A consumer commits the leader epoch of the last record that it has read.
+    pub(super) fn commit_with_epoch(
+        &self,
+        group: &str,
+        topic: &str,
+        offset: i64,
+        epoch: i32,
+    ) -> Result<()> {
         let partitions = vec![OffsetCommitRequestPartition {
             committed_offset: offset,
+            committed_leader_epoch: epoch,
             committed_metadata: Some(NOTE.into()),
             ..Default::default()
         }];

@@ -21,7 +21,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "a link copies or reports the groups, group configs, schemas, ACLs and quotas of its source",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 60,
+    budget_seconds: 120,
     needs: &[],
     inputs: &[],
     run,
@@ -42,7 +42,11 @@ fn run(run: &mut Run) -> Result<()> {
     );
     run.check("other groups that are left behind are warnings", both.leave_groups());
     run.check("a group that falls behind during a cutover stops it", both.fall_behind());
+    run.check("a group that was moved back in the source stops a cutover", both.rewind());
+    run.check("a misspelt group stops a cutover and an import", both.misspell());
+    run.check("no topic is stranded silently", both.strand());
     run.check("configs of groups are copied, followed and verified", both.copy_configs());
+    run.check("a group without offsets gets its configs", both.configure_unused());
     run.check("records after an open transaction are compared", both.hang());
     run.check("schemas, ACLs and quotas are listed", both.list_the_rest());
     run.check("what cannot be read is a warning", both.hide());
@@ -89,11 +93,14 @@ impl Both {
         self.admin.wait_for_copies(&[topic]).map(|()| created)
     }
 
-    /// The cutover must succeed, and say `part`.
     fn cut_over(&self, words: &str, part: &str) -> Result<()> {
-        let said =
-            self.admin.command(&format!("link cutover {words}"))?.finish()?.succeeded()?.all();
-        ensure!(said.contains(part), "the cutover of {words} says: {said}");
+        self.says(&format!("link cutover {words}"), part)
+    }
+
+    /// The command must succeed, and say `part`.
+    fn says(&self, words: &str, part: &str) -> Result<()> {
+        let said = self.admin.command(words)?.finish()?.succeeded()?.all();
+        ensure!(said.contains(part), "`{words}` says: {said}");
         Ok(())
     }
 
@@ -121,7 +128,7 @@ impl Both {
     }
 
     fn leave_groups(&self) -> Result<()> {
-        for (topic, options) in [("accepted", ""), ("chosen", "--groups other"), ("moved", "")] {
+        for (topic, options) in [("accepted", ""), ("chosen", "--groups stranger"), ("moved", "")] {
             self.create(topic, 40)?;
             self.link(topic, options)?;
         }
@@ -157,6 +164,56 @@ impl Both {
         let ended = api.ended(&started)?;
         ensure!(ended["cutover"]["failed"] == json!(["busy"]), "{ended}");
         self.cut_over("busy --accept groups", "billing")
+    }
+
+    fn rewind(&self) -> Result<()> {
+        let here = Groups::of(self.target.bootstrap())?;
+        self.create("rewound", 8)?;
+        self.link("rewound", "--groups billing")?;
+        wait_until("the offset is copied", TIMEOUT, || {
+            Ok(here.committed("billing", "rewound")?.is_some())
+        })?;
+        Groups::of(self.source.bootstrap())?.commit("billing", "rewound", 2)?;
+        self.admin.fails("link cutover rewound", "at 2 in the source")?;
+        here.commit_with_epoch("billing", "rewound", 50, 0)?;
+        self.cut_over("rewound", "billing").context("the group has consumed here")
+    }
+
+    fn misspell(&self) -> Result<()> {
+        self.create("typo", 3)?;
+        let from = self.source.bootstrap();
+        let import = format!("import --from {from} --topics typo --groups biling");
+        self.admin.fails(&import, "group billing would skip")?;
+        let created = self.link("typo", "--groups biling")?;
+        lists(&created, "groups", "not_copied", &["biling", "billing"])?;
+        self.admin.fails("link cutover typo", "group billing would skip")?;
+        self.cut_over("typo --accept groups", "biling")?;
+        let late =
+            self.json(&format!("link create typo --from {from} --topics typo --groups billing"))?;
+        ensure!(lists(&late, "groups", "copied", &["billing"]).is_err(), "{late}");
+        lists(&late, "groups", "not_copied", &["billing"])
+    }
+
+    fn strand(&self) -> Result<()> {
+        self.create("pre", 100)?;
+        let create = format!("link create pre --from {} --topics pre", self.source.bootstrap());
+        self.admin.run(&format!("{create} --prefix o- --acls"))?;
+        self.admin.wait_for_copies(&["o-pre"])?;
+        self.admin.fails(&create, "--prefix 'o-'")?;
+        self.says(&format!("{create} --prefix o-"), "no longer copies ACLs")?;
+        self.says("link delete pre", "o-pre")?;
+        self.admin.run(&format!("{create} --prefix o-"))?;
+        self.cut_over("o-pre", "writable")
+    }
+
+    fn configure_unused(&self) -> Result<()> {
+        self.create("planned", 100)?;
+        group_configs::set(self.source.bootstrap(), "future", LIMIT, "3")?;
+        lists(&self.link("planned", "--groups *")?, "group_configs", "copied", &["future"])?;
+        self.cut_over("planned", "future")?;
+        let found = group_configs::get(self.target.bootstrap(), "future", LIMIT)?;
+        ensure!(found == "3", "the group has {found}");
+        Ok(())
     }
 
     fn copy_configs(&self) -> Result<()> {
@@ -207,6 +264,10 @@ impl Both {
         logs::create(there, "typed", 1, &CONFIGS)?;
         let produce = Broker::command_line()?.args(["produce", "typed", "-b", there]);
         produce.input("\0\0\0\0\x07value\n").output()?;
+        logs::create(there, "keyed", 1, &CONFIGS)?;
+        let produce = Broker::command_line()?.args(["produce", "keyed", "-b", there]);
+        produce.args(["--key-separator", ":"]).input("\0\0\0\0\x07key:value\n").output()?;
+        lists(&self.link("keyed", "")?, "schemas", "not_copied", &["keyed"])?;
         for words in [
             "acl allow ANONYMOUS all --topic typed",
             "acl allow bob read --topic elsewhere",
@@ -226,6 +287,7 @@ impl Both {
         let created = self.link("typed", &options)?;
         lists(&created, "schemas", "copied", &[])?;
         lists(&created, "acls", "copied", &["User:ANONYMOUS", "User:bob"])?;
+        self.says("link verify typed", "authorizer.class.name")?;
         self.cut_over("typed", "user=alice")?;
         self.admin.run("link delete typed").map(drop)
     }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::machine::{self, Cutover, Observation, Step, Verdict};
 use crate::definition::Definition;
 use crate::ends::{Bounds, Leaders};
-use crate::groups;
+use crate::groups::{self, unmatched};
 use crate::inventory::SourceTopics;
 use crate::links::Inner;
 use crate::session::Session;
@@ -173,12 +173,17 @@ impl Session {
         report.differences.extend(self.group_config_differences(&groups, &topics).await?);
         let refused = self.copy_groups(&groups, &topics).await?;
         report.differences.extend(group_differences(&groups, &refused));
+        report.differences.extend(self.offsets_ahead(&groups, &topics).await?);
         let pairs: Vec<Pair> = sampled.into_iter().chain(full).collect();
-        report.differences.extend(Box::pin(self.forgotten_groups(&pairs)).await);
+        if self.definition.groups.is_empty()
+            || !unmatched(&self.definition.groups, &groups).is_empty()
+        {
+            report.differences.extend(Box::pin(self.forgotten_groups(&pairs)).await);
+        }
         self.conclude(&pairs, complete, &report).await
     }
 
-    /// Repeats the check of a link without groups. A group that had read everything when the cutover
+    /// Repeats the check for unselected groups. A group that had read everything when the cutover
     /// began may have fallen behind while the cutover waited for producers.
     async fn forgotten_groups(&self, pairs: &[Pair]) -> Vec<Difference> {
         let mut topics = SourceTopics::new();
@@ -187,7 +192,7 @@ impl Session {
                 topics.insert(self.definition.source_name(linked.name()), Some(source.clone()));
             }
         }
-        if topics.is_empty() || !self.definition.groups.is_empty() {
+        if topics.is_empty() {
             return Vec::new();
         }
         let groups = self.all_source_groups().await.unwrap_or_else(|error| {

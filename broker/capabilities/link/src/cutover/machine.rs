@@ -38,6 +38,10 @@ pub(crate) enum Verdict {
     Open(Vec<i64>),
 }
 
+const NOT_IN_SOURCE: &str = "the source does not show the topic: check the link's --from and \
+                             --prefix, and its Describe permission. Use `link promote` only if the \
+                             topic is lost there";
+
 const WRITTEN: &str = "is still being written to in the source: stop or move its producers";
 
 /// What the driver remembers of one topic between observations.
@@ -58,7 +62,7 @@ impl Cutover {
             return refuse("the copy is blocked");
         }
         if !seen.is_in_source {
-            return refuse("the source does not show the topic: use `link promote`");
+            return refuse(NOT_IN_SOURCE);
         }
         let Some(source) = seen.source_ends else {
             return wait("has a partition without a leader in the source");

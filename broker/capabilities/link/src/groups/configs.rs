@@ -1,11 +1,12 @@
-//! Reads, copies and compares the configs of the groups that have offsets in linked topics.
+//! Reads, copies and compares the configs of the groups that have offsets in linked topics, or no
+//! offsets at all.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use strandline_metadata::records::SetConfigs;
-use strandline_protocol::messages::ConsumerGroupHeartbeatRequest;
+use strandline_protocol::messages::{ConsumerGroupHeartbeatRequest, ListConfigResourcesRequest};
 
 use super::config_rules::{GroupConfigs, GroupDefaults};
 use super::source::SourceGroup;
@@ -23,6 +24,21 @@ const GROUP: i8 = 32;
 pub(crate) type CopiedConfigs = Arc<tokio::sync::Mutex<BTreeMap<String, Configs>>>;
 
 impl Session {
+    /// The groups that have configs, which ListGroups omits until they have run. Only a link with
+    /// patterns needs them. `None` if the source refuses the request.
+    pub(crate) async fn configured_groups(&self) -> Result<Option<Vec<String>>> {
+        let broker = self.source.any().await?;
+        if self.definition.groups.iter().all(|pattern| pattern.as_name().is_some())
+            || !broker.version::<ListConfigResourcesRequest>().is_ok_and(|version| version >= 1)
+        {
+            return Ok(Some(Vec::new()));
+        }
+        let request = ListConfigResourcesRequest { resource_types: vec![GROUP] };
+        let answer = broker.request(&request).await?;
+        let ids = answer.config_resources.iter().map(|it| it.resource_name.to_string());
+        Ok((answer.error_code == 0).then(|| ids.collect()))
+    }
+
     /// Empty if the source has no configs of groups.
     pub(crate) async fn group_configs(&self, groups: &[&SourceGroup]) -> Result<Vec<GroupConfigs>> {
         let broker = self.source.any().await?;
@@ -44,7 +60,7 @@ impl Session {
         Ok(found)
     }
 
-    /// Lets the groups with offsets in `topics` follow the configs that the source shows.
+    /// Lets the groups that may read `topics` follow the configs that the source shows.
     pub(crate) async fn copy_group_configs(
         &self,
         groups: &[SourceGroup],
@@ -109,11 +125,11 @@ impl Session {
         Ok(found)
     }
 
-    /// The groups with offsets in one of the `topics` that are not writable yet.
+    /// The groups with offsets in one of the `topics` that are not writable yet, or with none at all.
     fn readers<'a>(&self, groups: &'a [SourceGroup], topics: &[Linked]) -> Vec<&'a SourceGroup> {
         let written = self.written_names(topics);
         let reads = |group: &&SourceGroup| {
-            group.offsets.iter().any(|(topic, _)| written.contains(&**topic))
+            group.is_unused() || group.offsets.iter().any(|(topic, _)| written.contains(&**topic))
         };
         groups.iter().filter(reads).collect()
     }

@@ -102,19 +102,26 @@ impl Session {
         tables.group(key).is_some() || tables.modern_group(key).is_some()
     }
 
-    /// A difference for each offset in a linked topic that is ahead of the source's, although its
-    /// group has had no member here. The group was then probably moved back in the source.
-    pub(crate) async fn offsets_ahead(&self, topics: &[Linked]) -> Result<Vec<Difference>> {
+    /// A difference for each offset in a linked topic that is ahead of the source's, although nothing
+    /// shows that its group has consumed here. It was then probably moved back in the source.
+    pub(crate) async fn offsets_ahead(
+        &self,
+        groups: &[SourceGroup],
+        topics: &[Linked],
+    ) -> Result<Vec<Difference>> {
         let names = self.source_names(topics).into_iter();
         let topics: BTreeMap<&str, &Linked> = names.zip(topics).collect();
         let own = |group: &SourceGroup, name: &str, partition| {
             let key = Namespace.group_key(&self.inner.tenant, &group.id);
             let linked = topics.get(name).filter(|it| !it.is_open() && !self.has_run_here(&key))?;
             let tables = self.inner.options.metadata.tables();
-            Some(tables.committed_offset(&key, &linked.topic.id, partition)?.offset)
+            let own = tables.committed_offset(&key, &linked.topic.id, partition)?;
+            // The link commits no leader epoch, so one comes from a consumer that assigns itself
+            // partitions without joining its group.
+            (own.leader_epoch < 0).then_some(own.offset)
         };
         let mut ahead = BTreeMap::new();
-        for group in self.source_groups().await?.iter().filter(|group| !group.is_share) {
+        for group in groups.iter().filter(|group| !group.is_share) {
             for (name, Offset { partition, offset, .. }) in &group.offsets {
                 let own = own(group, name, *partition).filter(|own| own > offset);
                 ahead.extend(own.map(|own| ((group.id.clone(), name.clone(), *partition), own)));
@@ -128,8 +135,9 @@ impl Session {
                 let own = ahead.get(&(id.clone(), name.clone(), *partition));
                 if let Some(own) = own.filter(|own| *own > offset) {
                     let detail = format!(
-                        "group {id} is at offset {own}, and at {offset} in the source. Unless it has \
-                         consumed here, it would skip records: move it with `strandline group reset`"
+                        "group {id} is at offset {own}, and at {offset} in the source, so it would \
+                         skip records: move it with `strandline group reset`. If it has consumed \
+                         them here, cut over with --accept groups"
                     );
                     let difference =
                         Difference::new(DifferenceKind::Groups, topics[&**name].name(), detail);

@@ -3,10 +3,12 @@
 mod config_rules;
 mod configs;
 mod copy;
+mod shares;
 mod skipping;
 mod source;
 
 pub(crate) use config_rules::GroupConfigs;
 pub(crate) use configs::CopiedConfigs;
 pub(crate) use copy::{Behind, rewind};
+pub(crate) use skipping::unmatched;
 pub(crate) use source::SourceGroup;

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use strandline_protocol::TopicPartition;
 use strandline_security::Namespace;
+use strandline_settings::NamePattern;
 
 use super::source::{Offset, SourceGroup};
 use crate::ends::Bounds;
@@ -42,8 +43,8 @@ impl Session {
                 continue;
             }
             let detail = format!(
-                "group {} would skip its unread records from offset {} on, because the link copies \
-                 no offsets; repeat `link create` with --groups, or pass --accept groups",
+                "group {} would skip its unread records from offset {} on, because the link does \
+                 not select it; add it to --groups of `link create` or `import`, or pass --accept groups",
                 group.id, unread.start
             );
             let local = self.definition.prefixed(topic);
@@ -64,7 +65,12 @@ impl Session {
     }
 
     /// `topic` is a name in the source.
-    fn offset_here(&self, group: &SourceGroup, topic: &str, partition: i32) -> Option<i64> {
+    pub(super) fn offset_here(
+        &self,
+        group: &SourceGroup,
+        topic: &str,
+        partition: i32,
+    ) -> Option<i64> {
         let topic_id = self.inner.states.named(&self.definition.prefixed(topic))?.topic.id;
         let key = Namespace.group_key(&self.inner.tenant, &group.id);
         let tables = self.inner.options.metadata.tables();
@@ -76,6 +82,14 @@ impl Session {
         };
         (offset >= 0).then_some(offset)
     }
+}
+
+/// The names and patterns that may be misspelt, because they match no group with offsets.
+pub(crate) fn unmatched<'a>(patterns: &'a [NamePattern], groups: &[SourceGroup]) -> Vec<&'a str> {
+    let is_unmatched = |pattern: &&NamePattern| {
+        !groups.iter().any(|group| !group.is_unused() && pattern.matches(&group.id))
+    };
+    patterns.iter().filter(is_unmatched).map(NamePattern::as_str).filter(|it| *it != "*").collect()
 }
 
 /// The offsets from a group's position on that the partition still has, if any.

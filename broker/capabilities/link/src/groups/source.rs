@@ -7,10 +7,7 @@ use anyhow::{Context as _, Result};
 use strandline_client::{ClientError, Connection};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
-use strandline_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use strandline_protocol::messages::{
-    DescribeAclsRequest, DescribeShareGroupOffsetsRequest, ListGroupsRequest, OffsetFetchRequest,
-};
+use strandline_protocol::messages::{DescribeAclsRequest, ListGroupsRequest, OffsetFetchRequest};
 
 use crate::problems::check_answer;
 use crate::session::{REQUESTS_MAX, Session, concurrently};
@@ -38,6 +35,16 @@ pub(crate) struct SourceGroup {
     pub(crate) offsets: Vec<(StrBytes, Offset)>,
     /// Why the source does not show its offsets.
     pub(crate) hidden: Option<String>,
+    /// By topic and partition, the offset at which a share group would be if it had acknowledged
+    /// its records in order.
+    pub(super) progress: BTreeMap<(StrBytes, i32), i64>,
+}
+
+impl SourceGroup {
+    /// Whether it is known to have no offsets. It may still have configs.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.offsets.is_empty() && self.hidden.is_none()
+    }
 }
 
 impl Session {
@@ -91,7 +98,14 @@ impl Session {
             let group = SourceGroup { id, is_share, ..SourceGroup::default() };
             reads.push(self.read_group(group, coordinator));
         }
-        Ok(ids.into_iter().zip(concurrently(REQUESTS_MAX, reads).await).collect())
+        let mut read: BTreeMap<_, _> =
+            ids.into_iter().zip(concurrently(REQUESTS_MAX, reads).await).collect();
+        let configured = Box::pin(self.configured_groups()).await?.unwrap_or_default();
+        for id in configured.into_iter().filter(|id| is_wanted(id)) {
+            read.entry(id.clone())
+                .or_insert_with(|| Ok(SourceGroup { id, ..SourceGroup::default() }));
+        }
+        Ok(read)
     }
 
     async fn read_group(
@@ -104,7 +118,9 @@ impl Session {
             None => Box::pin(self.source.coordinator(&group.id)).await,
         };
         let codes = match coordinator {
-            Ok(coordinator) if group.is_share => share_offsets(&coordinator, &mut group).await,
+            Ok(coordinator) if group.is_share => {
+                Box::pin(self.share_offsets(&coordinator, &mut group)).await
+            }
             Ok(coordinator) => committed_offsets(&coordinator, &mut group).await,
             Err(ClientError::Kafka { code, .. }) => Ok(vec![code]),
             Err(error) => Err(error),
@@ -164,29 +180,6 @@ async fn committed_offsets(
             let (partition, offset) = (found.partition_index, found.committed_offset);
             let metadata = found.metadata.unwrap_or_default();
             group.offsets.push((topic.name.clone(), Offset { partition, offset, metadata }));
-        }
-    }
-    Ok(codes)
-}
-
-/// The same for the start offsets of a share group.
-async fn share_offsets(
-    coordinator: &Connection,
-    group: &mut SourceGroup,
-) -> Result<Vec<i16>, ClientError> {
-    let wanted =
-        DescribeShareGroupOffsetsRequestGroup { group_id: group.id.as_str().into(), topics: None };
-    let request = DescribeShareGroupOffsetsRequest { groups: vec![wanted] };
-    let mut codes = Vec::new();
-    for described in coordinator.request(&request).await?.groups {
-        codes.push(described.error_code);
-        for topic in described.topics {
-            for found in topic.partitions {
-                codes.push(found.error_code);
-                let (partition, offset) = (found.partition_index, found.start_offset);
-                let offset = Offset { partition, offset, metadata: StrBytes::default() };
-                group.offsets.push((topic.topic_name.clone(), offset));
-            }
         }
     }
     Ok(codes)

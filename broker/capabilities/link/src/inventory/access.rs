@@ -32,8 +32,16 @@ impl Session {
         if self.definition.copies_acls {
             inventory.add_named(Kind::Acls, State::Copied, principals(&all), |names| {
                 let here = all.len() - missing.len();
-                format!("the ACLs of {names}; {here} of {} are here", all.len())
+                format!("the ACLs of {names}; {here} of {} are stored here", all.len())
             });
+            if acls::describe(&self.own).await?.error_code == ErrorCode::SecurityDisabled.code() {
+                inventory.add_named(Kind::Acls, State::NotCopied, principals(&all), |names| {
+                    format!(
+                        "the authorizer, and this cluster has none: the ACLs of {names} have no \
+                         effect until you set authorizer.class.name"
+                    )
+                });
+            }
         } else {
             let topics = topics.iter().map(|name| self.definition.prefixed(name)).collect();
             let groups = groups.iter().cloned().collect();

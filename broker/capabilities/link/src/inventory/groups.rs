@@ -6,8 +6,9 @@ use strandline_settings::broker_settings::ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREF
 use strandline_settings::group_settings::GROUP_DEAD_LETTER_TOPIC;
 
 use super::{Inventory, Kind, SourceTopics, State};
-use crate::groups::{GroupConfigs, SourceGroup};
+use crate::groups::{GroupConfigs, SourceGroup, unmatched};
 use crate::session::Session;
+use crate::states::Linked;
 
 impl Session {
     /// Returns the ids of the groups.
@@ -20,27 +21,77 @@ impl Session {
             inventory.add(Kind::Groups, State::Unreadable, format!("all groups: {reason}"));
         }
         let read = self.all_source_groups().await;
-        let mut groups = inventory.check(Kind::Groups, "the groups", read).unwrap_or_default();
+        if let Ok(groups) = &read {
+            let unmatched = unmatched(&self.definition.groups, groups);
+            inventory.has_unmatched_groups = !unmatched.is_empty();
+            inventory.add_named(Kind::Groups, State::NotCopied, unmatched, |names| {
+                format!("offsets for --groups {names}: the source shows no such group with offsets")
+            });
+        }
+        if matches!(self.configured_groups().await, Ok(None)) {
+            let detail = "the configs of groups that have never run: listing them needs the \
+                          DescribeConfigs permission on the cluster";
+            inventory.add(Kind::GroupConfigs, State::Unreadable, detail.to_owned());
+        }
+        let groups = inventory.check(Kind::Groups, "the groups", read).unwrap_or_default();
         if let Some(reason) = groups.iter().find_map(|group| group.hidden.as_ref()) {
             let hidden = ids(&groups, |group| group.hidden.is_some());
             inventory.add_named(Kind::Groups, State::Unreadable, hidden, |names| {
                 format!("the offsets of the groups {names}: {reason}")
             });
         }
+        let (mut unused, mut groups): (Vec<_>, Vec<_>) =
+            groups.into_iter().partition(SourceGroup::is_unused);
         for group in &mut groups {
             group.offsets.retain(|(topic, _)| topics.contains_key(&**topic));
         }
         groups.retain(|group| !group.offsets.is_empty());
-        let copied = ids(&groups, |group| self.definition.has_group(&group.id));
-        inventory.add_named(Kind::Groups, State::Copied, copied, |names| {
-            format!("the offsets of the groups {names}")
-        });
+        let all = groups.iter().map(|group| group.id.clone()).collect();
+        self.list_selected(&mut groups, inventory);
         self.list_unselected(&groups, topics, inventory).await;
+        let is_copying = topics.keys().any(|topic| !self.is_writable(topic));
+        unused.retain(|group| is_copying && self.definition.has_group(&group.id));
+        groups.append(&mut unused);
         let read = self.group_configs(&groups.iter().collect::<Vec<_>>()).await;
         if let Some(configs) = inventory.check(Kind::GroupConfigs, "the configs of groups", read) {
             self.list_configs(&configs, topics, inventory);
         }
-        groups.into_iter().map(|group| group.id).collect()
+        all
+    }
+
+    /// `topic` is a name in the source.
+    fn is_writable(&self, topic: &str) -> bool {
+        self.inner.states.named(&self.definition.prefixed(topic)).is_some_and(|it| it.is_open())
+    }
+
+    /// Removes the selected groups that read only writable topics, for which nothing is copied.
+    fn list_selected(&self, groups: &mut Vec<SourceGroup>, inventory: &mut Inventory) {
+        let is_selected = |group: &SourceGroup| self.definition.has_group(&group.id);
+        let mut open = self.inner.states.find(Linked::is_open);
+        open.retain(|linked| self.definition.selects_local(linked.name()));
+        let mut late = self.compare_groups(groups, &open);
+        late.retain(|it| self.definition.has_group(&it.group) && !it.offsets.is_empty());
+        let late = late.iter().map(|it| it.group.as_str());
+        inventory.add_named(Kind::Groups, State::NotCopied, late, |names| {
+            format!(
+                "the offsets of the groups {names} in topics that are writable already; list them \
+                 with `strandline link verify`, and set them with `strandline group reset`"
+            )
+        });
+        for group in groups.iter_mut().filter(|group| is_selected(group)) {
+            group.offsets.retain(|(topic, _)| !self.is_writable(topic));
+        }
+        groups.retain(|group| !group.offsets.is_empty());
+        inventory.add_named(Kind::Groups, State::Copied, ids(groups, is_selected), |names| {
+            format!("the offsets of the groups {names}")
+        });
+        let repeating = ids(groups, |group| is_selected(group) && self.repeats_records(group));
+        inventory.add_named(Kind::Groups, State::NotCopied, repeating, |names| {
+            format!(
+                "the last acknowledgements of the share groups {names}, which will receive those \
+                 records again; to avoid that, let them reach a lag of 0 in the source"
+            )
+        });
     }
 
     async fn list_unselected(

@@ -38,8 +38,8 @@ impl Session {
         }
     }
 
-    /// Whether the last values of one partition have schema ids, while the topic has no subject here.
-    /// Keys are left out, because binary numbers look like ids.
+    /// Whether the last keys or values of one partition have schema ids, but no subject here. Large
+    /// binary numbers look like ids too.
     async fn lacks_schemas(&self, topic: &str, bounds: Option<&Bounds>) -> Result<bool> {
         let Bounds { start, stable, .. } = bounds.context("a partition has no leader")?;
         let mut partitions = (0..).zip(start.iter().zip(stable));
@@ -48,18 +48,26 @@ impl Session {
             return Ok(false);
         };
         let offsets = end.saturating_sub(SAMPLE_OFFSETS).max(*start)..*end;
-        let mut have_ids = None;
+        let mut have_ids = [None; 2];
         let reading = self.sample_source(topic, partition, offsets).for_each(|record| {
-            if let Some(value) = record.value {
-                let has_id = Framed::read(Part::Value, value, record.headers())
+            let parts = Part::BOTH.into_iter().zip([record.key, record.value]);
+            for ((part, bytes), have_ids) in parts.zip(&mut have_ids) {
+                let Some(bytes) = bytes else { continue };
+                let has_id = Framed::read(part, bytes, record.headers())
                     .is_some_and(|framed| !matches!(framed.id, SchemaId::Number(..=0)));
                 *have_ids.get_or_insert(true) &= has_id;
             }
             Ok(())
         });
         reading.await?;
-        let subject = Part::Value.subject(&self.definition.prefixed(topic));
-        Ok(have_ids == Some(true)
-            && self.inner.registry().version(&subject, "latest", true).await.is_err())
+        for (part, have_ids) in Part::BOTH.into_iter().zip(have_ids) {
+            let subject = part.subject(&self.definition.prefixed(topic));
+            if have_ids == Some(true)
+                && self.inner.registry().version(&subject, "latest", true).await.is_err()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
