@@ -82,6 +82,11 @@ pub enum MetadataError {
          new cluster with `strandline cluster init`"
     )]
     NothingToJoin,
+    /// The node cannot be elected without others, and has no link to them.
+    #[error(
+        "this broker belongs to a cluster of several, and cannot start without cluster.listener"
+    )]
+    NeedsPeers,
     /// The Raft group could not be started.
     #[error("cannot start the metadata group: {0}")]
     Raft(String),

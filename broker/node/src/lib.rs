@@ -27,9 +27,12 @@ mod listener_tls;
 mod metrics;
 mod node;
 mod own_health;
+pub mod password_request;
 mod predecessor;
 mod stages;
 mod start_error;
+mod tenant_endpoint;
 
 pub use node::{Internals, Node};
 pub use start_error::StartError;
+pub use tenant_endpoint::ADMIN_PROPERTY;

@@ -25,6 +25,7 @@ use crate::diagnostics::Warnings;
 use crate::discovery::Discovery;
 use crate::http::HttpPorts;
 use crate::stages::{Joined, Outputs, Process, Replicas, Serving, StoreServices, bind, reachable};
+use crate::tenant_endpoint::check_tenant_listener;
 
 /// How long the jobs of one phase may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -72,6 +73,7 @@ impl Node {
         authorizer: Option<Arc<dyn Authorizer>>,
     ) -> Result<Self, StartError> {
         check_super_users(&settings).map_err(StartError::Security)?;
+        check_tenant_listener(&settings)?;
         let mut bound = bind(&settings).await?;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
         let audit = Audit::open(&settings, Arc::clone(&clock));

@@ -321,10 +321,16 @@ impl Image {
                 tenant: command.tenant,
                 name: command.resource_name,
             };
+            let broker =
+                key.name.parse().ok().filter(|_| key.resource_type == resource_type::BROKER);
+            let was_held = broker.map(|id| self.topology.is_held(id));
             let configs = self.topology.configs.entry(key.clone()).or_default();
             change_configs(Arc::make_mut(configs), &command.changes);
             if configs.is_empty() {
                 self.topology.configs.remove(&key);
+            }
+            if broker.map(|id| self.topology.is_held(id)) != was_held {
+                self.assign_shards(None);
             }
         }
         self.topology_changed = true;

@@ -55,17 +55,22 @@ impl World {
     fn add(&mut self, broker_id: i32, rack: u8) {
         let rack = (rack > 0).then(|| StrBytes::from(format!("rack-{rack}")));
         let incarnation = incarnation(broker_id);
+        let level_max = self.metadata.image.topology.level.max(1);
         let register =
-            RegisterBroker { broker_id, incarnation, rack, level_max: 1, ..Default::default() };
+            RegisterBroker { broker_id, incarnation, rack, level_max, ..Default::default() };
         self.apply(broker_id, register.into());
     }
 
     fn drain(&mut self, broker: i32) {
-        let drain = ConfigChange { name: "broker.drain".into(), value: Some("true".into()) };
+        self.configure(broker, "broker.drain", Some("true"));
+    }
+
+    fn configure(&mut self, broker: i32, name: &str, value: Option<&str>) {
+        let change = ConfigChange { name: name.into(), value: value.map(Into::into) };
         let command = SetConfigs {
             resource_type: 4,
             resource_name: broker.to_string().into(),
-            changes: vec![drain],
+            changes: vec![change],
             ..Default::default()
         };
         self.apply(1, command.into());
@@ -297,5 +302,23 @@ proptest! {
             };
             prop_assert!(!world.partitions().iter().any(stays), "{:?}", world.partitions());
         }
+    }
+}
+
+#[test]
+fn a_held_broker_gets_partitions_and_groups_only_after_its_release() {
+    for (level, is_held) in [(crate::level::SIXTH, false), (crate::level::SEVENTH, true)] {
+        let mut world = World::new(&[0], &vec![(vec![1], 10); 4]);
+        world.metadata.image.topology.level = level;
+        let gets_work = |world: &World| {
+            let topology = world.metadata.topology();
+            let placed = super::assign_replicas(&topology, 0, 4, 1, 0).unwrap();
+            [placed.contains(&vec![2]), topology.shards.iter().any(|it| it.broker_id == 2)]
+        };
+        world.configure(2, "broker.held", Some("true"));
+        world.add(2, 0);
+        assert_eq!(gets_work(&world), [!is_held; 2]);
+        world.configure(2, "broker.held", None);
+        assert_eq!(gets_work(&world), [true; 2]);
     }
 }

@@ -146,6 +146,9 @@ pub(crate) fn assign_shards(
 ) -> [ShardOwner; COORDINATOR_SHARDS] {
     let mut owned: BTreeMap<i32, Vec<usize>> =
         topology.live_brokers().map(|broker| (broker.broker_id, Vec::new())).collect();
+    if !owned.keys().all(|id| topology.is_held(*id)) {
+        owned.retain(|id, _| !topology.is_held(*id));
+    }
     let mut free = Vec::new();
     for (shard, owner) in topology.shards.iter().enumerate() {
         match owned.get_mut(&owner.broker_id) {

@@ -34,6 +34,9 @@ pub const NO_BROKER: i32 = -1;
 /// The setting of a broker whose partitions are to move to others.
 const DRAIN: &str = "broker.drain";
 
+/// The setting of a new broker that clients may be unable to reach.
+const HELD: &str = "broker.held";
+
 /// The setting that lets a replica lead that may lack acknowledged records.
 const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
@@ -319,8 +322,17 @@ impl Topology {
 
     /// Whether the partitions of a broker are to move to others.
     pub fn is_draining(&self, broker_id: i32) -> bool {
+        self.is_set_for(broker_id, DRAIN) || self.is_held(broker_id)
+    }
+
+    /// Whether a broker is to get neither partitions nor groups yet. It need not be registered.
+    pub fn is_held(&self, broker_id: i32) -> bool {
+        level::allows(self.level, level::SEVENTH) && self.is_set_for(broker_id, HELD)
+    }
+
+    fn is_set_for(&self, broker_id: i32, name: &str) -> bool {
         let configs = self.configs(resource_type::BROKER, "", &broker_id.to_string());
-        configs.and_then(|configs| configs.get(DRAIN)).is_some_and(|drain| drain == "true")
+        configs.and_then(|configs| configs.get(name)).is_some_and(|value| value == "true")
     }
 
     /// Forgets the settings of single brokers, whose ids a restored cluster assigns again.

@@ -472,6 +472,10 @@ async fn join_or_initialize(
             None => MetadataError::ForeignNode { found, expected: node_id },
         });
     };
+    if cluster.is_none() && membership.membership().voter_ids().any(|id| id != node_id) {
+        raft.shutdown().await.map_err(|error| failed(&error))?;
+        return Err(MetadataError::NeedsPeers);
+    }
     if membership.membership().nodes().count() > 1 {
         return Ok(true);
     }

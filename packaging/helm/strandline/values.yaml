@@ -107,6 +107,9 @@ networkPolicy:
   clientsFrom: []
   # Peers other than the release's own pods that may reach the admin port, such as Prometheus.
   adminFrom: []
+  # Peers that may reach the listener for outside access, such as the gateway's pods; all if empty.
+  # Set it with external.proxyNetworks, because any pod in those networks can name any client address.
+  externalFrom: []
 
 # These need the resources of the Prometheus operator, and Grafana's sidecar for the dashboard.
 monitoring:

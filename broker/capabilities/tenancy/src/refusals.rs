@@ -61,7 +61,7 @@ impl HealthSource for Tenancy {
                 _ => finding("Its writes are refused.", format!("{raise}."))
                     .or_at_a_loss("Delete records or topics, or lower their retention."),
             };
-            finding.about(name).of_tenant(tenant.name())
+            HealthFinding { is_up_to_tenant: true, ..finding.about(name).of_tenant(tenant.name()) }
         };
         last.iter().map(finding).collect()
     }

@@ -15,6 +15,7 @@ use strandline_protocol::messages::{
 };
 use tokio::sync::Mutex;
 
+use crate::bootstrap::bootstrap_addresses;
 use crate::fetch_many::fetch_request;
 use crate::{ClientError, Confinement, Connection, Fetched, Forwarder, Isolation, Security};
 
@@ -108,13 +109,7 @@ impl Client {
     /// # Errors
     /// If none is available.
     pub async fn connect(bootstrap: &str, options: ClientOptions) -> Result<Self, ClientError> {
-        let bootstrap: Vec<String> =
-            bootstrap.split(',').map(|address| address.trim().to_owned()).collect();
-        for address in &bootstrap {
-            if address.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err()) {
-                return Err(ClientError::InvalidAddress(address.clone()));
-            }
-        }
+        let bootstrap = bootstrap_addresses(bootstrap)?;
         let client = Self { bootstrap, forwarder: None, options, state: Mutex::default() };
         client.any().await?;
         Ok(client)

@@ -5,6 +5,7 @@
 //! Every wait has a timeout, every retry a limit.
 
 mod aws_iam;
+mod bootstrap;
 mod client;
 mod client_properties;
 mod confinement;
@@ -25,6 +26,7 @@ mod versions;
 mod whole_batches;
 
 pub use aws_iam::AwsIam;
+pub use bootstrap::bootstrap_addresses;
 pub use client::{
     ACKS_ALL, ACKS_LEADER, Client, ClientOptions, EARLIEST, FETCH_BY_NAME, LATEST, PRODUCE_BY_NAME,
 };

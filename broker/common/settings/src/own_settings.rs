@@ -143,6 +143,11 @@ settings! {
          `strandline cluster drain` sets it." {
             default: Fallback::Text("false"),
         };
+    BROKER_HELD: bool = BrokerDynamic "broker.held",
+        "Whether a new broker gets no partitions or groups yet. `strandline cluster add --hold` sets \
+         it before the broker joins; it has no effect in a file." {
+            default: Fallback::Text("false"),
+        };
     CLUSTER_ADVERTISED: Option<String> = BrokerStatic "cluster.advertised.listener",
         "The address that other brokers connect to, as HOST:PORT; cluster.listener if not set. If \
          that listens on all interfaces, the address on the default route is used." {
@@ -246,6 +251,11 @@ settings! {
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
             per_listener: true,
+        };
+    ADVERTISED_ADMIN: Option<String> = BrokerStatic "advertised.admin",
+        "The HOST:PORT at which tenants reach the admin port of any broker. Their client properties \
+         name it for commands, the schema registry and the table catalog." {
+            validator: ADDRESS,
         };
     ADVERTISED_BOOTSTRAP: Option<String> = BrokerStatic "advertised.bootstrap",
         "The HOST:PORT that leads to any broker of a listener, for the client properties that \
@@ -401,6 +411,11 @@ settings! {
          resolution. By default, tenants cannot link from anywhere." {
             default: Fallback::Text(""),
             validator: DESTINATIONS,
+        };
+    TENANT_LISTENER: Option<String> = BrokerStatic "tenant.listener",
+        "The listener whose address tenants are given. By default it is the first that accepts \
+         passwords, preferably one with its own advertised.bootstrap, and then one with TLS." {
+            validator: Validator::NonEmpty,
         };
     TENANT_USAGE_INTERVAL: Duration = BrokerStatic "tenant.usage.interval",
         "How often a broker measures what tenants store, and reports their traffic to the cluster." {

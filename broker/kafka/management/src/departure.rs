@@ -14,7 +14,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use strandline_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
 use strandline_protocol::messages::{DescribeTopicPartitionsRequest, UnregisterBrokerRequest};
-use strandline_settings::own_settings::BROKER_DRAIN;
+use strandline_settings::own_settings::{BROKER_DRAIN, BROKER_HELD};
 
 use crate::answer::check;
 use crate::configs;
@@ -173,7 +173,18 @@ impl Departing<'_> {
 
 /// Starts a drain, or lets a broker have partitions again.
 pub async fn set_drain(client: &Client, node: i32, is_drained: bool) -> Result<()> {
-    let changes = vec![configs::change(BROKER_DRAIN.name, is_drained.then(|| "true".to_owned()))];
+    let names = [BROKER_DRAIN.name, BROKER_HELD.name];
+    switch(client, node, if is_drained { &names[..1] } else { &names }, is_drained).await
+}
+
+/// Keeps partitions and groups away from a broker that has yet to join, or ends that.
+pub async fn set_held(client: &Client, node: i32, is_held: bool) -> Result<()> {
+    switch(client, node, &[BROKER_HELD.name], is_held).await
+}
+
+async fn switch(client: &Client, node: i32, names: &[&str], is_on: bool) -> Result<()> {
+    let change = |name: &&str| configs::change(name, is_on.then(|| "true".to_owned()));
+    let changes = names.iter().map(change).collect();
     let what = format!("broker {node}");
     configs::alter(client, configs::BROKER, &node.to_string(), changes, false, &what).await
 }

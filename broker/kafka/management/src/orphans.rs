@@ -16,7 +16,7 @@ use strandline_protocol::messages::{
     AlterPartitionReassignmentsRequest, DescribeConfigsRequest, ElectLeadersRequest,
     ListPartitionReassignmentsRequest,
 };
-use strandline_settings::own_settings::BROKER_DRAIN;
+use strandline_settings::own_settings::{BROKER_DRAIN, BROKER_HELD};
 
 use crate::answer::{TIMEOUT_MS, check};
 use crate::configs::BROKER;
@@ -230,7 +230,7 @@ async fn targets(client: &Client, brokers: Vec<i32>) -> Result<Vec<i32>> {
     let resource = |id: &i32| DescribeConfigsResource {
         resource_type: BROKER,
         resource_name: id.to_string().into(),
-        configuration_keys: Some(vec![BROKER_DRAIN.name.into()]),
+        configuration_keys: Some(vec![BROKER_DRAIN.name.into(), BROKER_HELD.name.into()]),
     };
     let mut targets = Vec::new();
     for id in brokers {

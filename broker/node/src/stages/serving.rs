@@ -21,7 +21,8 @@ use strandline_replica::tier::StoreLocator;
 use strandline_resources::PoolName;
 use strandline_security::{AuditLines, Tenant};
 use strandline_settings::own_settings::{
-    JOURNAL_SCRUB_INTERVAL, METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL, TENANT_USERS, TIER_URL,
+    ADVERTISED_BOOTSTRAP, JOURNAL_SCRUB_INTERVAL, METRICS_SERIES_MAX, TENANT_USAGE_INTERVAL,
+    TENANT_USERS, TIER_URL,
 };
 use strandline_supervisor::Phase;
 use strandline_tables::{Tables, TablesOptions};
@@ -29,8 +30,9 @@ use strandline_telemetry::Exporter;
 
 use super::{Joined, Process, Replicas, StoreServices, reachable};
 use crate::diagnostics::Warnings;
-use crate::http;
 use crate::metrics::MemoryMetrics;
+use crate::tenant_endpoint::TenantEndpoint;
+use crate::{http, password_request};
 use strandline_security::TenantPool;
 use strandline_tenancy::LimitWatch;
 
@@ -123,6 +125,7 @@ impl Serving {
         };
         let serving = Arc::clone(process.stages.serving.get_or_init(|| Arc::new(serving)));
         http::start_jobs(process, joined, &serving);
+        password_request::start(process);
         serving
     }
 
@@ -363,12 +366,26 @@ impl Wiring<'_> {
                 clock: Arc::clone(&process.clock),
                 users: access.users.clone(),
                 authorizer: Arc::clone(&access.authorizer),
-                bootstrap: reachable(self.forwarding.listener.bound).to_string(),
+                bootstrap: self.bootstrap(),
                 client_login,
                 clients_need_certificate: encrypted.any(|tls| tls.needs_certificate()),
             },
             &process.supervisor,
         )
+    }
+
+    /// The address that the console shows to its users, who may be outside the brokers' network.
+    fn bootstrap(&self) -> String {
+        let Process { settings, node_id, .. } = self.process;
+        let topology = self.joined.metadata.topology();
+        let first = &self.forwarding.listener;
+        match TenantEndpoint::find(settings, &topology, *node_id) {
+            Some(endpoint) if settings.get(&TENANT_USERS) => endpoint.address(),
+            _ => {
+                let advertised = settings.of_listener(&first.name).get(&ADVERTISED_BOOTSTRAP);
+                advertised.unwrap_or_else(|| reachable(first.bound).to_string())
+            }
+        }
     }
 
     fn clients(&self) -> Clients {

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use strandline_deletion::{Consequences, Defaults, Deletion};
 use strandline_metadata::protection::{PROTECTION, is_protected};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
-use strandline_metadata::{Command, Topic, Topology};
+use strandline_metadata::{Command, Topic, Topology, level};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_security::{Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::change::{self, Change, ChangeError};
+use strandline_settings::own_settings::BROKER_HELD;
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
 use strandline_settings::{Settings, reason_without_meaning, rules};
@@ -208,7 +209,14 @@ impl Target<'_> {
                 return Err(invalid(text.to_owned()));
             }
         };
-        let before = self.stored(kind, name)?;
+        let holds = |change: &Change<'_>| {
+            change.name == BROKER_HELD.name && change.operation == change::Operation::Set
+        };
+        let before = if kind == ResourceType::Broker && changes.iter().any(holds) {
+            self.stored_before_hold(name)?
+        } else {
+            self.stored(kind, name)?
+        };
         // A client that replaces all configs does not know those that the broker or an operator has added.
         let added = [LINK_NAME.name, PROTECTION, REMOTE_STORAGE_ENABLE.name];
         let mut kept = before.clone();
@@ -269,6 +277,19 @@ impl Target<'_> {
             .collect()
     }
 
+    /// The configs of a broker that is to be held. Holding one that has work would drain it.
+    fn stored_before_hold(&self, name: &str) -> Result<Stored, ApiError> {
+        let invalid = |text: &str| Err(ApiError::new(ErrorCode::InvalidRequest, text.to_owned()));
+        match name.parse() {
+            _ if !level::allows(self.topology.level, level::SEVENTH) => {
+                invalid("A broker can be held only after `strandline cluster upgrade --finalize`.")
+            }
+            Ok(id) if self.topology.is_held(id) => self.stored(ResourceType::Broker, name),
+            Ok(id) if !self.topology.brokers.contains_key(&id) => Ok(Stored::new()),
+            _ => invalid("Only a broker that has not joined yet can be held."),
+        }
+    }
+
     fn stored(&self, kind: ResourceType, name: &str) -> Result<Stored, ApiError> {
         let invalid = |text: String| ApiError::new(ErrorCode::InvalidRequest, text);
         match kind {
@@ -283,7 +304,7 @@ impl Target<'_> {
                 let id = name.parse::<i32>().map_err(|_| {
                     invalid(format!("Broker id must be an integer, but it is: {name}"))
                 })?;
-                if !self.topology.brokers.contains_key(&id) {
+                if !self.topology.brokers.contains_key(&id) && !self.topology.is_held(id) {
                     return Err(invalid(format!("No broker with id {id} is registered.")));
                 }
             }

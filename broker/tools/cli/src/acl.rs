@@ -15,7 +15,7 @@ use super::output::{changed, table};
 const COLUMNS: [&str; 6] = ["PERMISSION", "USER", "OPERATION", "RESOURCE", "NAME", "HOST"];
 
 pub(super) async fn run(arguments: Acl) -> Result<()> {
-    let client = arguments.bootstrap.connect().await?;
+    let client = arguments.target.connect().await?;
     let format = arguments.output.output;
     match arguments.command {
         AclCommand::List { user, resources } => {

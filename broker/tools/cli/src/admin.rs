@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde::Serialize;
 use strandline_admin_api::types::GetIdentity;
-use strandline_admin_api::{Client, Http, Problem};
-use strandline_client::{Connection, Login, Security};
+use strandline_admin_api::{Client, Code, Http, Problem};
+use strandline_client::{Connection, Login, Security, bootstrap_addresses};
 use strandline_protocol::messages::DescribeClusterRequest;
 use strandline_settings::ADMIN_VARIABLE;
 
@@ -60,7 +60,7 @@ impl AdminPort {
     pub(super) async fn discover(bootstrap: &Bootstrap) -> Result<Option<Self>> {
         let (servers, options) = bootstrap.resolve()?;
         let request = DescribeClusterRequest { include_admin_port: true, ..Default::default() };
-        for server in servers.split(',').map(str::trim) {
+        for server in &bootstrap_addresses(&servers)? {
             let asking =
                 async { Connection::connect(server, &options).await?.request(&request).await };
             let Ok(Ok(answer)) = tokio::time::timeout(DISCOVERY_TIMEOUT, asking).await else {
@@ -100,7 +100,11 @@ impl AdminPort {
         Self::open(address, security, None)
     }
 
-    fn open(address: String, security: Security, tenant: Option<String>) -> Result<Self> {
+    pub(super) fn open(
+        address: String,
+        security: Security,
+        tenant: Option<String>,
+    ) -> Result<Self> {
         let login = match &security.login {
             Some(Login::Password { user, .. }) => Some(user.clone()),
             _ => None,
@@ -124,6 +128,13 @@ impl AdminPort {
 
     pub(super) fn url(&self) -> String {
         self.http.url()
+    }
+
+    /// Whether a broker is there, even one that is not ready or refuses the login.
+    pub(super) async fn answers(&self) -> bool {
+        let identity = self.call(GetIdentity {}).await;
+        identity.err().is_none_or(|problem| problem.code != Code::Unavailable)
+            || self.http.page("/version").await.is_ok()
     }
 
     pub(super) async fn is_ready(&self) -> bool {

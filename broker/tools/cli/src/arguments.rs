@@ -172,9 +172,10 @@ pub(super) enum ProfileCommand {
     Set {
         /// Profile name
         name: String,
-        /// Bootstrap servers, HOST:PORT[,HOST:PORT]...
+        /// Bootstrap servers, HOST:PORT[,HOST:PORT]... [default: those of --command-config]
         #[arg(long, short = 'b', alias = "bootstrap-server", value_name = "HOST:PORT")]
-        bootstrap: String,
+        #[arg(required_unless_present = "command_config")]
+        bootstrap: Option<String>,
         /// Kafka client properties file with TLS and SASL settings
         #[arg(long, value_name = "FILE")]
         command_config: Option<PathBuf>,
@@ -316,7 +317,7 @@ pub(super) struct Config {
 #[derive(Debug, Args)]
 pub(super) struct Topic {
     #[command(flatten)]
-    pub(super) bootstrap: Bootstrap,
+    pub(super) target: AdminTarget,
     #[command(flatten)]
     pub(super) output: Output,
     #[command(subcommand)]
@@ -403,9 +404,6 @@ pub(super) enum TopicCommand {
         /// Clone the state at this time: an age such as 2h, or a date [default: now]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         at: Option<i64>,
-        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
     },
     /// Restore a deleted topic with its records and configs
     ///
@@ -417,9 +415,6 @@ pub(super) enum TopicCommand {
         /// [default: the most recent one]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         at: Option<i64>,
-        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
     },
     /// Physically remove the deleted and overwritten values of a compacted topic
     ///
@@ -540,6 +535,10 @@ pub(super) struct Status {
     /// Exit with status 1 if the health report has a finding
     #[arg(long)]
     pub(super) check: bool,
+    /// Connect from this machine to each broker's advertised address, and exit with status 1 if one
+    /// does not lead to its broker
+    #[arg(long)]
+    pub(super) check_routes: bool,
     #[command(flatten)]
     pub(super) output: Output,
     #[command(flatten)]

@@ -2,12 +2,16 @@
 
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Error, Result, anyhow, bail};
 use serde_json::json;
 use strandline_admin::pages::{ClusterStatus, Moves};
 use strandline_admin_api::types::{FinalizeLevel, GetLevel};
+use strandline_metadata::MetadataError;
+use strandline_node::StartError;
 use strandline_node::cluster::{certificates_dir, init};
+use strandline_node::password_request::set_password;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::CLUSTER_LISTENER;
 use strandline_transport::Authority;
@@ -17,12 +21,25 @@ use super::arguments::{Cluster, ClusterCommand, Configured, DataFormat};
 use super::directory_owner::give_to_owner;
 use super::output::{note, report, result};
 use super::server::settings;
-use super::{add_scram, can_stop, client, cluster_config, cluster_drain, join, recover, restore};
+use super::{
+    add_scram, can_stop, client, cluster_config, cluster_drain, join, recover, restore, user,
+};
+
+/// Long enough for a broker that has just been started to join its cluster.
+const PASSWORD_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
     match arguments.command {
         ClusterCommand::Init { configured, add_scram, output } => {
             initialize(&configured, &add_scram, output.output)
+        }
+        ClusterCommand::SetPassword { name, configured, output } => {
+            let data_dir = settings(&configured)?.data_dir();
+            let password = user::password()?;
+            note(format!("waiting for the broker of {}", data_dir.display()));
+            set_password(&data_dir, &name, &password, PASSWORD_TIMEOUT)?;
+            report(output.output, &json!({ "user": name }), format!("{name} can log in"))?;
+            Ok(ExitCode::SUCCESS)
         }
         ClusterCommand::Certificate { node, out, output, configured } => {
             certificate(node, &out, &settings(&configured)?)?;
@@ -39,8 +56,11 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         }),
         ClusterCommand::Config(arguments) => client(cluster_config::run(arguments)),
         ClusterCommand::CanStop(arguments) => client(can_stop::run(arguments)),
-        ClusterCommand::Add { node, bootstrap, output } => {
-            client(join::watch(node, bootstrap, output.output))
+        ClusterCommand::Add { node, hold: true, bootstrap, output, .. } => {
+            client(join::hold(node, bootstrap, output.output))
+        }
+        ClusterCommand::Add { node, hold: false, check_routes, bootstrap, output } => {
+            client(join::watch(node, check_routes, bootstrap, output.output))
         }
         ClusterCommand::Drain { node, undo: true, target } => {
             client(cluster_drain::undo(node, target))
@@ -67,8 +87,11 @@ fn initialize(configured: &Configured, users: &[String], format: DataFormat) -> 
     let users = users.iter().map(|text| add_scram::parse(text)).collect::<Result<Vec<_>>>()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let names: Vec<String> = users.iter().map(|user| user.user.to_string()).collect();
-    let cluster_id = runtime.block_on(init(&settings, users))?;
-    give_to_owner(&settings.data_dir())?;
+    let initialized = runtime.block_on(init(&settings, users));
+    // A refused attempt has opened the metadata too, and may have created files.
+    let given = give_to_owner(&settings.data_dir());
+    let cluster_id = initialized.map_err(with_advice)?;
+    given?;
     let made = json!({ "cluster_id": cluster_id.to_string(), "users": names });
     report(format, &made, format!("cluster {cluster_id}"))?;
     if !names.is_empty() {
@@ -83,6 +106,21 @@ fn initialize(configured: &Configured, users: &[String], format: DataFormat) -> 
         certificates_dir(&settings).display()
     ));
     Ok(ExitCode::SUCCESS)
+}
+
+/// Names the command that sets a password in a cluster that exists already.
+fn with_advice(error: StartError) -> Error {
+    let advice = "To create a user or set its password, run `strandline cluster set-password NAME \
+                  --config FILE` while the broker is running";
+    match error {
+        StartError::Metadata(MetadataError::NeedsPeers) => {
+            anyhow!("this broker already belongs to a cluster of several. {advice}")
+        }
+        StartError::Metadata(MetadataError::InUse { .. } | MetadataError::ForeignNode { .. }) => {
+            anyhow!("{error}. {advice}")
+        }
+        error => error.into(),
+    }
 }
 
 fn certificate(node: u64, out: &Path, settings: &Settings) -> Result<()> {

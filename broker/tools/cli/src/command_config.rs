@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context as _, Result, ensure};
-use strandline_client::{Client, ClientOptions, ClientProperties, Security};
+use anyhow::{Context as _, Result, bail, ensure};
+use strandline_client::{Client, ClientOptions, ClientProperties, Security, bootstrap_addresses};
+use strandline_node::ADMIN_PROPERTY;
 use strandline_security::Tenant;
-use strandline_settings::ADMIN_VARIABLE;
 use strandline_settings::translate::parse_properties;
 
 use super::admin::{AdminPort, of_environment};
-use super::arguments::{BOOTSTRAP, Bootstrap, CommandConfig};
+use super::arguments::{AdminTarget, BOOTSTRAP, Bootstrap, CommandConfig};
 use super::output::bootstrap_option;
 use super::profile::{self, Profile};
 
-const SERVERS: &str = "bootstrap.servers";
+pub(super) const SERVERS: &str = "bootstrap.servers";
 
 impl CommandConfig {
     /// TLS and SASL of a client.
@@ -58,25 +58,36 @@ impl CommandConfig {
     }
 }
 
-impl Bootstrap {
+impl AdminTarget {
     pub(super) async fn connect(&self) -> Result<Client> {
-        if self.config.tenant.is_none() {
-            return self.connect_to_brokers().await;
-        }
-        let inspecting = async { self.admin(None).await?.kafka().await };
-        Box::pin(inspecting).await.with_context(|| {
-            format!("cannot inspect the tenant through the admin port of the profile, or of ${ADMIN_VARIABLE}")
-        })
+        self.bootstrap.connect_through(self.admin.clone()).await
     }
 
     /// The same cluster within the tenant of `name`, if that is `TENANT/NAME`, and the rest of it.
     pub(super) fn within<'a>(&self, name: &'a str) -> Option<(Self, &'a str)> {
-        let (tenant, name) = name.split_once('/').filter(|_| self.config.tenant.is_none())?;
-        let config = CommandConfig { tenant: Some(tenant.to_owned()), ..self.config.clone() };
-        Tenant::is_valid(tenant).then(|| (Self { config, ..self.clone() }, name))
+        let (tenant, name) =
+            name.split_once('/').filter(|_| self.bootstrap.config.tenant.is_none())?;
+        let mut bootstrap = self.bootstrap.clone();
+        bootstrap.config.tenant = Some(tenant.to_owned());
+        Tenant::is_valid(tenant).then(|| (Self { bootstrap, admin: self.admin.clone() }, name))
+    }
+}
+
+impl Bootstrap {
+    pub(super) async fn connect(&self) -> Result<Client> {
+        self.connect_through(None).await
     }
 
-    async fn connect_to_brokers(&self) -> Result<Client> {
+    /// The admin port is needed only to inspect a tenant.
+    async fn connect_through(&self, admin: Option<String>) -> Result<Client> {
+        if self.config.tenant.is_none() {
+            return self.connect_to_brokers().await;
+        }
+        let inspecting = async { self.admin(admin).await?.kafka().await };
+        Box::pin(inspecting).await.context("cannot inspect the tenant through the admin port")
+    }
+
+    pub(super) async fn connect_to_brokers(&self) -> Result<Client> {
         let (address, options) = self.resolve()?;
         Ok(Client::connect(&address, options).await?)
     }
@@ -105,9 +116,14 @@ impl Bootstrap {
         Ok(all.map(|address| address.trim().to_owned()).find(|address| !address.is_empty()))
     }
 
-    /// The admin port at `address`, or else that of the environment or the profile, the one that the
-    /// brokers name, or the default.
+    /// The admin port at `address`, or else that of the client properties, the environment or the
+    /// profile, the one that the brokers name, or the default.
     pub(super) async fn admin(&self, address: Option<String>) -> Result<AdminPort> {
+        if address.is_none()
+            && let Some(admin) = self.admin_of_properties()?
+        {
+            return Ok(admin);
+        }
         if address.is_some() || of_environment(&self.config).is_some() && self.bootstrap.is_none() {
             return Box::pin(self.known_admin(address)).await;
         }
@@ -127,13 +143,44 @@ impl Bootstrap {
         }
         match discovered.await {
             Ok(Some(admin)) => Ok(admin),
-            Ok(None) => known.await,
+            Ok(None) => match known.await {
+                Ok(admin) if admin.answers().await => Ok(admin),
+                _ => Box::pin(self.explain_missing_admin()).await,
+            },
             // The default port may be a tunnel to that cluster.
             Err(error) => match known.await {
                 Ok(admin) if admin.is_ready().await => Ok(admin),
                 _ => Err(error),
             },
         }
+    }
+
+    /// The port that the client properties name, unless only their login is used, for other brokers.
+    fn admin_of_properties(&self) -> Result<Option<AdminPort>> {
+        let profile = self.config.selected_profile(self.named()?.as_deref())?;
+        let is_overridden =
+            of_environment(&self.config).is_some() && self.config.command_config.is_none();
+        if is_overridden || profile.admin.is_some() {
+            return Ok(None);
+        }
+        let (properties, security) = self.config.read(&profile)?;
+        let Some((address, servers)) = properties.get(ADMIN_PROPERTY).zip(properties.get(SERVERS))
+        else {
+            return Ok(None);
+        };
+        if bootstrap_addresses(servers)? != bootstrap_addresses(&self.resolve()?.0)? {
+            return Ok(None);
+        }
+        AdminPort::open(address.to_owned(), security, self.config.tenant.clone()).map(Some)
+    }
+
+    /// Fails with the reason why the named brokers do not lead to an admin port.
+    async fn explain_missing_admin(&self) -> Result<AdminPort> {
+        let missing = format!("cannot find the admin port of {}", self.resolve()?.0);
+        self.connect_to_brokers().await.with_context(|| format!("{missing}; {NAME_THE_PORT}"))?;
+        bail!(
+            "{missing}; {NAME_THE_PORT}, or with {ADMIN_PROPERTY} beside {SERVERS} in the client properties"
+        )
     }
 
     /// If the brokers are named but the port is not, it must belong to their cluster.

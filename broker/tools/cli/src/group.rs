@@ -14,7 +14,8 @@ use strandline_admin_api::Code;
 use strandline_client::Client;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 
-use super::arguments::{Bootstrap, DataFormat, Group, GroupCommand};
+use super::admin::AdminPort;
+use super::arguments::{AdminTarget, DataFormat, Group, GroupCommand};
 use super::output::{json as json_output, line, note, objects, printable, report_each, table};
 use super::patterns::{NameKind, expand};
 use super::{group_explain, group_reset};
@@ -23,26 +24,26 @@ use super::{group_explain, group_reset};
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(arguments: Group) -> Result<()> {
-    let (bootstrap, format) = (arguments.bootstrap, arguments.output.output);
+    let (target, format) = (arguments.target, arguments.output.output);
     match arguments.command {
-        GroupCommand::List => list(&bootstrap.connect().await?, format).await,
+        GroupCommand::List => list(&target.connect().await?, format).await,
         GroupCommand::Describe { group } => {
-            let show = async |at: &Bootstrap, group: &str| {
+            let show = async |at: &AdminTarget, group: &str| {
                 describe(&at.connect().await?, format, group).await
             };
-            own_or_of_tenant(&bootstrap, &group, show).await
+            own_or_of_tenant(&target, &group, show).await
         }
-        GroupCommand::Explain { group, admin } => {
-            let show = async |at: &Bootstrap, group: &str| {
-                group_explain::run(&*at.admin(admin.clone()).await?, group.to_owned(), format).await
+        GroupCommand::Explain { group } => {
+            let show = async |at: &AdminTarget, group: &str| {
+                group_explain::run(&*AdminPort::of(at).await?, group.to_owned(), format).await
             };
-            own_or_of_tenant(&bootstrap, &group, show).await
+            own_or_of_tenant(&target, &group, show).await
         }
         GroupCommand::Reset(reset) => {
-            group_reset::run(&bootstrap.connect().await?, &reset, format).await
+            group_reset::run(&target.connect().await?, &reset, format).await
         }
         GroupCommand::Delete { groups, dry_run } => {
-            let client = bootstrap.connect().await?;
+            let client = target.connect().await?;
             let existing =
                 async || Ok(all(&client).await?.into_iter().map(|(id, ..)| id).collect());
             let delete = async |group: String| {
@@ -60,13 +61,13 @@ pub(super) async fn run(arguments: Group) -> Result<()> {
 
 /// A group's id may have a slash, so it means `TENANT/NAME` only if the user has no such group.
 async fn own_or_of_tenant(
-    bootstrap: &Bootstrap,
+    target: &AdminTarget,
     group: &str,
-    show: impl AsyncFn(&Bootstrap, &str) -> Result<()>,
+    show: impl AsyncFn(&AdminTarget, &str) -> Result<()>,
 ) -> Result<()> {
-    let Err(error) = Box::pin(show(bootstrap, group)).await else { return Ok(()) };
+    let Err(error) = Box::pin(show(target, group)).await else { return Ok(()) };
     let is_missing = answer::problem(&error).code == Code::NotFound;
-    let Some((within, name)) = bootstrap.within(group).filter(|_| is_missing) else {
+    let Some((within, name)) = target.within(group).filter(|_| is_missing) else {
         return Err(error);
     };
     Box::pin(show(&within, name))

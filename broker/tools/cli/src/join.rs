@@ -5,18 +5,24 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use strandline_admin::departure::replicas;
+use strandline_admin::departure::{replicas, set_held};
 use strandline_client::Client;
 use strandline_protocol::messages::{DescribeClusterRequest, ListPartitionReassignmentsRequest};
+use strandline_settings::own_settings::BROKER_HELD;
 
 use super::arguments::{Bootstrap, DataFormat};
+use super::configs::{self, Owner};
 use super::output::{note, result};
+use super::routes;
 
 /// Time between two progress checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Rebalancing is considered complete after this long without a move.
 const QUIET_PERIOD: Duration = Duration::from_secs(10);
+
+/// A broker registers shortly before it accepts clients.
+const LISTEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The progress of a new broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,12 +32,32 @@ enum Progress {
     Joined(usize, usize),
 }
 
+/// Keeps partitions and groups away from a broker that has yet to join.
+pub(super) async fn hold(node: i32, bootstrap: Bootstrap, format: DataFormat) -> Result<()> {
+    set_held(&bootstrap.connect().await?, node, true).await?;
+    note(format!(
+        "broker {node} is held. Start it with node.id = {node}, then run: strandline cluster add \
+         {node} --check-routes{}",
+        bootstrap.suggested()
+    ));
+    Ok(result(format, &json!({ "broker": node, "state": "held" }))?)
+}
+
 /// Shows the progress of a broker until nothing more moves to it.
-pub(super) async fn watch(node: i32, bootstrap: Bootstrap, format: DataFormat) -> Result<()> {
+pub(super) async fn watch(
+    node: i32,
+    mut check_routes: bool,
+    bootstrap: Bootstrap,
+    format: DataFormat,
+) -> Result<()> {
     let client = bootstrap.connect().await?;
     let (mut shown, mut since) = (None, Instant::now());
     loop {
         let progress = progress(&client, node).await?;
+        if progress != Progress::Absent && std::mem::take(&mut check_routes) {
+            routes::check(&client, &bootstrap.resolve()?.1, &[node], LISTEN_TIMEOUT).await?;
+            set_held(&client, node, false).await?;
+        }
         if shown != Some(progress) {
             note(match progress {
                 Progress::Absent => format!(
@@ -51,6 +77,10 @@ pub(super) async fn watch(node: i32, bootstrap: Bootstrap, format: DataFormat) -
         if since.elapsed() >= QUIET_PERIOD
             && let Progress::Joined(replicas, 0) = progress
         {
+            ensure!(
+                replicas > 0 || !is_known_as_held(&client, node).await,
+                "broker {node} is held: release it with --check-routes"
+            );
             let down = brokers_down(&client).await?;
             for id in &down {
                 note(format!(
@@ -63,6 +93,12 @@ pub(super) async fn watch(node: i32, bootstrap: Bootstrap, format: DataFormat) -
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Only the broker itself tells, and this machine may have no route to it.
+async fn is_known_as_held(client: &Client, node: i32) -> bool {
+    let configs = configs::describe(client, Owner::Broker(Some(node))).await.unwrap_or_default();
+    configs.iter().any(|it| *it.name == *BROKER_HELD.name && it.value.as_deref() == Some("true"))
 }
 
 /// The balancer pauses while a broker is down, so a quiet period alone does not mean that it is done.

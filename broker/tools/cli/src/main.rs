@@ -51,6 +51,7 @@ mod recover;
 mod repair;
 mod replay;
 mod restore;
+mod routes;
 mod schema;
 mod security;
 mod selector;

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use strandline_client::ClientProperties;
 
 use super::arguments::{DataFormat, ProfileCommand};
+use super::command_config::{SERVERS, read_properties};
 use super::output::{note, table};
 use super::text_file::write_whole;
 
@@ -125,6 +126,11 @@ pub(super) fn run(command: ProfileCommand, format: DataFormat) -> Result<()> {
                 file.canonicalize().with_context(|| format!("cannot read {}", file.display()))
             });
             let command_config = command_config.transpose()?;
+            let bootstrap = match (bootstrap, &command_config) {
+                (None, Some(file)) => read_properties(file)?.remove(SERVERS),
+                (given, _) => given,
+            };
+            let bootstrap = bootstrap.context("the file has no bootstrap.servers; pass -b")?;
             let directory = command_config.as_ref().and_then(|_| std::env::current_dir().ok());
             let profile = Profile { bootstrap, command_config, admin, directory };
             note(format!("to use it: strandline profile use {name}"));

@@ -14,7 +14,7 @@ use super::output::{report, table};
 const COLUMNS: [&str; 5] = ["USER", "CLIENT-ID", "IP", "QUOTA", "VALUE"];
 
 pub(super) async fn run(arguments: Quota) -> Result<()> {
-    let client = arguments.bootstrap.connect().await?;
+    let client = arguments.target.connect().await?;
     let format = arguments.output.output;
     match arguments.command {
         QuotaCommand::List => {

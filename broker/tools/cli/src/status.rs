@@ -1,10 +1,16 @@
 //! `strandline status`: the health of the cluster, and the state of one broker.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin::pages::{HealthPage, StatusPage};
 use strandline_admin_api::Code;
+use strandline_admin_api::types::{BrokerState, GetCluster};
 
-use super::arguments::Status;
+use super::admin::AdminPort;
+use super::arguments::{Bootstrap, Status};
+use super::command_config::check_same_cluster;
+use super::routes;
 
 pub(super) async fn run(arguments: Status) -> Result<()> {
     let admin = arguments.bootstrap.admin(arguments.admin).await?;
@@ -17,6 +23,9 @@ pub(super) async fn run(arguments: Status) -> Result<()> {
         Some(own) => admin.show(&Ok(own), "", format).await?,
         None => admin.show(&page, "/status", format).await?,
     }
+    if arguments.check_routes {
+        Box::pin(check_routes(&arguments.bootstrap, &admin)).await?;
+    }
     if arguments.check {
         let health = own.map(|own| own.health).or_else(|| page.ok()?.health);
         let health =
@@ -24,4 +33,25 @@ pub(super) async fn run(arguments: Status) -> Result<()> {
         ensure!(health.is_healthy, "the cluster is not healthy");
     }
     Ok(())
+}
+
+async fn check_routes(bootstrap: &Bootstrap, admin: &AdminPort) -> Result<()> {
+    let (servers, options) = bootstrap.resolve()?;
+    let connected = bootstrap.connect_to_brokers().await;
+    let client = connected.with_context(|| format!("cannot check the routes through {servers}"))?;
+    // Clients are not told of a broker that lacks their listener, so only the operator can notice it.
+    let live = match admin.call(GetCluster {}).await {
+        Ok(cluster) => {
+            check_same_cluster(&cluster.cluster_id, &client, &servers).await?;
+            cluster
+                .brokers
+                .iter()
+                .filter(|it| it.state != BrokerState::Down)
+                .map(|it| it.id)
+                .collect()
+        }
+        Err(problem) if problem.code == Code::Forbidden => Vec::new(),
+        Err(problem) => return Err(problem.into()),
+    };
+    routes::check(&client, &options, &live, Duration::ZERO).await
 }

@@ -1,8 +1,9 @@
 //! `strandline tenant`: the customers of a shared cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_admin::answer::assignments;
 use strandline_admin::plans::limit_text;
@@ -10,6 +11,9 @@ use strandline_admin_api::types::{
     AlterTenant, CreateTenant, DeleteTenant, GetTenant, GetTenantPins, ListTenants, ListUsers,
     ResumeTenant, SuspendTenant, TenantLimit, TenantUsage,
 };
+use strandline_client::ClientProperties;
+use strandline_registry::copy::URL_PROPERTY;
+use strandline_settings::translate::parse_properties;
 
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, Tenant, TenantCommand};
@@ -18,12 +22,12 @@ use super::output::{self, confirm, line, note, report, table};
 pub(super) async fn run(arguments: Tenant) -> Result<()> {
     let admin = AdminPort::of(&arguments.target).await?;
     match arguments.command {
-        TenantCommand::Create { name, plan, limit, administrator, accept_pinned, output } => {
+        TenantCommand::Create { name, ca, plan, limit, administrator, accept_pinned, output } => {
             let accept_pinned = accept_pinned.then_some(true);
             let limits = assignments(&limit)?;
             let request =
                 CreateTenant { name, plan, limits, administrator, password: None, accept_pinned };
-            create(&admin, request, output.output).await
+            create(&admin, request, ca.as_deref(), output.output).await
         }
         TenantCommand::List { output } => list(&admin, output.output).await,
         TenantCommand::Describe { name, output } => describe(&admin, name, output.output).await,
@@ -64,8 +68,15 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
     }
 }
 
-async fn create(admin: &AdminPort, request: CreateTenant, format: DataFormat) -> Result<()> {
-    let created = admin.call(request).await?;
+async fn create(
+    admin: &AdminPort,
+    request: CreateTenant,
+    ca: Option<&Path>,
+    format: DataFormat,
+) -> Result<()> {
+    let trust = ca.map(trust_properties).transpose()?.unwrap_or_default();
+    let mut created = admin.call(request).await?;
+    created.client_properties.iter_mut().for_each(|properties| properties.0 += &trust);
     let (tenant, user) = (&created.tenant, &created.user);
     note(format!(
         "Created {tenant} and its administrator {user}. The password is shown only once."
@@ -79,12 +90,31 @@ async fn create(admin: &AdminPort, request: CreateTenant, format: DataFormat) ->
     }
     match (format, &created.client_properties) {
         (DataFormat::Json, _) => output::json(&json!(created))?,
-        (DataFormat::Text, Some(properties)) => output::text(&properties.0)?,
+        (DataFormat::Text, Some(properties)) => {
+            output::text(&properties.0)?;
+            if parse_properties(&properties.0).iter().all(|(_, name, _)| name != URL_PROPERTY) {
+                note(
+                    "The file has no address for the admin port, the schema registry and the catalog. \
+                     To offer them to tenants, set advertised.admin on the brokers.",
+                );
+            }
+        }
         (DataFormat::Text, None) => {
             note("No listener accepts passwords, so there is no client.properties to print.");
         }
     }
     Ok(())
+}
+
+/// The properties with which clients of Kafka and of the registry trust the certificates in `ca`.
+fn trust_properties(ca: &Path) -> Result<String> {
+    let location = ("ssl.truststore.location".to_owned(), ca.display().to_string());
+    let inlined = ClientProperties::from_iter([location]).with_trusted_certificates();
+    let pem = inlined.get("ssl.truststore.certificates");
+    let pem = pem.with_context(|| format!("cannot read a certificate from {}", ca.display()))?;
+    let pem = pem.lines().collect::<Vec<_>>().join(r"\n");
+    let lines = |prefix| format!("{prefix}.type=PEM\n{prefix}.certificates={pem}\n");
+    Ok(["ssl.truststore", "schema.registry.ssl.truststore"].map(lines).concat())
 }
 
 /// Only a warning, because users with a token or a certificate are not stored.

@@ -16,6 +16,7 @@ use strandline_protocol::messages::describe_configs_response::DescribeConfigsRes
 use strandline_protocol::messages::metadata_response::MetadataResponsePartition;
 use strandline_security::check_topic_name;
 
+use super::admin::AdminPort;
 use super::arguments::{Consent, DataFormat, Topic, TopicCommand};
 use super::configs::{self, Owner};
 use super::erasure::erase_topics;
@@ -24,26 +25,27 @@ use super::patterns::{NameKind, expand, is_pattern, select};
 use super::{preview, repair};
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
-    let Topic { mut bootstrap, output, mut command } = arguments;
+    let Topic { mut target, output, mut command } = arguments;
     if let TopicCommand::List { names } | TopicCommand::Describe { names } = &mut command
-        && let Some((within, name)) = names.first().and_then(|name| bootstrap.within(name))
+        && let Some((within, name)) = names.first().and_then(|name| target.within(name))
     {
         let prefix = names[0][..names[0].len() - name.len()].to_owned();
         let own = names.iter().map(|name| name.strip_prefix(&prefix).map(str::to_owned));
         let own = own.collect::<Option<_>>();
-        (bootstrap, *names) =
+        (target, *names) =
             (within, own.ok_or_else(|| Error::msg("name the topics of one tenant at a time"))?);
     }
+    let bootstrap = &target.bootstrap;
     let format = output.output;
     let made = |made: StoredTopic| Ok(report(format, &json!(made), made.to_string())?);
     match command {
-        TopicCommand::Clone { source, name, at, admin } => {
+        TopicCommand::Clone { source, name, at } => {
             check_topic_name(&name).map_err(Error::msg)?;
             let request = CloneTopic::beside(&source, &name, at);
-            made(StoredTopic { name, ..bootstrap.admin(admin).await?.call(request).await? })
+            made(StoredTopic { name, ..AdminPort::of(&target).await?.call(request).await? })
         }
-        TopicCommand::Undelete { name, at, admin } => {
-            made(bootstrap.admin(admin).await?.call(UndeleteTopic { name, at_ms: at }).await?)
+        TopicCommand::Undelete { name, at } => {
+            made(AdminPort::of(&target).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
         TopicCommand::Forget { name, key, before, wait, except_clones, except_table, admin } => {
             let request =
@@ -55,10 +57,10 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             if names.iter().any(|name| is_pattern(name)) {
                 names = selected(&bootstrap.connect().await?, &names).await?;
             }
-            let admin = bootstrap.admin(erase.admin.clone()).await?;
+            let admin = AdminPort::of(&target).await?;
             erase_topics(&admin, &names, (&erase, consent), format).await
         }
-        command => with_brokers(&bootstrap.connect().await?, command, format).await,
+        command => with_brokers(&target.connect().await?, command, format).await,
     }
 }
 
@@ -380,7 +382,7 @@ mod tests {
             let Command::Topic(topic) = parsed else {
                 panic!("no topic command");
             };
-            assert_eq!(topic.bootstrap.bootstrap.as_deref(), Some("h:1"));
+            assert_eq!(topic.target.bootstrap.bootstrap.as_deref(), Some("h:1"));
             let TopicCommand::Create { set, .. } = topic.command else {
                 panic!("not create");
             };

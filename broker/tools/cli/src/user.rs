@@ -9,6 +9,7 @@ use strandline_admin::users;
 use strandline_admin_api::Secret;
 use strandline_admin_api::types::RotatePassword;
 
+use super::admin::AdminPort;
 use super::arguments::{User, UserCommand};
 use super::output::{note, report, table};
 
@@ -16,10 +17,10 @@ use super::output::{note, report, table};
 const PASSWORD_BYTES_MAX: u64 = 4 << 10;
 
 pub(super) async fn run(arguments: User) -> Result<()> {
-    let (bootstrap, format) = (&arguments.bootstrap, arguments.output.output);
+    let (target, format) = (&arguments.target, arguments.output.output);
     match arguments.command {
         UserCommand::Create { name } => {
-            let (client, password) = (bootstrap.connect().await?, password()?);
+            let (client, password) = (target.connect().await?, password()?);
             let inherited = users::orphaned_acls(&client, &name).await;
             users::create(&client, &name, users::credentials(&name, &password)).await?;
             if let Some(inherited) = inherited {
@@ -27,8 +28,8 @@ pub(super) async fn run(arguments: User) -> Result<()> {
             }
             Ok(report(format, &json!({ "user": name }), format!("{name} can log in"))?)
         }
-        UserCommand::Rotate { name, overlap, admin } => {
-            let admin = bootstrap.admin(admin).await?;
+        UserCommand::Rotate { name, overlap } => {
+            let admin = AdminPort::of(target).await?;
             let overlap_ms = u64::try_from(overlap.as_millis()).unwrap_or(u64::MAX);
             let password = Secret(password()?);
             let rotated =
@@ -40,13 +41,13 @@ pub(super) async fn run(arguments: User) -> Result<()> {
             Ok(report(format, &json!(rotated), text)?)
         }
         UserCommand::Delete { name, acls: true } => {
-            let count = users::delete_with_acls(&bootstrap.connect().await?, &name).await?;
+            let count = users::delete_with_acls(&target.connect().await?, &name).await?;
             let text =
                 format!("deleted {name} and {count} ACLs; the brokers close its connections");
             Ok(report(format, &json!({ "user": name, "acls": count }), text)?)
         }
         UserCommand::Delete { name, acls: false } => {
-            let client = bootstrap.connect().await?;
+            let client = target.connect().await?;
             users::delete(&client, &name).await?;
             if let Some(left) = users::orphaned_acls(&client, &name).await {
                 note(format!("{left} Delete them with `strandline acl delete {name}`."));
@@ -55,7 +56,7 @@ pub(super) async fn run(arguments: User) -> Result<()> {
             Ok(report(format, &json!({ "user": name, "acls": 0 }), text)?)
         }
         UserCommand::List => {
-            let client = bootstrap.connect().await?;
+            let client = target.connect().await?;
             let row = |user: &users::User| vec![json!(user.name), json!(user.mechanisms())];
             let rows: Vec<_> = users::list(&client).await?.iter().map(row).collect();
             Ok(table(format, &["USER", "MECHANISMS"], &rows)?)
@@ -64,7 +65,7 @@ pub(super) async fn run(arguments: User) -> Result<()> {
 }
 
 /// Reads a password from standard input; from a terminal without showing it.
-fn password() -> Result<String> {
+pub(super) fn password() -> Result<String> {
     let input = io::stdin();
     let mut text = String::new();
     if input.is_terminal() {

@@ -61,6 +61,17 @@ restarts nothing.
 {{- $_ := set $defaults "schema.registry.listener" (printf "0.0.0.0:%s" (include "strandline.registryPort" .)) -}}
 {{- if and .Values.racks.label .Values.racks.localReads }}{{ $_ := set $defaults "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" }}{{ end -}}
 {{- with .Values.external.proxyNetworks }}{{ $_ := set $defaults "listener.name.external.proxy.protocol.networks" (join "," .) }}{{ end -}}
+{{- if and .Values.auth.enabled (eq (toString (get $config "tenant.users")) "true") -}}
+{{- $external := .Values.external -}}
+{{- $_ := set $defaults "tenant.listener" (ternary "CLIENT" "EXTERNAL" (eq $external.type "none")) -}}
+{{- if not (hasKey $config "advertised.bootstrap") -}}
+{{- $_ := set $defaults "listener.name.client.advertised.bootstrap" (printf "%s:9092" (include "strandline.host" .)) -}}
+{{- /* Kubernetes chooses the numbers of node ports later. */ -}}
+{{- if and $external.domain (has $external.type (list "LoadBalancer" "TLSRoute")) -}}
+{{- $_ := set $defaults "listener.name.external.advertised.bootstrap" (printf "%s.%s:%d" (include "strandline.name" .) $external.domain (int $external.port)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- if .Values.tls.enabled }}{{ $_ := set $defaults "ssl.keystore.location" "/etc/strandline/tls" }}{{ end -}}
 {{- if .Values.auth.enabled }}{{ $_ := set $defaults "authorizer.class.name" "acl" }}{{ end -}}
 {{- $_ := set $fixed "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") -}}

@@ -43,5 +43,9 @@ spec:
     {{- if ne .Values.external.type "none" }}
     - ports:
         - {port: 9095, protocol: TCP}
+      {{- with .Values.networkPolicy.externalFrom }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     {{- end }}
 {{- end }}

@@ -23,7 +23,7 @@ pub(super) const DIR: &str = "packaging/helm/strandline";
 pub(super) const REQUIRED: &str = "image.repository=example/strandline,bucket.name=history";
 
 /// Values, and a part of what they render. The first ones need no custom resources.
-pub(super) const VARIANTS: [(&str, &str); 12] = [
+pub(super) const VARIANTS: [(&str, &str); 15] = [
     ("config.log.retention.ms=604800000,config.super.users=User:x", "= \"User:admin;User:x\""),
     ("brokers=1,racks.label=,networkPolicy.enabled=false", "automountServiceAccountToken: false"),
     ("external.type=NodePort,auth.enabled=true,racks.strict=true", "EXTERNAL:SASL_PLAINTEXT"),
@@ -56,6 +56,19 @@ pub(super) const VARIANTS: [(&str, &str); 12] = [
     ),
     ("monitoring.enabled=true", "strandline_brokers{job=\"default/strandline\",state=\"fenced\"}"),
     ("bucket.scheme=az,bucket.account=acme", "az://history/default/strandline/tier?account=acme"),
+    (
+        "external.type=LoadBalancer,auth.enabled=true,external.proxyNetworks[0]=10.0.0.0/8,\
+         networkPolicy.externalFrom[0].podSelector.matchLabels.app=gateway",
+        "{port: 9095, protocol: TCP}\n      from:\n        - podSelector:",
+    ),
+    (
+        "external.type=LoadBalancer,external.domain=example.com,auth.enabled=true,config.tenant.users=true",
+        "external.advertised.bootstrap\" = \"strandline.example.com:9095\"",
+    ),
+    (
+        "external.type=NodePort,auth.enabled=true,config.tenant.users=true",
+        "\"tenant.listener\" = \"EXTERNAL\"",
+    ),
 ];
 
 const MISTAKES: [(&str, &str); 10] = [

@@ -116,6 +116,7 @@ const CLUSTER: &str = "
     status
     cluster status
     cluster moves
+    cluster set-password lost --config cluster/node-1.toml
     cluster config
     cluster config --set log.retention.ms=2days
     cluster can-stop 3 --wait 1m --allow-unreplicated

@@ -1,7 +1,9 @@
 //! `endpoint`: a cluster as a provider sells it, behind one address.
 
 mod certificates;
+mod customer;
 mod headers;
+mod manual;
 mod service;
 mod traffic;
 
@@ -16,9 +18,17 @@ pub(crate) const SUITE: Suite = Suite {
     about: "clients and the console through HAProxy; the PROXY protocol; pinned and revoked certificates",
     when: When::Changed,
     class: Class::Cpu,
-    budget_seconds: 200,
-    needs: &[Need::Root, Need::Haproxy, Need::Java, Need::Python, Need::Go, Need::Browser],
-    inputs: &["packaging/haproxy"],
+    budget_seconds: 400,
+    needs: &[
+        Need::Root,
+        Need::Haproxy,
+        Need::Java,
+        Need::Kafka,
+        Need::Python,
+        Need::Go,
+        Need::Browser,
+    ],
+    inputs: &["packaging/haproxy", "docs/operations/endpoint.md", "docs/operations/tenants.md"],
     run,
 };
 
@@ -26,6 +36,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn run(run: &mut Run) -> Result<()> {
     let dir = run.dir().to_owned();
+    manual::run(run, &dir.join("manual"))?;
     run.check("PROXY headers", headers::run(&dir.join("headers")));
     run.check(
         "one address for all brokers is a finding",
@@ -34,7 +45,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("pinned and revoked certificates", certificates::run(&dir.join("certificates")));
     let mut service = service::Service::start(&dir.join("service"))?;
     super::console::report(run, "through HAProxy", service.browser()?.arg("balanced"))?;
-    run.check("the registry and a tenant through HAProxy", traffic::tenant(&service));
+    run.check("the registry through HAProxy", traffic::registry(&service));
     run.check(
         "groups and transactions during a rolling restart and a scale-out",
         traffic::run(&mut service),

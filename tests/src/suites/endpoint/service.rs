@@ -1,4 +1,5 @@
-//! Brokers with one shared configuration behind HAProxy, as `docs/operations/endpoint.md` has them.
+//! Three brokers behind HAProxy, set up by the blocks of `docs/operations/endpoint.md` in their order.
+//! Only names, ports and paths differ.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -18,7 +19,18 @@ use super::TIMEOUT;
 use crate::suites::tenants::eventually;
 
 const DOMAIN: &str = "example.test";
-const PASSWORD: &str = "sesame";
+pub(super) const PASSWORD: &str = "sesame";
+
+/// What the installation's own page sets, and small files.
+const SETTINGS: &str = r#"
+"default.replication.factor" = 3
+"min.insync.replicas" = 2
+"group.initial.rebalance.delay.ms" = 0
+"journal.file.size" = "4MiB"
+"journal.prealloc" = "16MiB"
+"metadata.reserve" = "16MiB"
+"memory" = "256MiB"
+"#;
 
 #[derive(Debug)]
 pub(super) struct Service {
@@ -27,33 +39,57 @@ pub(super) struct Service {
     port: u16,
     /// Those that every broker has on its own address: for clients, the admin API and the cluster.
     inner_ports: [u16; 3],
+    names_port: u16,
+    /// The page's settings for the first broker.
+    settings: String,
     brokers: BTreeMap<u8, Process>,
     name_server: Process,
-    _proxy: Process,
+    proxy: Option<Process>,
 }
 
 fn host(id: u8) -> String {
     format!("127.0.77.{id}")
 }
 
+fn write_internal_names(dir: &Path, machines: &[u8]) -> Result<()> {
+    let mut names = String::new();
+    for (id, machine) in (1..).zip(machines) {
+        writeln!(names, "{} b{id}.brokers.internal brokers.internal", host(*machine))?;
+    }
+    Ok(std::fs::write(dir.join("internal"), names)?)
+}
+
 impl Service {
     pub(super) fn start(dir: &Path) -> Result<Self> {
-        std::fs::create_dir_all(dir)?;
-        let ([haproxy, dnsmasq], port, names_port) =
-            (tools::haproxy()?, free_port()?, free_port()?);
-        let inner_ports = [free_port()?, free_port()?, free_pair()?];
-        let certificates = Broker::command_line()?.args([
-            "security",
-            "create-certs",
-            "--host",
-            &format!("*.{DOMAIN}"),
-            "--out",
-        ]);
-        certificates.arg(dir).output()?;
+        let mut service = Self::with_names_and_certificate(dir)?;
+        for block in service.blocks("endpoint.md", "## Set it up", "## Add a broker")? {
+            if block.starts_with("node.id") {
+                service.settings = block;
+                (1..=3).try_for_each(|id| service.install(id))?;
+            } else if let Some((variables, _)) = block.split_once(" haproxy -f") {
+                service.start_proxy(variables)?;
+            } else if block.contains("status --check") {
+                // It passes once HAProxy has found the brokers.
+                eventually(|| service.shell(&block).output())?;
+            } else {
+                service.shell(&block).output()?;
+            }
+        }
+        service.wait_until_healthy()?;
+        Ok(service)
+    }
+
+    fn with_names_and_certificate(dir: &Path) -> Result<Self> {
+        std::fs::create_dir_all(dir.join("bin"))?;
+        std::os::unix::fs::symlink(workspace::broker_program()?, dir.join("bin/strandline"))?;
+        let certificates = format!("security create-certs --host *.{DOMAIN} --out");
+        Broker::command_line()?.args(certificates.split(' ')).arg(dir).output()?;
         let names =
             ["kafka", "console", "b1", "b2", "b3", "b4"].map(|name| format!("{name}.{DOMAIN}"));
         std::fs::write(dir.join("hosts"), format!("127.0.0.1 localhost {}\n", names.join(" ")))?;
-        std::fs::write(dir.join("internal"), "")?;
+        write_internal_names(dir, &[1, 2, 3])?;
+        let [_, dnsmasq] = tools::haproxy()?;
+        let names_port = free_port()?;
         let options = format!(
             "-k -p {names_port} -a 127.0.0.1 -z -R -h -u root -C /dev/null --pid-file= --local=/internal/ -H"
         );
@@ -61,98 +97,122 @@ impl Service {
             "dnsmasq",
             Cmd::new(dnsmasq).args(options.split(' ')).arg(dir.join("internal")),
         )?;
-        let proxy = Cmd::new(haproxy)
-            .arg("-f")
-            .arg(workspace::root().join("packaging/haproxy/haproxy.cfg"))
-            .args(["-n", "1000"])
-            .env("BIND", format!("127.0.0.1:{port}"))
-            .env("DOMAIN", DOMAIN)
-            .env("NAME_SERVER", format!("127.0.0.1:{names_port}"))
-            .env("KAFKA_PORT", inner_ports[0].to_string())
-            .env("ADMIN_PORT", inner_ports[1].to_string());
-        let proxy = Process::start("HAProxy", proxy)?;
-        proxy.log_to(&dir.join("haproxy.log"))?;
         let login = format!("mechanism=SCRAM-SHA-512,user=admin,password={PASSWORD}");
         let security = format!("protocol=SASL_SSL,ca={},{login}", dir.join("ca.pem").display());
-        let remote = Remote { hosts: dir.join("hosts"), security };
-        let mut service = Self {
+        Ok(Self {
             dir: dir.to_owned(),
-            remote,
-            port,
-            inner_ports,
+            remote: Remote { hosts: dir.join("hosts"), security },
+            port: free_port()?,
+            inner_ports: [free_port()?, free_port()?, free_pair()?],
+            names_port,
+            settings: String::new(),
             brokers: BTreeMap::new(),
             name_server,
-            _proxy: proxy,
-        };
-        service.write_settings()?;
-        let user = format!("SCRAM-SHA-512=[name=admin,password={PASSWORD}]");
-        service.local("cluster init --add-scram", &[&user], 1)?.output()?;
-        (1..=3).try_for_each(|id| service.add(id))?;
-        service.wait_until_healthy()?;
-        Ok(service)
+            proxy: None,
+        })
     }
 
-    fn write_settings(&self) -> Result<()> {
-        let (dir, port) = (self.dir.display(), self.port);
-        // Connections without a header are refused, so nothing reaches the brokers but HAProxy.
-        let shared = format!(
-            r#""advertised.listeners" = "CLIENT://b{{id}}.{DOMAIN}:{port}"
-            "advertised.bootstrap" = "kafka.{DOMAIN}:{port}"
-            "listener.security.protocol.map" = "CLIENT:SASL_SSL,ADMIN:SASL_SSL"
-            "proxy.protocol.networks" = "127.0.0.0/8"
-            "ssl.keystore.location" = "{dir}/broker.pem"
-            "authorizer.class.name" = "acl"
-            "super.users" = "User:admin"
-            "tenant.users" = true
-            "default.replication.factor" = 3
-            "group.initial.rebalance.delay.ms" = 0
-            "journal.file.size" = "4MiB"
-            "journal.prealloc" = "16MiB"
-            "metadata.reserve" = "16MiB"
-            "memory" = "256MiB"
-            "#
-        );
-        std::fs::write(self.dir.join("strandline.toml"), shared)?;
-        let properties = format!(
-            "security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location={dir}/ca.pem\n\
-             sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=ScramLoginModule required username=\"admin\" password=\"{PASSWORD}\";\n"
-        );
-        Ok(std::fs::write(self.dir.join("admin.properties"), properties)?)
+    /// The commands and settings between two headings of a page.
+    pub(super) fn blocks(&self, page: &str, from: &str, to: &str) -> Result<Vec<String>> {
+        let page = std::fs::read_to_string(workspace::root().join("docs/operations").join(page))?;
+        let section = page.split_once(from).and_then(|(_, rest)| rest.split_once(to));
+        let section = section.with_context(|| format!("no section from `{from}` to `{to}`"))?.0;
+        let section = section
+            .replace("\n   ", "\n")
+            .replace("example.com", DOMAIN)
+            .replace("operator", "admin")
+            .replace("change-me", PASSWORD)
+            .replace(":443", &format!(":{}", self.port))
+            .replace(":9093", &format!(":{}", self.inner_ports[0]))
+            .replace(":9644", &format!(":{}", self.inner_ports[1]))
+            .replace("10.0.0.2:53", &format!("127.0.0.1:{}", self.names_port))
+            // Connections without a header are refused, so nothing reaches the brokers but HAProxy.
+            .replace("10.0.1.0/24", "127.0.0.0/8")
+            .replace("/etc/strandline/wildcard.pem", "broker.pem")
+            .replace("/etc/strandline/strandline.toml", "broker-2.toml");
+        let blocks = section.split("```").skip(1).step_by(2);
+        let runnable =
+            blocks.filter_map(|it| it.strip_prefix("sh\n").or_else(|| it.strip_prefix("toml\n")));
+        Ok(runnable.map(str::to_owned).collect())
     }
 
-    /// A command on the machine of a broker.
-    fn local(&self, words: &str, more: &[&str], id: u8) -> Result<Cmd> {
-        let ([kafka, admin, cluster], own) = (self.inner_ports, host(id));
-        let mut settings = vec![
-            format!("node.id={id}"),
-            format!("data.dir={}/broker-{id}", self.dir.display()),
-            format!("listeners=CLIENT://{own}:{kafka}"),
-            format!("admin.listener={own}:{admin}"),
-            format!("cluster.listener={own}:{cluster}"),
-        ];
-        settings.extend((id > 1).then(|| format!("cluster.join={}:{cluster}", host(1))));
-        let command = Broker::command_line()?.args(words.split(' ')).args(more);
-        let command = command.arg("--config").arg(self.dir.join("strandline.toml"));
-        Ok(command.args(settings.iter().flat_map(|setting| ["--set", setting])))
+    fn start_proxy(&mut self, variables: &str) -> Result<()> {
+        let [haproxy, _] = tools::haproxy()?;
+        let proxy = Cmd::new("env")
+            .args(variables.split(' '))
+            .arg(haproxy)
+            .args(["-n", "1000", "-f"])
+            .arg(workspace::root().join("packaging/haproxy/haproxy.cfg"))
+            .env("BIND", format!("127.0.0.1:{}", self.port))
+            .env("KAFKA_PORT", self.inner_ports[0].to_string())
+            .env("ADMIN_PORT", self.inner_ports[1].to_string());
+        self.proxy.insert(Process::start("HAProxy", proxy)?).log_to(&self.dir.join("haproxy.log"))
     }
 
-    /// Only the name server learns of a new broker.
-    pub(super) fn add(&mut self, id: u8) -> Result<()> {
-        if id > 1 {
-            let out = format!("{}/broker-{id}/certificates", self.dir.display());
-            self.local(&format!("cluster certificate {id} --out"), &[&out], 1)?.output()?;
-        }
-        self.start_broker(id)?;
-        let mut names = String::new();
-        for id in self.brokers.keys() {
-            writeln!(names, "{} b{id}.brokers.internal brokers.internal", host(*id))?;
-        }
-        std::fs::write(self.dir.join("internal"), names)?;
+    /// Points the internal names of the brokers from 1 on at the machines of these brokers.
+    pub(super) fn route(&self, machines: &[u8]) -> Result<()> {
+        write_internal_names(&self.dir, machines)?;
         self.name_server.signal(Signal::HUP)
     }
 
-    fn start_broker(&mut self, id: u8) -> Result<()> {
-        let process = Process::start(&format!("broker {id}"), self.local("server", &[], id)?)?;
+    fn install(&mut self, id: u8) -> Result<()> {
+        let dir = self.dir.display();
+        let own = host(id);
+        let of_page = self
+            .settings
+            .replace("node.id = 1", &format!("node.id = {id}"))
+            .replace("0.0.0.0", &own);
+        let settings = format!(
+            "{of_page}{SETTINGS}data.dir = 'broker-{id}'\ntier.url = '{dir}/store'\n\
+             cluster.join = 'file://{dir}/join'\ncluster.listener = '{own}:{}'\n",
+            self.inner_ports[2]
+        );
+        std::fs::write(self.dir.join(format!("broker-{id}.toml")), settings)?;
+        self.start_broker(id)
+    }
+
+    /// Adds the fourth broker as the page says. `meanwhile` runs before it has a route, and gets the
+    /// page's last command.
+    pub(super) fn add_fourth(
+        &mut self,
+        meanwhile: impl Fn(&Self, &str) -> Result<()>,
+    ) -> Result<()> {
+        let blocks = self.blocks("endpoint.md", "## Add a broker", "## The addresses")?;
+        let [hold, release] = &blocks[..] else { anyhow::bail!("expected two steps: {blocks:?}") };
+        self.shell(hold).output()?;
+        self.install(4)?;
+        meanwhile(self, release)?;
+        self.route(&[1, 2, 3, 4])?;
+        // HAProxy remembers the former answers of the name server for a while.
+        eventually(|| self.run("status --check-routes"))?;
+        self.shell(release).output().map(drop)
+    }
+
+    /// The row of a broker in `cluster status`.
+    pub(super) fn status_of(&self, id: u8) -> Result<Value> {
+        let status: Value = serde_json::from_str(&self.run("cluster status --output json")?)?;
+        let mut brokers = status["brokers"].as_array().into_iter().flatten();
+        brokers
+            .find(|it| it["id"] == id)
+            .cloned()
+            .with_context(|| format!("no broker {id} in {status}"))
+    }
+
+    /// Whether HAProxy's last message about the backend of ready admin ports says that it is empty.
+    pub(super) fn has_no_ready_broker(&self) -> Result<bool> {
+        let lines = self.proxy.as_ref().context("HAProxy is not running")?.lines();
+        let last = lines.iter().rfind(|line| line.contains("Server admin/"));
+        Ok(last.is_some_and(|line| line.contains(" 0 active")))
+    }
+
+    pub(super) fn kill(&mut self, id: u8) -> Result<()> {
+        self.brokers.remove(&id).context("no such broker")?.kill()
+    }
+
+    pub(super) fn start_broker(&mut self, id: u8) -> Result<()> {
+        let server =
+            Broker::command_line()?.args(["server", "--config", &format!("broker-{id}.toml")]);
+        let process = Process::start(&format!("broker {id}"), server.dir(&self.dir))?;
         process.log_to(&self.dir.join(format!("broker-{id}.log")))?;
         process
             .wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))?;
@@ -191,20 +251,23 @@ impl Service {
 
     /// A command of the operator, through HAProxy.
     pub(super) fn run(&self, words: &str) -> Result<String> {
-        self.run_with(words, &self.dir.join("admin.properties"))
+        self.shell(&format!("strandline {words}")).output()
     }
 
-    pub(super) fn run_with(&self, words: &str, properties: &Path) -> Result<String> {
-        let command =
-            Broker::command_line()?.args(words.split(' ')).args(["-b", &self.bootstrap()]);
-        let needs_admin =
-            ["cluster", "status", "tenant"].iter().any(|first| words.starts_with(first));
-        let command = if needs_admin {
-            command.args(["--admin", &format!("console.{DOMAIN}:{}", self.port)])
-        } else {
-            command
-        };
-        self.remote.wrap(command.arg("--command-config").arg(properties)).output()
+    /// A shell of the operator, whose machine trusts the CA as it would a public one.
+    pub(super) fn shell(&self, script: &str) -> Cmd {
+        self.shell_in(&self.dir, script).env("SSL_CERT_FILE", self.dir.join("ca.pem"))
+    }
+
+    /// A shell with the public names, and no other files or profiles than those in `home`.
+    pub(super) fn shell_in(&self, home: &Path, script: &str) -> Cmd {
+        let path =
+            format!("{}/bin:{}", self.dir.display(), std::env::var("PATH").unwrap_or_default());
+        let shell =
+            Broker::command_of("bash".as_ref()).args(["-e", "-o", "pipefail", "-c", script]);
+        let shell =
+            shell.env("XDG_CONFIG_HOME", home).env("PATH", path).env_remove("BOOTSTRAP_SERVERS");
+        self.remote.wrap(shell).dir(home).timeout(2 * TIMEOUT)
     }
 
     /// A request of the operator to the admin port, on a new connection.
@@ -227,6 +290,7 @@ impl Service {
         let browser = tools::browser()?
             .env("CONSOLE", self.console())
             .env("PASSWORD", PASSWORD)
+            .env("SSL_CERT_FILE", self.dir.join("ca.pem"))
             .env("no_proxy", "*");
         Ok(self.remote.wrap(browser.env("CLIENT_PROPERTIES", self.dir.join("admin.properties"))))
     }

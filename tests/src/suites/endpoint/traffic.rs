@@ -1,18 +1,16 @@
 //! What customers do through the one address.
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 use strandline_harness::clients::{Acks, Client, Copier, History, Topic};
 use strandline_harness::wait::wait_until;
 
 use super::TIMEOUT;
 use super::service::Service;
 use crate::suites::eos::by_partition;
-use crate::suites::tenants::eventually;
 
 const CLIENTS: [Client; 3] = [Client::Java, Client::Confluent, Client::FranzGo];
 
-pub(super) fn tenant(service: &Service) -> Result<()> {
+pub(super) fn registry(service: &Service) -> Result<()> {
     let schema = ["-H", "Content-Type: application/json", "-d", r#"{"schema": "\"string\""}"#];
     service.curl("/registry/subjects/notes-value/versions", &schema)?;
     for _ in 0..3 {
@@ -21,17 +19,7 @@ pub(super) fn tenant(service: &Service) -> Result<()> {
             "a broker lacks the subject"
         );
     }
-    let printed = service.run("tenant create acme")?;
-    ensure!(printed.contains(&format!("bootstrap.servers={}\n", service.bootstrap())), "{printed}");
-    let (file, authority) = (service.dir.join("acme.properties"), service.dir.join("ca.pem"));
-    std::fs::write(
-        &file,
-        format!(
-            "{printed}ssl.truststore.type=PEM\nssl.truststore.location={}\n",
-            authority.display()
-        ),
-    )?;
-    eventually(|| service.run_with("topic create orders --if-not-exists", &file)).map(drop)
+    Ok(())
 }
 
 pub(super) fn run(service: &mut Service) -> Result<()> {
@@ -56,12 +44,10 @@ pub(super) fn run(service: &mut Service) -> Result<()> {
         service.restart(id)?;
         make_progress()?;
     }
-    service.add(4)?;
+    service.add_fourth(|_, _| make_progress())?;
     service.wait_until_healthy()?;
     wait_until("the new broker leads a partition", TIMEOUT, || {
-        let status: Value = serde_json::from_str(&service.run("cluster status --output json")?)?;
-        let mut brokers = status["brokers"].as_array().into_iter().flatten();
-        Ok(brokers.any(|broker| broker["id"] == 4 && broker["partitions"] != 0))
+        Ok(service.status_of(4)?["partitions"] != 0)
     })?;
     make_progress()?;
 

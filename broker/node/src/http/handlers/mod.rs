@@ -5,7 +5,6 @@ mod access;
 mod activity;
 mod backup;
 mod brokers;
-mod client_properties;
 mod cluster;
 mod cutover;
 mod erasures;

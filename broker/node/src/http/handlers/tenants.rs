@@ -18,10 +18,10 @@ use strandline_resources::random_bytes;
 use strandline_security::{Namespace, Tenant};
 use strandline_settings::own_settings::TENANT_USERS;
 
-use super::client_properties::client_properties;
 use super::plans::invalid;
 use super::{erasures, health, not_committed};
 use crate::http::session::Session;
+use crate::tenant_endpoint::TenantEndpoint;
 
 pub(super) const NAME_RULE: &str = "use at most 253 ASCII letters, digits, `.`, `-` and `_`";
 
@@ -59,8 +59,8 @@ pub(super) async fn create(cx: &Session, request: CreateTenant) -> Result<Create
              with `strandline user create {user}`"
         ))
     })?;
-    let properties = client_properties(&cx.process.settings, &topology, &user, &password);
-    let client_properties = properties.map(Secret);
+    let endpoint = TenantEndpoint::find(&cx.process.settings, &topology, cx.process.node_id);
+    let client_properties = endpoint.map(|it| Secret(it.client_properties(&user, &password)));
     Ok(CreatedTenant { tenant: name, user, password: Secret(password), client_properties })
 }
 
@@ -105,7 +105,10 @@ pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result
         is_own: entry.limits.contains_key(&limit),
         used: tenancy.used(&tenant, limit, totals),
     };
-    let mut findings = health::read(cx, health::freshness(cx)).await.findings;
+    let types::Health { mut findings, notices, .. } = health::read(cx, health::freshness(cx)).await;
+    // What is only a notice for the cluster is a problem for the tenant.
+    let own = notices.into_iter().filter(|it| it.is_up_to_tenant);
+    findings.extend(own.map(|it| HealthFinding { is_notice: false, ..it }));
     findings.retain(|it| !cx.visitor.tenant().is_none() || it.tenant.as_ref() == Some(&tenant));
     let since_ms = metadata.cluster_now_ms();
     findings.extend(

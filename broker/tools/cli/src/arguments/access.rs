@@ -6,12 +6,12 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand, ValueEnum};
 use strandline_admin_api::types::AclOperation;
 
-use super::{Bootstrap, Output};
+use super::{AdminTarget, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct User {
     #[command(flatten)]
-    pub(crate) bootstrap: Bootstrap,
+    pub(crate) target: AdminTarget,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]
@@ -35,9 +35,6 @@ pub(crate) enum UserCommand {
         /// How long the former password and its connections stay valid, at most 30 days
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         overlap: Duration,
-        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
     },
     /// List users
     #[command(visible_alias = "ls")]
@@ -55,7 +52,7 @@ pub(crate) enum UserCommand {
 #[derive(Debug, Args)]
 pub(crate) struct Acl {
     #[command(flatten)]
-    pub(crate) bootstrap: Bootstrap,
+    pub(crate) target: AdminTarget,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]
@@ -159,7 +156,7 @@ fn operation() -> impl TypedValueParser<Value = AclOperation> {
 #[derive(Debug, Args)]
 pub(crate) struct Quota {
     #[command(flatten)]
-    pub(crate) bootstrap: Bootstrap,
+    pub(crate) target: AdminTarget,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]

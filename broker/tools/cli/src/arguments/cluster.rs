@@ -13,7 +13,7 @@ pub(crate) struct Cluster {
     pub(crate) command: ClusterCommand,
 }
 
-/// The settings of a stopped broker.
+/// The settings of the broker on this machine.
 #[derive(Debug, Args)]
 pub(crate) struct Configured {
     /// Configuration file of the broker, in TOML
@@ -34,6 +34,18 @@ pub(crate) enum ClusterCommand {
         /// SCRAM-SHA-256=[name=NAME,password=PASSWORD]
         #[arg(long, value_name = "MECHANISM=[...]")]
         add_scram: Vec<String>,
+        #[command(flatten)]
+        output: Output,
+    },
+    /// Create the first user of a running cluster, or replace a lost password, without a login
+    ///
+    /// Run this on the machine of any running broker, as root or the broker's user. The password is
+    /// read from standard input.
+    SetPassword {
+        /// Username
+        name: String,
+        #[command(flatten)]
+        configured: Configured,
         #[command(flatten)]
         output: Output,
     },
@@ -79,10 +91,17 @@ pub(crate) enum ClusterCommand {
     /// Watch a new broker join the cluster and receive its share of the replicas
     ///
     /// Returns when no more replicas are moving to the broker. The cluster rebalances
-    /// automatically, with or without this command.
+    /// automatically, with or without this command, unless the broker is held.
     Add {
         /// The broker's node.id
         node: i32,
+        /// Before the broker starts: give it no partitions or groups until --check-routes passes
+        #[arg(long, conflicts_with = "check_routes")]
+        hold: bool,
+        /// Connect from this machine to each broker's advertised address. Exit with status 1 if one
+        /// does not lead to its broker, and otherwise release a held broker
+        #[arg(long)]
+        check_routes: bool,
         #[command(flatten)]
         bootstrap: Bootstrap,
         #[command(flatten)]

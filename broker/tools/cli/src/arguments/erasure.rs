@@ -38,7 +38,4 @@ pub(crate) struct Erase {
     /// Wait until the erasure is completed (exit status 0) or blocked (exit status 1)
     #[arg(long, requires = "erase")]
     pub(crate) wait: bool,
-    /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
-    #[arg(long, value_name = "HOST:PORT", requires = "erase")]
-    pub(crate) admin: Option<String>,
 }

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
 
-use super::{Bootstrap, Output, examples};
+use super::{AdminTarget, Output, examples};
 
 #[derive(Debug, Args)]
 pub(crate) struct Group {
     #[command(flatten)]
-    pub(crate) bootstrap: Bootstrap,
+    pub(crate) target: AdminTarget,
     #[command(flatten)]
     pub(crate) output: Output,
     #[command(subcommand)]
@@ -30,9 +30,6 @@ pub(crate) enum GroupCommand {
     Explain {
         /// Group id
         group: String,
-        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
     },
     /// Set the committed offsets of a group without members
     #[command(after_help = examples::GROUP_RESET)]

@@ -1,5 +1,7 @@
 //! `strandline tenant` and `strandline plan`.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
 
 use super::{AdminTarget, Output};
@@ -19,6 +21,9 @@ pub(crate) enum TenantCommand {
     Create {
         /// The tenant: letters, digits, `.`, `-` and `_`
         name: String,
+        /// PEM file of the private CA that signs the brokers' certificates, to include in the output
+        #[arg(long, value_name = "FILE")]
+        ca: Option<PathBuf>,
         /// Its plan: small, medium, large, or one of `strandline plan list`
         #[arg(long, value_name = "PLAN")]
         plan: Option<String>,

@@ -130,8 +130,10 @@ fn expect_healthy(world: &mut World) -> Result<()> {
     persist(|| {
         for (id, mut found) in findings(world)? {
             let all = found.as_array_mut().context("no findings")?;
-            // Such a tenant is refused by design.
-            all.retain(|it| it["kind"] != "tenant_limit");
+            // In a mixed cluster, the former release reports a full tenant to the operator too.
+            if strandline_harness::tools::mixed_program()?.is_some() {
+                all.retain(|it| it["kind"] != "tenant_limit");
+            }
             // These stay until the check that they name has passed.
             for (kind, remedy) in [("drill", "tier drill"), ("damaged_objects", "tier verify")] {
                 if all.iter().any(|it| it["kind"] == kind) {

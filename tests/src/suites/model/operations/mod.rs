@@ -40,6 +40,7 @@ mod load;
 mod lose_disk;
 mod lose_last;
 mod lose_majority;
+mod lost_password;
 mod merge;
 mod missing_store;
 mod move_tier;
@@ -98,6 +99,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     untiered::OPERATION,
     tenant::OPERATION,
     grant::OPERATION,
+    lost_password::OPERATION,
     link::OPERATION,
     reassign::OPERATION,
     replace_broker::OPERATION,

@@ -27,7 +27,7 @@ use rand::rngs::SmallRng;
 pub(crate) use self::certificates::Certificate;
 pub(crate) use self::cluster::{Cluster, report_of};
 pub(crate) use self::node::{Node, OTHER_RETENTION, Ports, set, strandline};
-pub(crate) use self::observer::{GROUPS, TENANT_ADMIN};
+pub(crate) use self::observer::{GROUPS, TENANT_ADMIN, is_refused_login};
 pub(crate) use self::producer::{Batch, Producer, draw_records};
 pub(crate) use self::requests::{TIMEOUT_MS, TOPIC, configs};
 pub(crate) use self::session::{Address, PASSWORD, Session, To, check};

@@ -124,6 +124,6 @@ impl Session {
     }
 }
 
-pub(super) fn is_refused_login(error: &anyhow::Error) -> bool {
+pub(crate) fn is_refused_login(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(ClientError::Authentication { .. }))
 }
