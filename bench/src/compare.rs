@@ -185,6 +185,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("transactions", transactions::rows),
     ("rebalance", rebalance::rows),
     ("tenants", tenants::rows),
+    ("passwords", tenants::passwords::rows),
 ];
 
 /// Groups that measure a new process or its timeouts, and so need no warm Kafka.

@@ -17,9 +17,8 @@ use crate::connection::Connection;
 use crate::metrics::TOPIC;
 use crate::system::{Broker, Strandline, free_port};
 
-/// The password of every user. They are in the settings, so that a login costs the broker about as
-/// little as one with SCRAM.
-const PASSWORD: &str = "pw";
+/// The password of every user.
+pub(super) const PASSWORD: &str = "pw";
 
 /// The user `op` with that password.
 const OPERATOR: &str = "Authorization: Basic b3A6cHc=";
@@ -71,11 +70,21 @@ impl Site {
 
     /// Reads a page of the admin port as the administrator of `tenant`, on a new connection.
     pub(super) fn get(&self, tenant: &str, path: &str) -> Result<()> {
-        let login = BASE64_STANDARD.encode(format!("{tenant}/admin:{PASSWORD}"));
-        let (line, login) = (format!("GET {path}"), format!("Authorization: Basic {login}"));
-        let answer = http::send(&self.admin, &line, &[&login], "", TIMEOUT)?;
-        ensure!(answer.status == 200, "{line}: {} {}", answer.status, answer.body);
+        let answer = self.get_with(tenant, PASSWORD, path)?;
+        ensure!(answer.status == 200, "GET {path}: {} {}", answer.status, answer.body);
         Ok(())
+    }
+
+    /// The same with any password and any outcome.
+    pub(super) fn get_with(
+        &self,
+        tenant: &str,
+        password: &str,
+        path: &str,
+    ) -> Result<http::Answer> {
+        let login = BASE64_STANDARD.encode(format!("{tenant}/admin:{password}"));
+        let login = format!("Authorization: Basic {login}");
+        http::send(&self.admin, &format!("GET {path}"), &[&login], "", TIMEOUT)
     }
 
     /// A connection to the admin port that has sent nothing.

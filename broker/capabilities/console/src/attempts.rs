@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 const FAILURES_MAX: u32 = 10;
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// While this many addresses have recent failures, logins from other addresses are rejected too.
+/// Further addresses are not counted, because refusing them would let a stranger lock everybody
+/// out. The limits on all password checks still apply to them.
 const ADDRESSES_MAX: usize = 4_096;
 
 /// The beginning of the window, and the attempts in it, by address.
@@ -24,7 +25,7 @@ impl Attempts {
         let mut all = self.0.lock();
         all.retain(|_, (begun, count)| *count > 0 && now.saturating_sub(*begun) < WINDOW);
         if all.len() == ADDRESSES_MAX && !all.contains_key(&host) {
-            return false;
+            return true;
         }
         let (_, count) = all.entry(host).or_insert((now, 0));
         let may_try = *count < FAILURES_MAX;
@@ -42,6 +43,14 @@ impl Attempts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failures_of_many_addresses_lock_no_other_out() {
+        let attempts = Attempts::default();
+        let mut hosts = (0_u32..).map(|n| IpAddr::from(n.to_be_bytes())).take(ADDRESSES_MAX + 1);
+        assert!(hosts.all(|host| attempts.begin(host, Duration::ZERO)));
+        assert_eq!(attempts.0.lock().len(), ADDRESSES_MAX);
+    }
 
     #[test]
     fn failures_count_for_a_minute_and_an_address() {

@@ -17,7 +17,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strandline_security::Principal;
 use strandline_transport::{FRAME_BYTES_MAX, Lane, Link, LinkError, Service, answer};
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::error::{Error, Result};
@@ -25,12 +24,9 @@ use crate::html::layout;
 use crate::login::{self, Admission};
 use crate::port::{AdminPort, Peer};
 use crate::request::Incoming;
-use crate::server::{self, CHANGE_TIMEOUT, FORM_BYTES_MAX, FORM_TIMEOUT, LOGIN_BYTES_MAX};
+use crate::server::{self, CHANGE_TIMEOUT, FORM_BYTES_MAX, LOGIN_BYTES_MAX};
 
 const PAGES: Service = Service(24);
-
-/// Their senders are not known yet, so few large forms are held at once.
-const LARGE_FORMS_MAX: usize = 8;
 
 /// What the other broker gets beyond its own timeout.
 const MARGIN: Duration = Duration::from_secs(5);
@@ -47,7 +43,7 @@ pub(crate) enum Arrival {
 
 type Headers = Vec<(String, Vec<u8>)>;
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 struct Question {
     is_post: bool,
     uri: String,
@@ -65,12 +61,11 @@ type Answer = Option<(u16, Headers)>;
 pub(crate) struct Forwarding {
     /// Set by the first request, before which this broker has no sessions.
     port: OnceLock<Weak<AdminPort>>,
-    large_forms: Semaphore,
 }
 
 impl Forwarding {
     pub(crate) fn new() -> Self {
-        Self { port: OnceLock::new(), large_forms: Semaphore::new(LARGE_FORMS_MAX) }
+        Self { port: OnceLock::new() }
     }
 
     pub(crate) fn serve_at(&self, port: &Arc<AdminPort>) {
@@ -92,23 +87,26 @@ pub(crate) async fn forward(
     home: i32,
     request: Request,
 ) -> Result<Response, Request> {
-    let (head, body) = request.into_parts();
-    let (question, body) = match question(incoming, head.uri.to_string(), body).await {
-        Ok(asked) => asked,
+    let question = match question(incoming, request.uri().to_string()).await {
+        Ok(question) => question,
         Err(error) => return Ok(layout::failure(&error)),
     };
-    let asking = async {
-        let (link, frame) =
-            (incoming.console.options.usages.link.as_ref(), pack(&question, &body)?);
-        let asking = strandline_replica::request(link, home, Lane::Bulk, PAGES, frame);
-        let (answer, body): (Answer, _) = unpack(timeout(CHANGE_TIMEOUT + MARGIN, asking).await??)?;
-        let Some((status, headers)) = answer else { return Ok(None) };
-        let mut response = Response::new(Body::from(body));
-        (*response.status_mut(), *response.headers_mut()) =
-            (StatusCode::from_u16(status)?, header_map(headers)?);
-        anyhow::Ok(Some(response))
+    let bytes_max = match form_bytes_max(incoming, home, &question).await {
+        Ok(Some(bytes_max)) => bytes_max,
+        Ok(None) => return Err(request),
+        Err(error) => {
+            let text = format!(
+                "Broker {home} has this session, and did not respond ({error}). Nothing was changed."
+            );
+            return Ok(layout::failure(&Error::unavailable(text)));
+        }
     };
-    match asking.await {
+    let (head, body) = request.into_parts();
+    let body = match server::read_body(body, bytes_max).await {
+        Ok(body) => body,
+        Err(error) => return Ok(layout::failure(&error)),
+    };
+    match ask(incoming, home, &question, &body).await {
         Ok(Some(response)) => Ok(response),
         // The browser forgets the session that cannot be ended now.
         Err(_) if incoming.is_post && incoming.path == "/console/logout" => {
@@ -127,36 +125,50 @@ pub(crate) async fn forward(
     }
 }
 
+/// The response of the broker `home`; `None` if it has no sessions.
+async fn ask(
+    incoming: &Incoming<'_>,
+    home: i32,
+    question: &Question,
+    body: &[u8],
+) -> anyhow::Result<Option<Response>> {
+    let link = incoming.console.options.usages.link.as_ref();
+    let asking = strandline_replica::request(link, home, Lane::Bulk, PAGES, pack(question, body)?);
+    let (answer, body): (Answer, _) = unpack(timeout(CHANGE_TIMEOUT + MARGIN, asking).await??)?;
+    let Some((status, headers)) = answer else { return Ok(None) };
+    let mut response = Response::new(Body::from(body));
+    *response.status_mut() = StatusCode::from_u16(status)?;
+    *response.headers_mut() = header_map(headers)?;
+    Ok(Some(response))
+}
+
+/// How much of a form is read; `None` if `home` has no sessions. Only that broker knows whether the
+/// browser has logged in: its login page then redirects.
+async fn form_bytes_max(
+    incoming: &Incoming<'_>,
+    home: i32,
+    form: &Question,
+) -> anyhow::Result<Option<usize>> {
+    let is_small = !incoming.is_post
+        || incoming.header("content-length").parse().is_ok_and(|len: usize| len <= LOGIN_BYTES_MAX);
+    if is_small {
+        return Ok(Some(LOGIN_BYTES_MAX));
+    }
+    let login_page = Question { is_post: false, uri: login::PATH.to_owned(), ..form.clone() };
+    let page = ask(incoming, home, &login_page, &[]).await?;
+    Ok(page
+        .map(|page| if page.status().is_redirection() { FORM_BYTES_MAX } else { LOGIN_BYTES_MAX }))
+}
+
 /// Fails if this broker would refuse the browser whatever its session.
-async fn question(
-    incoming: &mut Incoming<'_>,
-    uri: String,
-    body: Body,
-) -> Result<(Question, Bytes)> {
+async fn question(incoming: &mut Incoming<'_>, uri: String) -> Result<Question> {
     let Peer { host, principal, has_tls } = incoming.peer.clone();
     let admission = login::admit(incoming).await;
     incoming.peer.host = host;
     let needs_login = matches!(admission?, Admission::Unknown(_));
-    let is_small = !incoming.is_post
-        || incoming.header("content-length").parse().is_ok_and(|len: usize| len <= LOGIN_BYTES_MAX);
-    let reading = async {
-        match is_small {
-            true => to_bytes(body, LOGIN_BYTES_MAX).await.ok(),
-            false => {
-                let _place = incoming.console.forwarding.large_forms.acquire().await;
-                to_bytes(body, FORM_BYTES_MAX).await.ok()
-            }
-        }
-    };
-    let body = timeout(FORM_TIMEOUT, reading).await.ok().flatten().ok_or_else(|| {
-        Error::new(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            format!("The form is incomplete, or has more than {FORM_BYTES_MAX} bytes."),
-        )
-    })?;
     let (is_post, headers, principal) =
         (incoming.is_post, listed(&incoming.headers), principal.to_string());
-    Ok((Question { is_post, uri, headers, host, principal, has_tls, needs_login }, body))
+    Ok(Question { is_post, uri, headers, host, principal, has_tls, needs_login })
 }
 
 async fn respond(port: Option<Arc<AdminPort>>, frame: Bytes) -> anyhow::Result<Bytes> {

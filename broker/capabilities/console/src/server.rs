@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::to_bytes;
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -29,7 +29,7 @@ use crate::submissions::ONCE;
 pub(crate) const FORM_BYTES_MAX: usize = 4 << 20;
 pub(crate) const LOGIN_BYTES_MAX: usize = 16 << 10;
 
-pub(crate) const FORM_TIMEOUT: Duration = Duration::from_secs(30);
+const FORM_TIMEOUT: Duration = Duration::from_secs(30);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Timeout for changes. Creating a restore point takes longest.
@@ -195,14 +195,17 @@ async fn respond(
     }
 }
 
-/// Reads a form, which must come from a page of this console.
-async fn read_form(incoming: &mut Incoming<'_>, request: Request, bytes_max: usize) -> Result<()> {
-    let Ok(Ok(body)) =
-        tokio::time::timeout(FORM_TIMEOUT, to_bytes(request.into_body(), bytes_max)).await
-    else {
+pub(crate) async fn read_body(body: Body, bytes_max: usize) -> Result<Bytes> {
+    let Ok(Ok(body)) = tokio::time::timeout(FORM_TIMEOUT, to_bytes(body, bytes_max)).await else {
         let text = format!("The form is incomplete, or has more than {bytes_max} bytes.");
         return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text));
     };
+    Ok(body)
+}
+
+/// Reads a form, which must come from a page of this console.
+async fn read_form(incoming: &mut Incoming<'_>, request: Request, bytes_max: usize) -> Result<()> {
+    let body = read_body(request.into_body(), bytes_max).await?;
     incoming.parameters.read(&body)?;
     let is_foreign = matches!(incoming.header("sec-fetch-site"), "cross-site" | "same-site");
     let token = incoming.parameters.text("csrf");

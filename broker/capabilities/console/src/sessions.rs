@@ -41,6 +41,8 @@ pub(crate) fn home_of(browser: &str) -> Option<i32> {
 #[derive(Debug, Clone)]
 pub(crate) struct SessionUser {
     pub(crate) name: String,
+    /// Those of the first token. With a renewal, those of its current token count instead.
+    pub(crate) groups: Vec<String>,
     /// As they were at the login.
     pub(crate) password_keys: Vec<u8>,
     /// `None` unless an identity provider has issued a refresh token.
@@ -156,6 +158,7 @@ mod tests {
         let sessions = Sessions::new(7, Arc::clone(&clock) as _);
         let user = |name: &str| SessionUser {
             name: name.to_owned(),
+            groups: Vec::new(),
             password_keys: Vec::new(),
             renewal: None,
         };

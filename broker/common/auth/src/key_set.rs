@@ -7,6 +7,8 @@ use jsonwebtoken::jwk::{AlgorithmParameters, JwkSet, PublicKeyUse};
 use jsonwebtoken::{AlgorithmFamily, DecodingKey, Validation, decode, decode_header};
 use serde_json::Value;
 
+use crate::token_groups;
+
 /// More keys are ignored: a token without a key id is tried with each.
 const KEYS_MAX: usize = 32;
 
@@ -21,6 +23,8 @@ pub struct TokenRules {
     pub clock_skew: Duration,
     /// The claim that names the user.
     pub subject_claim: String,
+    /// The claim that lists the groups of the user.
+    pub groups_claim: Option<String>,
 }
 
 impl Default for TokenRules {
@@ -30,6 +34,7 @@ impl Default for TokenRules {
             issuer: None,
             clock_skew: Duration::from_secs(30),
             subject_claim: "sub".to_owned(),
+            groups_claim: None,
         }
     }
 }
@@ -39,6 +44,8 @@ impl Default for TokenRules {
 pub struct Token {
     /// The user.
     pub subject: String,
+    /// Its groups, sorted. Empty without [`TokenRules::groups_claim`].
+    pub groups: Vec<String>,
     /// The end of its validity, since 1970.
     pub expires: Duration,
 }
@@ -59,6 +66,9 @@ pub enum TokenError {
     /// The token lacks a claim.
     #[error("the token has no valid `{0}`")]
     Claim(String),
+    /// The token is valid, but not all groups of its user are known.
+    #[error("the groups in the token cannot be used: {0}")]
+    Groups(String),
     /// Anything else.
     #[error("the token is not valid: {0}")]
     Invalid(&'static str),
@@ -154,7 +164,11 @@ impl TokenRules {
         // A fraction is allowed.
         let expires = decoded.claims["exp"].as_f64().ok_or_else(|| claim("exp"))?;
         let expires = Duration::try_from_secs_f64(expires).map_err(|_| claim("exp"))?;
-        Ok(Token { subject, expires })
+        let groups = match &self.groups_claim {
+            Some(name) => token_groups::read(&decoded.claims, name).map_err(TokenError::Groups)?,
+            None => Vec::new(),
+        };
+        Ok(Token { subject, groups, expires })
     }
 }
 

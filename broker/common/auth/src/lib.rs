@@ -22,6 +22,7 @@ mod registration;
 mod revocation;
 mod scram;
 mod secret;
+mod token_groups;
 
 pub use bearer::{BearerMessage, REFUSED_TOKEN};
 pub use certificate::{Validity, subject_name, validity};

@@ -244,6 +244,12 @@ settings! {
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
         };
+    SUPER_USERS_NETWORKS: Vec<String> = BrokerStatic "super.users.networks",
+        "Addresses or ranges from which the users in super.users can log in, on all listeners and \
+         the admin port. If it is empty, they can log in from anywhere." {
+            default: Fallback::Text(""),
+            validator: ADDRESS_RANGES,
+        };
     PROXY_PROTOCOL_NETWORKS: Vec<String> = BrokerStatic "proxy.protocol.networks",
         "Addresses or ranges of the load balancers in front of a listener. Their connections must \
          begin with a PROXY header of version 1 or 2, which names the client's address. Others \

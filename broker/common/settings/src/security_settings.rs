@@ -98,6 +98,13 @@ settings! {
         "A token must be from this issuer. Required for OAUTHBEARER." {
             per_listener: true,
         };
+    SASL_OAUTHBEARER_GROUPS_CLAIM_NAME: Option<String> = BrokerStatic "sasl.oauthbearer.groups.claim.name",
+        "The claim of a token that lists the user's groups, such as `groups` or \
+         `realm_access.roles`. ACLs for Group:NAME then apply to their members. Set it on all \
+         brokers." {
+            validator: Validator::NonEmpty,
+            per_listener: true,
+        };
     SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS: Duration = BrokerStatic "sasl.oauthbearer.jwks.endpoint.refresh.ms",
         "How often the keys of the identity provider are read again. They are also read when a token names an unknown \
          key, at most every ten seconds." {

@@ -10,14 +10,12 @@ use strandline_metadata::{
     AclRule, Acls, Metadata, PatternType, ResourcePattern, TenantState, Topology,
 };
 use strandline_settings::Settings;
-use strandline_settings::broker_settings::{
-    ALLOW_EVERYONE_IF_NO_ACL_FOUND, AUTHORIZER_CLASS_NAME, SUPER_USERS,
-};
-use strandline_settings::own_settings::TENANT_USERS;
+use strandline_settings::broker_settings::{ALLOW_EVERYONE_IF_NO_ACL_FOUND, AUTHORIZER_CLASS_NAME};
 
 use super::AddressRange;
 use super::authorizer::{Authorizer, Caller, Operation, Resource, ResourceType, SUBJECT_PREFIX};
-use super::principal::{InvalidTenant, Principal, Tenant};
+use super::principal::Principal;
+use super::super_users::SuperUsers;
 
 /// `AclOperation.ALL` of Kafka.
 const ALL: i8 = 2;
@@ -38,7 +36,7 @@ const ANY_RESOURCE: &str = "*";
 #[derive(Debug)]
 pub struct AclAuthorizer {
     metadata: Metadata,
-    super_users: Vec<(Tenant, Principal)>,
+    super_users: SuperUsers,
     /// Whether everybody may do what no rule is about.
     is_open: bool,
 }
@@ -51,38 +49,26 @@ impl AclAuthorizer {
         }
         Some(Self {
             metadata: metadata.clone(),
-            // Checked at the start.
-            super_users: super_users(settings).unwrap_or_default(),
+            super_users: SuperUsers::new(settings),
             is_open: settings.get(&ALLOW_EVERYONE_IF_NO_ACL_FOUND),
         })
-    }
-
-    fn is_super_user(&self, caller: Caller<'_>) -> bool {
-        let mut super_users = self.super_users.iter();
-        super_users.any(|(tenant, user)| tenant == caller.tenant && user == caller.principal)
     }
 
     fn administers_tenant(&self, topology: &Topology, caller: Caller<'_>) -> bool {
         let Caller { principal, tenant, .. } = caller;
         let entry = topology.tenant(tenant.name()).filter(|_| principal.kind() == Principal::USER);
-        self.is_super_user(caller)
+        self.super_users.contains(caller)
             || entry.is_some_and(|entry| entry.administrators.contains(principal.name()))
     }
 }
 
-/// The super users, who are allowed every operation.
-///
-/// # Errors
-/// If one of them belongs to no tenant and is not one of the operator's users.
-pub fn super_users(settings: &Settings) -> Result<Vec<(Tenant, Principal)>, InvalidTenant> {
-    let (names, with_tenants) = (settings.get(&SUPER_USERS), settings.get(&TENANT_USERS));
-    let principals = names.split(';').filter_map(|name| Principal::parse(name.trim()));
-    principals.map(|principal| principal.resolve_tenant(with_tenants)).collect()
-}
-
 impl Authorizer for AclAuthorizer {
     fn check(&self, caller: Caller<'_>, operation: Operation, resource: Resource<'_>) -> bool {
-        if caller.tenant.is_none() && self.is_super_user(caller) {
+        // A listener without logins has not refused `User:ANONYMOUS`, who may be a super user.
+        if self.super_users.is_outside(caller) {
+            return false;
+        }
+        if caller.tenant.is_none() && self.super_users.contains(caller) {
             return true;
         }
         let topology = self.metadata.topology();
@@ -108,7 +94,9 @@ impl Authorizer for AclAuthorizer {
             return true;
         }
         let topology = self.metadata.topology();
-        if topology.tenant_state(caller.tenant.name()) != TenantState::Active {
+        if topology.tenant_state(caller.tenant.name()) != TenantState::Active
+            || self.super_users.is_outside(caller)
+        {
             return false;
         }
         if self.administers_tenant(&topology, caller) {
@@ -197,8 +185,10 @@ impl Rules<'_> {
     fn verdict(self, rules: &[AclRule], operation: Operation) -> Option<bool> {
         let own = self.rules_of(rules, self.principal.kind(), self.principal.name());
         let common = self.rules_of(rules, Principal::USER, ANY_USER);
+        let groups = self.principal.groups().iter();
+        let by_group = groups.flat_map(|group| self.rules_of(rules, Principal::GROUP, group));
         let mut verdict = None;
-        for rule in own.chain(common) {
+        for rule in own.chain(common).chain(by_group) {
             if covers(rule, operation) && is_host(&rule.host, self.host) {
                 if rule.permission != ALLOW {
                     return Some(false);
@@ -383,6 +373,29 @@ mod tests {
         assert_eq!(decide("acme", Operation::Read, "other"), Decision::NoRule);
         assert_eq!(decide("other", Operation::Write, "t"), Decision::NoRule);
         assert_eq!(decide("", Operation::Read, "t"), Decision::Denied);
+    }
+
+    #[test]
+    fn rules_of_groups_apply_within_a_tenant_and_a_denial_wins() {
+        let acls = acls(&[
+            "ALLOW Group:eng * Read *",
+            "ALLOW User:bob * Read pay",
+            "DENY Group:guests * Read pay",
+            "DENY User:bob * Read plans",
+            "ALLOW Group:acme/eng * Read shared",
+            "DENY User:eng * Read t",
+            "DENY Group:bob * Read t",
+        ]);
+        let bob = Principal::user("bob").with_groups(vec!["eng".into(), "guests".into()]);
+        let decide = |tenant, name| {
+            of_client(&acls, tenant, &bob).decide(Operation::Read, Resource::topic(name))
+        };
+        assert_eq!(decide("", "t"), Decision::Allowed);
+        assert_eq!(decide("", "pay"), Decision::Denied);
+        assert_eq!(decide("", "plans"), Decision::Denied);
+        assert_eq!(decide("acme", "t"), Decision::NoRule);
+        assert_eq!(decide("acme", "shared"), Decision::Allowed);
+        assert_eq!(decide("bolt", "shared"), Decision::NoRule);
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! How clients of a listener log in.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
-use strandline_auth::{LoginModule, Mechanism, PlainMessage, Secret};
+use strandline_auth::{LoginModule, Mechanism, PlainMessage, SaslError, Secret};
 use strandline_settings::ListenerSettings;
 use strandline_settings::own_settings::TENANT_USERS;
 use strandline_settings::security_settings::{
@@ -11,12 +12,27 @@ use strandline_settings::security_settings::{
     SASL_ENABLED_MECHANISMS, SASL_PLAIN_WITHOUT_TLS,
 };
 
+use super::authorizer::Caller;
+use super::password_checks::Origin;
 use super::principal::{InvalidTenant, Principal, Tenant};
 use super::token_verifier::TokenVerifier;
 use super::users::Users;
 
 /// Beginning of an option that adds a user.
 const USER: &str = "user_";
+
+/// Why a password does not log its user in.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PasswordError {
+    /// Or there is no such user.
+    #[error("{}", SaslError::InvalidCredentials)]
+    Wrong,
+    /// The user cannot log in from this address. The password was not checked.
+    #[error("{0}")]
+    Address(String),
+    #[error("too many logins are waiting for their passwords to be checked; try again")]
+    Busy,
+}
 
 /// The mechanisms of a listener, and what they need.
 #[derive(Debug)]
@@ -77,13 +93,9 @@ impl Authenticator {
         &self.mechanisms
     }
 
-    /// The principal of a user that has proved its name.
-    ///
-    /// # Errors
-    /// If it belongs to no tenant and is not one of the operator's users.
-    pub fn principal(&self, user: &str) -> Result<Principal, InvalidTenant> {
-        let principal = Principal::user(user);
-        principal.clone().resolve_tenant(self.users_have_tenants).map(|_| principal)
+    /// The tenant of a user that has proved its name, and its principal there.
+    pub(super) fn place(&self, user: Principal) -> Result<(Tenant, Principal), InvalidTenant> {
+        user.resolve_tenant(self.users_have_tenants)
     }
 
     /// The tenant and principal of a client that claims this user name.
@@ -105,17 +117,35 @@ impl Authenticator {
         tokio::time::sleep(self.refusal_delay).await;
     }
 
-    /// Whether a user has this password. A refusal takes as long for a user that does not exist.
-    pub async fn is_valid(&self, users: &Users, login: PlainMessage) -> bool {
-        self.verify(users, login).await.is_some()
+    /// Checks a password, and returns the value for [`Users::has_password_keys`]. A refusal takes as
+    /// long for a user that does not exist. The caller must also check [`Users::refusal`].
+    ///
+    /// # Errors
+    /// See [`PasswordError`].
+    pub async fn verify(
+        &self,
+        users: &Users,
+        login: &PlainMessage,
+        origin: Origin,
+    ) -> Result<Vec<u8>, PasswordError> {
+        let tenant = self.check_address(users, &login.user, origin.host)?;
+        users.verify_password(&tenant, login, origin, self.is_configured(login)).await
     }
 
-    /// As [`is_valid`](Self::is_valid), with the value for [`Users::has_password_keys`].
-    pub async fn verify(&self, users: &Users, login: PlainMessage) -> Option<Vec<u8>> {
-        if self.is_configured(&login) {
-            return Some(users.password_keys(&login.user));
-        }
-        users.verify_password(&login.user, login.password).await
+    /// The tenant of `user`, if that user may try a password from `host`.
+    pub(super) fn check_address(
+        &self,
+        users: &Users,
+        user: &str,
+        host: IpAddr,
+    ) -> Result<Tenant, PasswordError> {
+        let (tenant, principal) = self.claimed(user);
+        let caller = Caller { principal: &principal, tenant: &tenant, host };
+        users
+            .admission
+            .refusal_of_address(caller)
+            .map(PasswordError::Address)
+            .map_or(Ok(tenant), Err)
     }
 
     /// Whether `plain.sasl.jaas.config` has this user with this password.

@@ -25,6 +25,7 @@
 )]
 
 mod acl_authorizer;
+mod admission;
 mod audit;
 mod authenticator;
 mod authorizer;
@@ -32,6 +33,7 @@ mod inspection;
 mod limit_refusal;
 mod login_name;
 mod namespace;
+mod password_checks;
 mod password_rotation;
 mod password_watch;
 mod principal;
@@ -55,10 +57,9 @@ mod topic_name;
 mod topic_policy;
 mod users;
 
-pub use acl_authorizer::super_users;
 pub use acl_authorizer::{ANY_HOST, AclAuthorizer};
 pub use audit::{AdminEvent, Audit, AuditLines};
-pub use authenticator::Authenticator;
+pub use authenticator::{Authenticator, PasswordError};
 pub use authorizer::{
     AllowAll, Authorizer, Caller, DenyAll, Operation, Resource, ResourceType, SUBJECT_PREFIX,
 };
@@ -66,6 +67,7 @@ pub use inspection::{Inspecting, InspectionError, inspect};
 pub use limit_refusal::explain_refusal;
 pub use login_name::{InvalidUser, login_name};
 pub use namespace::Namespace;
+pub use password_checks::Origin;
 pub use password_rotation::RotationError;
 pub use password_watch::PasswordWatch;
 pub use principal::{InvalidTenant, Principal, Tenant};
@@ -74,7 +76,7 @@ pub use proxy_protocol::Proxies;
 pub use sasl_session::{SaslSession, Step};
 pub use server_tls::{ServerTls, key_store};
 pub use strandline_settings::AddressRange;
-pub use super_users::check_super_users;
+pub use super_users::{check_super_users, super_users};
 pub use suspension::refusal_of_tenant;
 pub use tenant_pool::TenantPool;
 pub use tenant_turns::{TenantTurns, TooManyRequests};

@@ -5,20 +5,34 @@ use std::fmt;
 use std::sync::Arc;
 
 /// Type and name of a client, printed as in Kafka: `User:alice`.
+///
+/// It also has the groups that its token lists, which are compared but not printed. Use
+/// [`encode`](Self::encode) wherever rights are checked later or on another broker.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Principal {
     kind: Cow<'static, str>,
     name: Arc<str>,
+    /// `None` instead of an empty list.
+    groups: Option<Arc<Vec<String>>>,
 }
 
 impl Principal {
     /// Kafka's type of principals for clients.
     pub const USER: &'static str = "User";
 
+    /// The type with which ACLs name the members of a group.
+    pub(crate) const GROUP: &'static str = "Group";
+
     const OPERATOR: &'static str = "Operator";
 
     pub fn user(name: &str) -> Self {
-        Self { kind: Cow::Borrowed(Self::USER), name: name.into() }
+        Self { kind: Cow::Borrowed(Self::USER), name: name.into(), groups: None }
+    }
+
+    /// The same user as a member of exactly these groups.
+    #[must_use]
+    pub fn with_groups(self, groups: Vec<String>) -> Self {
+        Self { groups: (!groups.is_empty()).then(|| Arc::new(groups)), ..self }
     }
 
     /// The principal that prints as `text`: `TYPE:NAME`.
@@ -26,7 +40,25 @@ impl Principal {
         let (kind, name) = text.split_once(':')?;
         let kind =
             if kind == Self::USER { Cow::Borrowed(Self::USER) } else { kind.to_owned().into() };
-        Some(Self { kind, name: name.into() })
+        Some(Self { kind, name: name.into(), groups: None })
+    }
+
+    /// `TYPE:NAME`, or a JSON array of that and the groups. The array has no literal colon, so
+    /// [`parse`](Self::parse), which older brokers use, fails instead of losing the groups.
+    pub fn encode(&self) -> String {
+        if self.groups.is_none() {
+            return self.to_string();
+        }
+        let names = std::iter::once(self.to_string()).chain(self.groups().iter().cloned());
+        names.collect::<serde_json::Value>().to_string().replace(':', r"\u003a")
+    }
+
+    /// The inverse of [`encode`](Self::encode).
+    pub fn decode(text: &str) -> Option<Self> {
+        Self::parse(text).or_else(|| {
+            let mut names = serde_json::from_str::<Vec<String>>(text).ok()?.into_iter();
+            Some(Self::parse(&names.next()?)?.with_groups(names.collect()))
+        })
     }
 
     /// The principal of unauthenticated clients.
@@ -36,22 +68,27 @@ impl Principal {
 
     /// Whoever can read the broker's data directory.
     pub fn owner() -> Self {
-        Self { kind: Cow::Borrowed("Local"), name: "owner".into() }
+        Self { kind: Cow::Borrowed("Local"), name: "owner".into(), groups: None }
     }
 
     /// The writer of a topic's Iceberg table.
     pub fn table(topic: &str) -> Self {
-        Self { kind: Cow::Borrowed("Table"), name: topic.into() }
+        Self { kind: Cow::Borrowed("Table"), name: topic.into(), groups: None }
     }
 
     /// This user of the operator while it inspects a tenant. No login gives such a principal.
     pub(crate) fn inspecting(&self) -> Self {
-        Self { kind: Cow::Borrowed(Self::OPERATOR), name: self.to_string().into() }
+        Self {
+            kind: Cow::Borrowed(Self::OPERATOR),
+            name: self.to_string().into(),
+            groups: self.groups.clone(),
+        }
     }
 
     /// The operator's user, if this is one that inspects a tenant.
     pub fn inspector(&self) -> Option<Self> {
-        (self.kind == Self::OPERATOR).then(|| Self::parse(&self.name))?
+        let user = (self.kind == Self::OPERATOR).then(|| Self::parse(&self.name))??;
+        Some(Self { groups: self.groups.clone(), ..user })
     }
 
     /// The tenant of a client that has logged in as this principal, and its principal there. If `users_have_tenants`, a user
@@ -60,13 +97,34 @@ impl Principal {
     /// # Errors
     /// If there can be no such tenant or user. Without a tenant the user would be one of the operator's.
     pub fn resolve_tenant(self, users_have_tenants: bool) -> Result<(Tenant, Self), InvalidTenant> {
-        let Some((tenant, name)) = self.name.split_once('/').filter(|_| users_have_tenants) else {
+        if !users_have_tenants {
             return Ok((Tenant::default(), self));
+        }
+        let Some((tenant, name)) = self.name.split_once('/') else {
+            return Ok((Tenant::default(), self.without_groups_of_tenants()));
         };
         if !Tenant::is_valid(tenant) || name.is_empty() {
             return Err(InvalidTenant { user: Arc::clone(&self.name) });
         }
-        Ok((Tenant::new(tenant), Self { kind: self.kind.clone(), name: name.into() }))
+        Ok((Tenant::new(tenant), Self { name: name.into(), ..self.clone() }))
+    }
+
+    /// In the operator's ACLs, `Group:TENANT/NAME` means users of that tenant, and never its own.
+    fn without_groups_of_tenants(self) -> Self {
+        let mut own = self.groups().to_vec();
+        own.retain(|group| {
+            !group.split_once('/').is_some_and(|(first, _)| Tenant::is_valid(first))
+        });
+        self.with_groups(own)
+    }
+
+    /// Whether both have the same type and name, whatever their groups.
+    pub(crate) fn is_same_user(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.name == other.name
+    }
+
+    pub fn groups(&self) -> &[String] {
+        self.groups.as_deref().map_or(&[], Vec::as_slice)
     }
 
     pub fn kind(&self) -> &str {
@@ -162,6 +220,33 @@ mod tests {
         }
         let user = Principal::user("acme/alice");
         assert_eq!(user.clone().resolve_tenant(false), Ok((Tenant::default(), user)));
+    }
+
+    fn member(user: &str, groups: &[&str]) -> Principal {
+        Principal::user(user).with_groups(groups.iter().map(ToString::to_string).collect())
+    }
+
+    #[test]
+    fn groups_reach_another_broker_or_the_principal_does_not() {
+        let alice = member("alice", &["urn:a", "\\:\",", "/b"]);
+        for principal in [alice.clone(), alice.inspecting()] {
+            assert_eq!(Principal::parse(&principal.encode()), None);
+            assert_eq!(Principal::decode(&principal.encode()), Some(principal));
+        }
+        let imitation = Principal::user(&alice.encode());
+        assert_eq!(imitation.encode(), imitation.to_string());
+        assert_eq!(Principal::decode(&imitation.encode()), Some(imitation));
+        assert_eq!(alice.inspecting().inspector(), Some(alice));
+    }
+
+    #[test]
+    fn users_of_the_operator_are_in_no_group_of_a_tenant() {
+        let all = ["/staff/eng", "acme/eng", "eng"];
+        let placed =
+            |user, with_tenants| member(user, &all).resolve_tenant(with_tenants).unwrap().1;
+        assert_eq!(placed("op", true).groups(), ["/staff/eng", "eng"]);
+        assert_eq!(placed("op", false).groups(), all);
+        assert_eq!(placed("bolt/bob", true).groups(), all);
     }
 
     /// They would have the rights of the operator's users otherwise.

@@ -7,8 +7,10 @@
 //! ```
 //!
 //! Any error leads to failed. An authenticated client can begin again (KIP-368), as the same user only.
+//! It then has the groups of its new token.
 //! A login with a password from the metadata lasts only as long as that password.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +22,7 @@ use strandline_protocol::ApiKey;
 use strandline_protocol::clock::Clock;
 
 use super::authenticator::Authenticator;
+use super::authorizer::Caller;
 use super::password_watch::PasswordWatch;
 use super::principal::{Principal, Tenant};
 use super::users::Users;
@@ -92,12 +95,13 @@ pub struct UnknownMechanism;
 #[derive(Debug)]
 pub struct SaslSession {
     authenticator: Arc<Authenticator>,
+    host: IpAddr,
     state: Mutex<State>,
 }
 
 impl SaslSession {
-    pub fn new(authenticator: Arc<Authenticator>) -> Self {
-        Self { authenticator, state: Mutex::default() }
+    pub fn new(authenticator: Arc<Authenticator>, host: IpAddr) -> Self {
+        Self { authenticator, host, state: Mutex::default() }
     }
 
     /// The mechanisms that the client can choose from.
@@ -166,7 +170,7 @@ impl SaslSession {
                 return Step::Challenge(message);
             }
             Ok(Advanced::Done { user, message, proof }) => {
-                self.finish(&user, message, proof, clock.monotonic())
+                self.finish(users, &user, message, proof, clock.monotonic())
             }
             Err(reason) => Err(reason),
         };
@@ -197,6 +201,8 @@ impl SaslSession {
                 let login = PlainMessage::decode(token).map_err(text)?;
                 let user = login.user.clone();
                 self.claim(&user);
+                let keys = self.authenticator.verify(users, &login, self.host.into()).await;
+                let keys = keys.map_err(|error| error.to_string())?;
                 if self.authenticator.is_configured(&login) {
                     return Ok(Advanced::Done {
                         user,
@@ -204,14 +210,14 @@ impl SaslSession {
                         proof: Proof::Settings,
                     });
                 }
-                let keys = users.verify_password(&user, login.password).await;
-                let keys = keys.ok_or_else(|| text(SaslError::InvalidCredentials))?;
                 Advanced::with_password(users, user, &PasswordKeys(keys), Vec::new())
             }
             Exchange::Chosen(Mechanism::Scram(hash)) => {
                 let first = ClientFirst::decode(token).map_err(text)?;
                 let user = first.user().to_owned();
                 self.claim(&user);
+                let allowed = self.authenticator.check_address(users, &user, self.host);
+                allowed.map_err(|error| error.to_string())?;
                 let (current, former) = users.passwords(&user, hash);
                 let (server, challenge) = first.challenge(hash, current.credential);
                 let former =
@@ -262,27 +268,35 @@ impl SaslSession {
         Ok(Advanced::Done {
             user: token.subject,
             message: Vec::new(),
-            proof: Proof::Token { left },
+            proof: Proof::Token { left, groups: token.groups },
         })
     }
 
     fn finish(
         &self,
+        users: &Users,
         user: &str,
         message: Vec<u8>,
         proof: Proof,
         now: Duration,
     ) -> Result<Step, String> {
-        let principal = self.authenticator.principal(user).map_err(|error| error.to_string())?;
-        let mut state = self.state.lock();
-        if state.login.as_ref().is_some_and(|login| login.principal != principal) {
-            return Err("re-authentication cannot change the user of a connection".to_owned());
-        }
-        let (token_lifetime, password) = match proof {
-            Proof::Password(password) => (None, Some(password)),
-            Proof::Settings => (None, None),
-            Proof::Token { left } => (Some(left), None),
+        let (token_lifetime, groups, password) = match proof {
+            Proof::Password(password) => (None, Vec::new(), Some(password)),
+            Proof::Settings => (None, Vec::new(), None),
+            Proof::Token { left, groups } => (Some(left), groups, None),
         };
+        let principal = Principal::user(user).with_groups(groups);
+        let (tenant, placed) =
+            self.authenticator.place(principal.clone()).map_err(|error| error.to_string())?;
+        let mut state = self.state.lock();
+        if let Some(login) = &state.login {
+            if !login.principal.is_same_user(&principal) {
+                return Err("re-authentication cannot change the user of a connection".to_owned());
+            }
+            // The connection checks this after its first login, as it does for a certificate.
+            let caller = Caller { principal: &placed, tenant: &tenant, host: self.host };
+            users.refusal(caller).map_or(Ok(()), Err)?;
+        }
         // The connection watches only the password of its first login.
         if password.is_some() && state.login.as_ref().is_some_and(|login| login.password.is_none())
         {
@@ -309,6 +323,7 @@ enum Proof {
     Settings,
     Token {
         left: Duration,
+        groups: Vec<String>,
     },
 }
 

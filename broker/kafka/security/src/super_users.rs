@@ -1,9 +1,53 @@
-//! Checks `super.users` at a start.
+//! The super users, and the networks to which they are confined.
 
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::SUPER_USERS;
+use strandline_settings::own_settings::{SUPER_USERS_NETWORKS, TENANT_USERS};
 
-use super::acl_authorizer::super_users;
+use super::AddressRange;
+use super::authorizer::Caller;
+use super::principal::{InvalidTenant, Principal, Tenant};
+
+#[derive(Debug)]
+pub(crate) struct SuperUsers {
+    users: Vec<(Tenant, Principal)>,
+    /// Empty if they are not confined.
+    networks: Vec<AddressRange>,
+}
+
+impl SuperUsers {
+    /// Both settings were checked at the start.
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let networks = settings.get(&SUPER_USERS_NETWORKS);
+        Self {
+            users: super_users(settings).unwrap_or_default(),
+            networks: networks.iter().filter_map(|text| AddressRange::parse(text)).collect(),
+        }
+    }
+
+    pub(crate) fn contains(&self, caller: Caller<'_>) -> bool {
+        let mut users = self.users.iter();
+        users.any(|(tenant, user)| tenant == caller.tenant && user.is_same_user(caller.principal))
+    }
+
+    /// Whether the caller is a super user outside of the listed networks.
+    pub(crate) fn is_outside(&self, caller: Caller<'_>) -> bool {
+        !self.networks.is_empty()
+            && self.contains(caller)
+            && !self.networks.iter().any(|network| network.contains(caller.host))
+    }
+}
+
+/// The super users, who are allowed every operation.
+///
+/// # Errors
+/// If one of them belongs to no tenant and is not one of the operator's users.
+pub fn super_users(settings: &Settings) -> Result<Vec<(Tenant, Principal)>, InvalidTenant> {
+    let names = settings.get(&SUPER_USERS);
+    let with_tenants = settings.get(&TENANT_USERS);
+    let principals = names.split(';').filter_map(|name| Principal::parse(name.trim()));
+    principals.map(|principal| principal.resolve_tenant(with_tenants)).collect()
+}
 
 /// Refuses super users who can never log in, and warns of those that are probably meant in another way.
 ///

@@ -10,8 +10,9 @@ use strandline_settings::ListenerSettings;
 use strandline_settings::security_settings::{
     SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE, SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER,
     SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS, SASL_OAUTHBEARER_EXPECTED_AUDIENCE,
-    SASL_OAUTHBEARER_EXPECTED_ISSUER, SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS,
-    SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, SASL_OAUTHBEARER_SUB_CLAIM_NAME,
+    SASL_OAUTHBEARER_EXPECTED_ISSUER, SASL_OAUTHBEARER_GROUPS_CLAIM_NAME,
+    SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS, SASL_OAUTHBEARER_JWKS_ENDPOINT_URL,
+    SASL_OAUTHBEARER_SUB_CLAIM_NAME,
 };
 use tokio::sync::Mutex;
 
@@ -83,6 +84,7 @@ impl TokenVerifier {
             issuer,
             clock_skew: Duration::from_secs(u64::try_from(skew).unwrap_or(0)),
             subject_claim: settings.get(&SASL_OAUTHBEARER_SUB_CLAIM_NAME),
+            groups_claim: settings.get(&SASL_OAUTHBEARER_GROUPS_CLAIM_NAME),
         };
         let keys = match file(&url) {
             Some(path) => {

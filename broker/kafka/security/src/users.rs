@@ -4,19 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_auth::{ITERATIONS_DEFAULT, ScramCredential, ScramHash, Secret};
+use strandline_auth::{ITERATIONS_DEFAULT, PlainMessage, ScramCredential, ScramHash, Secret};
 use strandline_metadata::Metadata;
 use strandline_metadata::records::{AlterScramCredentials, ScramCredentialRecord};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_resources::{Blocking, random_bytes};
+use strandline_settings::Settings;
 
+use super::admission::Admission;
+use super::authenticator::PasswordError;
+use super::authorizer::Caller;
+use super::password_checks::{Attempt, Origin, PasswordChecks};
 use super::password_watch::{PasswordWatch, PasswordWatches, Validity};
 use super::principal::Tenant;
 use super::tenant_turns::{TenantTurns, TooManyRequests};
-
-/// Passwords that are verified at the same time. It takes milliseconds of computing, and everybody can ask for it.
-const THREADS: usize = 2;
 
 /// New passwords of one tenant that are hashed or wait for it.
 const NEW_PASSWORDS_MAX: usize = 32;
@@ -29,7 +31,8 @@ const OVERLAP_CHECK_MAX: Duration = Duration::from_secs(10);
 pub struct Users {
     pub(super) metadata: Metadata,
     pub(super) clock: Arc<dyn Clock>,
-    hashing: Blocking,
+    pub(super) admission: Arc<Admission>,
+    checks: Arc<PasswordChecks>,
     /// New passwords have a thread of their own, so that they do not delay logins.
     new_passwords: Blocking,
     turns: Arc<TenantTurns>,
@@ -53,15 +56,26 @@ pub enum HashingError {
 }
 
 impl Users {
-    pub fn new(metadata: Metadata, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(metadata: Metadata, clock: Arc<dyn Clock>, settings: &Settings) -> Self {
         Self {
             metadata,
             clock,
-            hashing: Blocking::new(THREADS),
+            admission: Arc::new(Admission::new(settings)),
+            checks: Arc::new(PasswordChecks::new()),
             new_passwords: Blocking::new(1),
             turns: Arc::new(TenantTurns::new(NEW_PASSWORDS_MAX)),
             watches: Arc::default(),
         }
+    }
+
+    /// Why a client that has proved its name is refused all the same; `None` if it is admitted.
+    pub fn refusal(&self, caller: Caller<'_>) -> Option<String> {
+        self.admission.refusal(&self.metadata.topology(), caller)
+    }
+
+    /// Delays a [refusal](Self::refusal) if the caller's address has just had many.
+    pub async fn pace_refusal(&self, caller: Caller<'_>) {
+        self.checks.pace_refusal(Some(caller.tenant), caller.host).await;
     }
 
     /// Runs `work`, which hashes a new password for a client of `tenant`.
@@ -127,16 +141,31 @@ impl Users {
         (Password { credential, keys: Vec::new() }, None)
     }
 
-    /// The [keys](Self::password_keys) of this password, if `user` exists and has it. Takes as long
-    /// if there is no such user.
-    pub(super) async fn verify_password(&self, user: &str, password: Secret) -> Option<Vec<u8>> {
+    /// The [keys](Self::password_keys) of this password, if its user exists and has it. Takes as long
+    /// if there is no such user. A password that `is_configured` in the settings is right in any
+    /// case, but waits like all others.
+    pub(super) async fn verify_password(
+        &self,
+        tenant: &Tenant,
+        login: &PlainMessage,
+        origin: Origin,
+        is_configured: bool,
+    ) -> Result<Vec<u8>, PasswordError> {
+        let user = &login.user;
         let hash = self.hash_of(user);
-        let (current, former) = self.passwords(user, hash);
-        let verified = self.hashing.run(move || {
-            let claimed = current.credential.for_password(hash, password.reveal());
-            std::iter::once(current).chain(former).find(|of| of.credential.is_same(&claimed))
-        });
-        verified.await.flatten().map(|password| password.keys)
+        let exists = tenant.is_none() || self.metadata.topology().tenant(tenant.name()).is_some();
+        let stored = self.passwords(user, hash).0.credential;
+        let attempt = Attempt { login, origin, tenant: exists.then_some(tenant), hash, stored };
+        let accept = |hashed: &ScramCredential| {
+            if is_configured {
+                return Some(self.password_keys(user));
+            }
+            // The password may have ended while the attempt was waiting.
+            let (current, former) = self.passwords(user, hash);
+            let mut valid = std::iter::once(current).chain(former);
+            valid.find(|password| password.credential.is_same(hashed)).map(|password| password.keys)
+        };
+        self.checks.check(&attempt, accept).await
     }
 
     /// A value that identifies the current password of `user`; empty if there is none.

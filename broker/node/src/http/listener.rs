@@ -47,6 +47,11 @@ impl Peer {
         Self { address, principal: Principal::anonymous(), user: Arc::default(), connection }
     }
 
+    /// Whether the last request of the connection was from this user.
+    pub(super) fn has_logged_in(&self, user: &(Tenant, Principal)) -> bool {
+        self.user.lock().as_ref() == Some(user)
+    }
+
     /// Whether the last request of the connection was not from this user.
     pub(super) fn is_new(&self, user: &(Tenant, Principal)) -> bool {
         self.user.lock().replace(user.clone()).as_ref() != Some(user)

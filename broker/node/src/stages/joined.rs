@@ -84,7 +84,7 @@ impl Joined {
             rules.map_or_else(|| Arc::new(AllowAll) as _, |rules| Arc::new(rules) as _)
         });
         let authorizer = Arc::new(Inspecting(authorizer));
-        let users = Users::new(metadata.clone(), Arc::clone(&process.clock));
+        let users = Users::new(metadata.clone(), Arc::clone(&process.clock), settings);
         let access = Access { users, authorizer, audit: Arc::new(audit) };
         let health = HealthMonitor::start(HealthOptions {
             metadata: metadata.clone(),

@@ -115,7 +115,7 @@ fn heartbeat(
         rack_id: copy(&request.rack_id),
         client_id: context.client_id_str().into(),
         client_host: client_host(context.peer.ip()),
-        principal: context.principal.to_string().into(),
+        principal: context.principal.encode().into(),
         rebalance_timeout: u64::try_from(request.rebalance_timeout_ms)
             .ok()
             .map(Duration::from_millis),

@@ -70,7 +70,8 @@ impl RequestContext {
     ) -> Self {
         let authenticator = listener.authenticator.clone();
         Self {
-            sasl: authenticator.map(|authenticator| Arc::new(SaslSession::new(authenticator))),
+            sasl: authenticator
+                .map(|authenticator| Arc::new(SaslSession::new(authenticator, peer.ip()))),
             connection_id,
             listener,
             peer,

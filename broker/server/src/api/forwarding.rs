@@ -54,7 +54,7 @@ impl Forwarding {
     pub fn forwarder(&self, identity: Identity) -> Arc<dyn Forwarder> {
         let (user, host) = match identity {
             Identity::User { tenant, principal, host } => {
-                (format!("{}/{principal}", tenant.name()), host)
+                (format!("{tenant}/{}", principal.encode()), host)
             }
             Identity::Broker { tenant } => (tenant.name().to_owned(), [127, 0, 0, 1].into()),
         };
@@ -148,7 +148,7 @@ impl Forwarding {
         match user.split_once('/') {
             Some((tenant, principal)) => {
                 (context.tenant, context.principal) =
-                    (Tenant::new(tenant), Principal::parse(principal)?);
+                    (Tenant::new(tenant), Principal::decode(principal)?);
             }
             None => (context.tenant, context.is_broker) = (Tenant::new(user), true),
         }

@@ -307,6 +307,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         if self.password.as_ref().is_some_and(|password| password.is_revoked()) {
             return Err(CloseReason::Revoked);
         }
+        if self.context.api_key == ApiKey::SaslAuthenticate {
+            self.renew_identity()?;
+        }
         // An ApiVersions request has named the software by now.
         let has_changed = self.context.client_id != incoming.client_id
             || self.context.api_key == ApiKey::ApiVersions;

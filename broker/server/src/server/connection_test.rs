@@ -67,7 +67,7 @@ async fn broker(dir: &Path) -> Arc<Broker> {
         previews: Previews::start(options, &supervisor),
         metrics: Arc::new(Metrics::new(0)),
         memory: MemoryBudget::new(settings.memory()),
-        users: Users::new(metadata.clone(), Arc::clone(&clock)),
+        users: Users::new(metadata.clone(), Arc::clone(&clock), &settings),
         authorizer: Arc::new(AllowAll),
         audit: Arc::new(Audit::open(&settings, Arc::clone(&clock)).unwrap().0),
         link: None,

@@ -74,7 +74,11 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         let is_own = user
             .strip_prefix("User:")
             .is_some_and(|name| users::is_own(target, name) || target.exempt == Some(name));
-        if !is_copied && !is_own {
+        // A group has other members, so it keeps only what the user needs to change ACLs.
+        let is_own_group = |name: &str| target.caller.groups.iter().any(|group| group == name);
+        let is_needed = resource_type == AclResourceType::Cluster
+            && user.strip_prefix("Group:").is_some_and(is_own_group);
+        if !is_copied && !is_own && !is_needed {
             let request =
                 DeleteAcl { user, effect, operation, resource_type, name, is_prefix, host };
             let stage = Stage::of_acl(false, effect == AclEffect::Deny);

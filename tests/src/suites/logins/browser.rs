@@ -43,6 +43,10 @@ impl Browser {
         Ok(Self { client, console: format!("http://{admin}").parse()?, cookie: Mutex::default() })
     }
 
+    pub(super) fn cookie(&self) -> String {
+        self.cookie.lock().expect("no panic while it is held").clone()
+    }
+
     pub(super) async fn open(&self, address: &str) -> Result<Page> {
         self.navigate(address, None).await
     }
@@ -74,8 +78,7 @@ impl Browser {
                 Some(form) => self.client.post(url.clone()).body(form),
                 None => self.client.get(url.clone()),
             };
-            let cookie = self.cookie.lock().expect("no panic while it is held").clone();
-            let response = request.header(COOKIE, cookie).send().await?;
+            let response = request.header(COOKIE, self.cookie()).send().await?;
             if let Some(cookie) = response.headers().get(SET_COOKIE) {
                 let (cookie, _) =
                     cookie.to_str()?.split_once(';').context("a cookie's attributes")?;
@@ -114,7 +117,7 @@ impl Page {
     }
 
     /// The rest of an attribute's value.
-    fn after(&self, start: &str) -> Result<&str> {
+    pub(super) fn after(&self, start: &str) -> Result<&str> {
         let rest = self.text.split_once(start).and_then(|(_, rest)| rest.split_once('"'));
         Ok(rest.with_context(|| format!("no `{start}` in {self:?}"))?.0)
     }

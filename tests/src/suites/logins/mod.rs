@@ -1,6 +1,10 @@
 //! `logins`: how logins begin and end, without a browser or a JVM.
 
 mod browser;
+mod forms;
+mod groups;
+mod http_passwords;
+mod networks;
 mod passwords;
 mod provider;
 mod proxies;
@@ -11,12 +15,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use strandline_auth::{Mechanism, Secret};
 use strandline_client::{ClientError, ClientOptions, Connection, Login, Security};
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::ports::free_port;
 use strandline_protocol::messages::MetadataRequest;
 
+pub(super) use self::groups::rights_of_groups;
 use crate::suite::{Class, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
@@ -43,12 +49,14 @@ const SASL: [(&str, &str); 5] = [
     ("connection.failed.authentication.delay.ms", "0"),
 ];
 
+/// The checks block their thread while they start processes; other threads serve the sockets.
+fn runtime() -> Result<tokio::runtime::Runtime> {
+    Ok(tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?)
+}
+
 fn run(run: &mut Run) -> Result<()> {
-    // The checks block this thread while they start processes; other threads serve the sockets.
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let dir = run.dir().to_owned();
-    runtime.block_on(async {
+    runtime()?.block_on(async {
         run.check(
             "a controller listener stays closed",
             controller_listener(&dir.join("kraft")).await,
@@ -59,6 +67,9 @@ fn run(run: &mut Run) -> Result<()> {
         );
         run.check("a waiting fetch ends", passwords::waiting_fetch(&dir.join("fetch")).await);
         run.check("behind a proxy", proxies::check(&dir.join("proxy")).await);
+        run.check("cached passwords", http_passwords::check(&dir.join("http")));
+        run.check("networks of super users", networks::check(&dir.join("networks")).await);
+        run.check("large forms on another broker", forms::check(&dir.join("forms")).await);
         single_sign_on::run(run).await;
     });
     Ok(())
@@ -91,6 +102,11 @@ fn password(mechanism: &str, user: &str, password: &str) -> Login {
     Login::Password { mechanism, user: user.to_owned(), password: Secret::new(password) }
 }
 
+/// The value of an `Authorization` header.
+fn basic(user: &str, password: &str) -> String {
+    format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")))
+}
+
 async fn connect(address: &str, login: Login) -> Result<Connection, ClientError> {
     let security = Security { tls: None, login: Some(login) };
     let options = ClientOptions { security, timeout: TIMEOUT, ..ClientOptions::default() };
@@ -105,7 +121,7 @@ struct CommandLine {
 
 impl CommandLine {
     fn new(dir: &Path, bootstrap: &str, user: &str) -> Result<Self> {
-        let properties = dir.join(format!("{user}.properties"));
+        let properties = dir.join(format!("{}.properties", user.replace('/', "-")));
         let text = format!(
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n\
              sasl.jaas.config=PlainLoginModule required username=\"{user}\" password=\"{PASSWORD}\";\n"

@@ -56,6 +56,8 @@ pub(super) struct Provider {
 #[derive(Default)]
 pub(super) struct Realm {
     pub(super) user: String,
+    /// The claim `groups`, which only access tokens have.
+    pub(super) groups: Value,
     /// Seconds for which new tokens are valid.
     pub(super) lifetime: u64,
     /// `None` for a public client.
@@ -195,9 +197,12 @@ impl Provider {
         let (login, user) = (&realm.logins[index], realm.user.as_str());
         let sign = |subject: &str, audience: Value| {
             let now = get_current_timestamp();
-            let claims = json!({
+            let mut claims = json!({
                 "iss": self.issuer, "sub": subject, "aud": audience, "iat": now, "exp": now + realm.lifetime,
             });
+            if audience != CLIENT_ID && !realm.groups.is_null() {
+                claims["groups"] = realm.groups.clone();
+            }
             let header = Header { kid: Some("key".to_owned()), ..Header::new(Algorithm::RS256) };
             encode(&header, &claims, &self.key).expect("the key is one for RS256")
         };

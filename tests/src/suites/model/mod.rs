@@ -67,6 +67,7 @@ fn run(run: &mut Run) -> Result<()> {
         run.check("histories", Err(Unavailable(reason).into()));
         return Ok(());
     }
+    world::issue_tokens(&run.dir().join("tokens"))?;
     let threads = HISTORIES_PER_CORE * std::thread::available_parallelism()?.get();
     let Ok(path) = std::env::var(HISTORY) else {
         return play_seeds(run, threads);

@@ -6,25 +6,25 @@ use std::time::Duration;
 use anyhow::Result;
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode, get_current_timestamp};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// The audience of its tokens, and its own name.
-pub(super) const AUDIENCE: &str = "strandline";
-pub(super) const ISSUER: &str = "https://identity.example";
+pub(crate) const AUDIENCE: &str = "strandline";
+pub(crate) const ISSUER: &str = "https://identity.example";
 
 const KEY_ID: &str = "key-1";
 
 /// How long a token is valid.
 const LIFETIME: Duration = Duration::from_secs(3_600);
 
-pub(super) struct IdentityProvider {
+pub(crate) struct IdentityProvider {
     dir: PathBuf,
     key: EncodingKey,
 }
 
 impl IdentityProvider {
     /// A provider that keeps its files in `dir`.
-    pub(super) fn new(dir: &Path) -> Result<Self> {
+    pub(crate) fn new(dir: &Path) -> Result<Self> {
         std::fs::create_dir_all(dir)?;
         let key = EncodingKey::from_ec_der(
             &rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_der(),
@@ -37,12 +37,12 @@ impl IdentityProvider {
     }
 
     /// The file with its public key.
-    pub(super) fn keys(&self) -> PathBuf {
+    pub(crate) fn keys(&self) -> PathBuf {
         self.dir.join("jwks.json")
     }
 
     /// A file with a token for `user` that was issued `age` ago.
-    pub(super) fn token(&self, user: &str, age: Duration) -> Result<PathBuf> {
+    pub(crate) fn token(&self, user: &str, age: Duration) -> Result<PathBuf> {
         let issued = get_current_timestamp() - age.as_secs();
         let claims = json!({
             "sub": user,
@@ -52,9 +52,20 @@ impl IdentityProvider {
             "iat": issued,
             "exp": issued + LIFETIME.as_secs(),
         });
+        self.write(&format!("{user}-{}", age.as_secs()), &claims)
+    }
+
+    /// A file with a token that lists `groups` in the claim of that name, and outlasts any test.
+    pub(crate) fn member_token(&self, user: &str, groups: &[&str]) -> Result<PathBuf> {
+        let expires = get_current_timestamp() + 100 * LIFETIME.as_secs();
+        let claims = json!({ "sub": user, "aud": AUDIENCE, "iss": ISSUER, "exp": expires, "groups": groups });
+        self.write(&user.replace('/', "-"), &claims)
+    }
+
+    fn write(&self, name: &str, claims: &Value) -> Result<PathBuf> {
         let header = Header { kid: Some(KEY_ID.to_owned()), ..Header::new(Algorithm::ES256) };
-        let path = self.dir.join(format!("{user}-{}.jwt", age.as_secs()));
-        std::fs::write(&path, encode(&header, &claims, &self.key)?)?;
+        let path = self.dir.join(format!("{name}.jwt"));
+        std::fs::write(&path, encode(&header, claims, &self.key)?)?;
         Ok(path)
     }
 }

@@ -4,7 +4,7 @@ mod authentication;
 pub(super) mod authority;
 mod authorization;
 mod exchanges;
-mod identity;
+pub(super) mod identity;
 mod keystores;
 mod manual;
 mod quotas;

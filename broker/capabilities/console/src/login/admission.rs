@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use strandline_security::{Principal, refusal_of_tenant};
+use strandline_security::Principal;
 use strandline_settings::listeners::ADMIN;
 use strandline_settings::own_settings::{CONSOLE_HOSTS, CONSOLE_TRUSTED_PROXIES, TENANT_USERS};
 
@@ -52,7 +52,7 @@ pub(crate) async fn admit(incoming: &mut Incoming<'_>) -> Result<Admission> {
     }
     match login {
         Some(login) => match session_user(incoming, login).await? {
-            Some(name) => admitted(Principal::user(&name), true),
+            Some(principal) => admitted(principal, true),
             None => Ok(Admission::Unknown(login.clone())),
         },
         None if console.options.clients_need_certificate => Err(Error::forbidden(
@@ -66,26 +66,27 @@ pub(crate) async fn admit(incoming: &mut Incoming<'_>) -> Result<Admission> {
 pub(super) fn user(incoming: &Incoming<'_>, principal: Principal) -> Result<User> {
     let placed = principal.resolve_tenant(incoming.console.options.settings.get(&TENANT_USERS));
     let (tenant, principal) = placed.map_err(|error| Error::forbidden(error.to_string()))?;
-    let topology = incoming.console.options.usages.metadata.topology();
-    if let Some(reason) = refusal_of_tenant(&topology, tenant.name()) {
+    let user = User { tenant, principal, host: incoming.peer.host };
+    if let Some(reason) = incoming.console.options.users.refusal(user.caller()) {
         return Err(Error::forbidden(format!("Access is refused: {reason}.")));
     }
-    Ok(User { tenant, principal, host: incoming.peer.host })
+    Ok(user)
 }
 
 /// The user of the browser's session. A session ends when its user gets another password or is
 /// deleted, and when the identity provider refuses to renew its token.
-async fn session_user(incoming: &Incoming<'_>, login: &Login) -> Result<Option<String>> {
+async fn session_user(incoming: &Incoming<'_>, login: &Login) -> Result<Option<Principal>> {
     let (options, sessions) = (&incoming.console.options, &incoming.console.sessions);
     let Some(user) = sessions.user(&incoming.browser) else { return Ok(None) };
     if !options.users.has_password_keys(&user.name, &user.password_keys) {
         sessions.end(&incoming.browser);
         return Ok(None);
     }
-    let Some(renewal) = &user.renewal else { return Ok(Some(user.name)) };
+    let principal = Principal::user(&user.name);
+    let Some(renewal) = &user.renewal else { return Ok(Some(principal.with_groups(user.groups))) };
     let Some(provider) = Provider::of(&options.settings, login) else { return Ok(None) };
     match renewal.keep_valid(provider, &*options.clock).await {
-        Ok(()) => Ok(Some(user.name)),
+        Ok(groups) => Ok(Some(principal.with_groups(groups))),
         Err(Failure::Refused(reason)) => {
             sessions.end(&incoming.browser);
             let (claimed, audit) = (login.authenticator.claimed(&user.name), &options.usages.audit);

@@ -5,7 +5,8 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
-use strandline_auth::{Mechanism, PlainMessage, SaslError, Secret};
+use strandline_auth::{Mechanism, PlainMessage, Secret};
+use strandline_security::{PasswordError, Principal};
 use strandline_settings::listeners::ADMIN;
 use strandline_settings::security_settings::CONNECTIONS_MAX_REAUTH_MS;
 
@@ -78,17 +79,31 @@ async fn with_password(incoming: &Incoming<'_>, login: &Login) -> Result<Respons
     let password = Secret::new(incoming.parameters.text("password"));
     options.users.catch_up().await;
     let message = PlainMessage { user: name.to_owned(), password };
-    if takes_passwords(login)
-        && let Some(password_keys) = login.authenticator.verify(&options.users, message).await
-    {
-        let session = SessionUser { name: name.to_owned(), password_keys, renewal: None };
-        return begin(incoming, login, session, None);
-    }
-    let (claimed, reason) =
-        (login.authenticator.claimed(name), SaslError::InvalidCredentials.to_string());
-    options.usages.audit.login_refused(Some(&claimed), incoming.peer.host, ADMIN, &reason);
+    let host = incoming.peer.host;
+    let verified = match takes_passwords(login) {
+        true => login.authenticator.verify(&options.users, &message, host.into()).await,
+        false => Err(PasswordError::Wrong),
+    };
+    let error = match verified {
+        Ok(password_keys) => {
+            let session = SessionUser {
+                name: message.user,
+                groups: Vec::new(),
+                password_keys,
+                renewal: None,
+            };
+            return begin(incoming, login, session, None);
+        }
+        Err(error) => error,
+    };
+    let claimed = login.authenticator.claimed(name);
+    options.usages.audit.login_refused(Some(&claimed), host, ADMIN, &error.to_string());
     login.authenticator.delay_refusal().await;
-    Err(Error::forbidden("The username or the password is wrong."))
+    Err(match error {
+        PasswordError::Wrong => Error::forbidden("The username or the password is wrong."),
+        PasswordError::Address(_) => Error::forbidden(format!("Access is refused: {error}.")),
+        PasswordError::Busy => Error::unavailable("Too many logins are waiting. Try again."),
+    })
 }
 
 async fn with_token(
@@ -101,10 +116,11 @@ async fn with_token(
         options.usages.audit.login_refused(None, incoming.peer.host, ADMIN, &error.message);
     })?;
     let (name, left) = (grant.token.subject.clone(), time_left(&grant.token, &*options.clock));
+    let groups = grant.token.groups.clone();
     let renewal = Renewal::of(grant);
     let lifetime = renewal.is_none().then_some(left);
     let password_keys = options.users.password_keys(&name);
-    begin(incoming, login, SessionUser { name, password_keys, renewal }, lifetime)
+    begin(incoming, login, SessionUser { name, groups, password_keys, renewal }, lifetime)
 }
 
 fn begin(
@@ -113,7 +129,7 @@ fn begin(
     session: SessionUser,
     lifetime: Option<Duration>,
 ) -> Result<Response> {
-    let user = user(incoming, strandline_security::Principal::user(&session.name))?;
+    let user = user(incoming, Principal::user(&session.name).with_groups(session.groups.clone()))?;
     let options = &incoming.console.options;
     options.usages.audit.logged_in(user.caller(), ADMIN);
     let limit = options.settings.of_listener(&login.listener).get(&CONNECTIONS_MAX_REAUTH_MS);

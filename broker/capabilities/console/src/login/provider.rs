@@ -185,6 +185,8 @@ impl Provider {
             // A provider may withhold the audience to keep a user out of this cluster. Every ID
             // token is addressed to the console, so that alone must not let the user in.
             (Err(TokenError::Audience), Some(id_token)) => verifier.verify(id_token).await,
+            // The ID token may list no groups, and so escape what is denied to them.
+            (Err(error @ TokenError::Groups(_)), _) => Err(error),
             // Some providers have access tokens that only they can read.
             (Err(_), Some(id_token)) => verifier.verify_id_token(id_token, &self.client_id).await,
             (verified, _) => verified,

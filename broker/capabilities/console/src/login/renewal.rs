@@ -31,15 +31,15 @@ impl Renewal {
         Some(Self(Arc::new(Mutex::new(tokens))))
     }
 
-    /// Renews the token if it has expired.
+    /// Renews the token if it has expired, and returns the groups that it lists.
     pub(super) async fn keep_valid(
         &self,
         provider: Provider,
         clock: &dyn Clock,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<String>, Failure> {
         let mut tokens = Arc::clone(&self.0).lock_owned().await;
         if !time_left(&tokens.current, clock).is_zero() {
-            return Ok(());
+            return Ok(tokens.current.groups.clone());
         }
         let renewing = spawn_owned(async move {
             let grant = provider.refresh(&tokens.refresh_token).await?;
@@ -50,7 +50,7 @@ impl Renewal {
             if let Some(rotated) = grant.refresh_token {
                 tokens.refresh_token = rotated;
             }
-            Ok(())
+            Ok(tokens.current.groups.clone())
         });
         renewing.await.map_err(unavailable)?
     }

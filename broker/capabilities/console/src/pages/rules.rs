@@ -114,7 +114,7 @@ pub(super) fn new(cx: &Context<'_>) -> Result<Page> {
     let operations = others.iter().chain(all).map(|operation| same(operation.word()));
     let fields = html! {
         (select(cx, "permission", "Permission", ["allow", "deny"].map(same)))
-        (input(cx, "user", "User", "* means all users."))
+        (input(cx, "user", "User", "* means all users, and Group:NAME the members of a group."))
         (select(cx, "operation", "Operation", operations))
         (select(cx, "type", "Resource", ["topic", "group", "transactional-id", "subject", "cluster"].map(same)))
         (input(cx, "name", "Name", "logs-* matches all names with the prefix logs-. Leave empty for the cluster."))

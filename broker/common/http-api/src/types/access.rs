@@ -156,6 +156,8 @@ objects! {
         user: String,
         /// Its tenant, if it has one.
         tenant: Option<String>,
+        /// The groups that its token lists.
+        groups: Vec<String> = default,
         /// The names in `super.users`, for an operator who may describe the cluster.
         super_users: Vec<String>,
         /// The administrators of its tenant, for a user who may describe the cluster.

@@ -111,7 +111,7 @@ impl Topics for TenantTopics<'_> {
 
     fn visible(&self, mut names: Vec<StrBytes>, member: &Member) -> Vec<StrBytes> {
         // A former version stored no principal; the next heartbeat of the member brings it.
-        let principal = Principal::parse(&member.principal);
+        let principal = Principal::decode(&member.principal);
         let host = member.client_host.trim_start_matches('/').parse::<IpAddr>();
         if let (Some(authorizer), Some(principal), Ok(host)) = (self.authorizer, principal, host) {
             let tenant = Tenant::new(self.tenant);

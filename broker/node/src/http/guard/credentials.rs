@@ -2,8 +2,11 @@
 
 use axum::http::{HeaderMap, header};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use strandline_auth::{PlainMessage, SaslError, Secret};
-use strandline_security::{Authenticator, Principal, Users};
+use strandline_admin_api::Code;
+use strandline_auth::{PlainMessage, Secret};
+use strandline_security::{Authenticator, Origin, PasswordError, Principal, Users};
+
+use crate::http::listener::Peer;
 
 /// What the tokens of `oauth.rs` begin with. The rest is as in HTTP Basic.
 pub(super) const PASSWORD_TOKEN: &str = "password.";
@@ -14,6 +17,29 @@ pub(super) enum Credentials {
     Token(Secret),
     /// From the file in the data directory.
     Local(Secret),
+}
+
+/// A login that has failed.
+pub(super) struct Refusal {
+    pub(super) code: Code,
+    pub(super) reason: String,
+}
+
+impl From<String> for Refusal {
+    fn from(reason: String) -> Self {
+        Self { code: Code::Unauthenticated, reason }
+    }
+}
+
+impl From<PasswordError> for Refusal {
+    fn from(error: PasswordError) -> Self {
+        let code = match error {
+            PasswordError::Wrong => Code::Unauthenticated,
+            PasswordError::Address(_) => Code::Forbidden,
+            PasswordError::Busy => Code::Unavailable,
+        };
+        Self { code, reason: error.to_string() }
+    }
 }
 
 impl Credentials {
@@ -50,19 +76,28 @@ impl Credentials {
         &self,
         authenticator: &Authenticator,
         users: &Users,
-    ) -> Result<Principal, String> {
+        peer: &Peer,
+    ) -> Result<Principal, Refusal> {
         match self {
             Self::Password(login) => {
-                let is_valid = authenticator.is_valid(users, login.clone()).await;
-                let invalid = || SaslError::InvalidCredentials.to_string();
-                is_valid.then(|| Principal::user(&login.user)).ok_or_else(invalid)
+                let is_known = peer.has_logged_in(&authenticator.claimed(&login.user));
+                let origin = Origin { host: peer.address.ip(), is_known };
+                // A connection that has to make room for another must not stay in a queue.
+                let closed = peer.connection.as_ref().map(|open| open.closed.clone());
+                let verifying = authenticator.verify(users, login, origin);
+                let verified = closed.unwrap_or_default().run_until_cancelled(verifying).await;
+                verified.unwrap_or(Err(PasswordError::Busy))?;
+                Ok(Principal::user(&login.user))
             }
             Self::Token(token) => {
-                let verifier = authenticator.tokens().ok_or("tokens are not accepted here")?;
-                let token = verifier.verify(token.reveal()).await;
-                token.map(|token| Principal::user(&token.subject)).map_err(|e| e.to_string())
+                let verifier = authenticator
+                    .tokens()
+                    .ok_or_else(|| "tokens are not accepted here".to_owned())?;
+                let token =
+                    verifier.verify(token.reveal()).await.map_err(|error| error.to_string())?;
+                Ok(Principal::user(&token.subject).with_groups(token.groups))
             }
-            Self::Local(_) => Err("the local token is not that of this broker".to_owned()),
+            Self::Local(_) => Err("the local token is not that of this broker".to_owned().into()),
         }
     }
 }

@@ -20,13 +20,13 @@ use std::sync::Arc;
 
 use axum::http::HeaderMap;
 use strandline_admin_api::{Code, Problem, Result};
-use strandline_security::{Authenticator, Principal, Proxies, ServerTls, refusal_of_tenant};
+use strandline_security::{Authenticator, Principal, Proxies, ServerTls};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTHORIZER_CLASS_NAME, LISTENER_SECURITY_PROTOCOL_MAP};
 use strandline_settings::listeners::ADMIN;
 use strandline_settings::own_settings::{ADMIN_ANONYMOUS, TENANT_USERS};
 
-use self::credentials::Credentials;
+use self::credentials::{Credentials, Refusal};
 use self::local_token::LocalToken;
 use self::origin::Origins;
 use self::visitor::Standing;
@@ -136,7 +136,7 @@ impl Guard {
     /// The sender of the request `asked`.
     ///
     /// # Errors
-    /// If its login is wrong, or its tenant is suspended.
+    /// If its login is wrong, or its user is refused, as that of a suspended tenant is.
     async fn admit(&self, peer: &Peer, headers: &HeaderMap, asked: String) -> Result<Visitor> {
         let host = peer.address.ip();
         let anonymous = Visitor::user(Default::default(), host, &self.stages);
@@ -166,7 +166,7 @@ impl Guard {
             return Ok(Visitor { standing: Standing::Unchecked, is_guest, ..anonymous });
         }
         let starting = |_| Code::Unavailable.because(STARTING);
-        let Joined { access, metadata, .. } = self.stages.joined().map_err(starting)?;
+        let Joined { access, .. } = self.stages.joined().map_err(starting)?;
         let principal = match &login {
             None => Ok(peer.principal.clone()),
             Some(_) if !is_acceptable => {
@@ -175,17 +175,20 @@ impl Guard {
                 access.audit.login_refused(None, host, ADMIN, text);
                 return Err(Code::Forbidden.because(text));
             }
-            Some((authenticator, login)) => login.verify(authenticator, &access.users).await,
+            Some((authenticator, login)) => login.verify(authenticator, &access.users, peer).await,
         };
         let user = principal.and_then(|principal| {
-            principal.resolve_tenant(self.users_have_tenants).map_err(|error| error.to_string())
+            principal
+                .resolve_tenant(self.users_have_tenants)
+                .map_err(|error| error.to_string().into())
         });
         let visitor = match user {
             Ok(user) => Visitor { user, is_guest, ..anonymous },
-            Err(reason) => return Err(refuse_login(access, login, host, &reason).await),
+            Err(refusal) => return Err(refuse_login(access, login, host, refusal).await),
         };
-        if let Some(reason) = refusal_of_tenant(&metadata.topology(), visitor.user.0.name()) {
+        if let Some(reason) = access.users.refusal(visitor.caller()) {
             access.audit.login_refused(Some(&visitor.user), host, ADMIN, &reason);
+            access.users.pace_refusal(visitor.caller()).await;
             return Err(Code::Forbidden.because(reason));
         }
         if visitor.user.1 != Principal::anonymous() && peer.is_new(&visitor.user) {
@@ -199,12 +202,15 @@ async fn refuse_login(
     access: &Access,
     login: Option<(&Arc<Authenticator>, Credentials)>,
     host: IpAddr,
-    reason: &str,
+    Refusal { code, reason }: Refusal,
 ) -> Problem {
     let claimed = login.as_ref().and_then(|(of, login)| Some(of.claimed(login.user()?)));
-    access.audit.login_refused(claimed.as_ref(), host, ADMIN, reason);
+    access.audit.login_refused(claimed.as_ref(), host, ADMIN, &reason);
     if let Some((authenticator, _)) = login {
         authenticator.delay_refusal().await;
     }
-    Code::Unauthenticated.because("the username, password or token is wrong")
+    match code {
+        Code::Unauthenticated => code.because("the username, password or token is wrong"),
+        _ => code.because(reason),
+    }
 }

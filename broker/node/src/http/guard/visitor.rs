@@ -59,7 +59,7 @@ pub(in crate::http) struct Introduction {
 
 impl Introduction {
     pub(in crate::http) fn visitor(self, stages: &Arc<Stages>) -> Option<Visitor> {
-        let user = (Tenant::new(&self.tenant), Principal::parse(&self.principal)?);
+        let user = (Tenant::new(&self.tenant), Principal::decode(&self.principal)?);
         let (standing, is_guest) = (self.standing, self.is_guest);
         Some(Visitor { standing, is_guest, ..Visitor::user(user, self.host, stages) })
     }
@@ -123,7 +123,7 @@ impl Visitor {
     pub(in crate::http) fn introduction(&self) -> Introduction {
         Introduction {
             tenant: self.user.0.name().to_owned(),
-            principal: self.user.1.to_string(),
+            principal: self.user.1.encode(),
             host: self.host,
             standing: self.standing.clone(),
             is_guest: self.is_guest,

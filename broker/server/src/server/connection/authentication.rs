@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use strandline_security::{Principal, SaslSession, Step, refusal_of_tenant};
+use strandline_security::{Principal, SaslSession, Step};
 use strandline_tenancy::Rate;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -45,9 +45,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             };
             match session.outcome() {
                 None => self.write().await?,
-                Some(Ok(principal)) => {
-                    let identified = self.context.identify(&self.broker.settings, principal);
-                    identified.map_err(|error| CloseReason::Authentication(error.to_string()))?;
+                Some(Ok(_)) => {
+                    self.renew_identity()?;
                     if let Err(reason) = self.enter_tenant().await {
                         self.refuse(correlation_id, &reason).await;
                         return Err(CloseReason::Authentication(reason));
@@ -64,10 +63,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         }
     }
 
+    /// Takes over the principal of the latest login, whose token may list other groups.
+    pub(super) fn renew_identity(&mut self) -> Result<(), CloseReason> {
+        let outcome = self.context.sasl.as_ref().and_then(|session| session.outcome());
+        let Some(Ok(principal)) = outcome else { return Ok(()) };
+        let identified = self.context.identify(&self.broker.settings, principal);
+        identified.map_err(|error| CloseReason::Authentication(error.to_string()))
+    }
+
     /// Counts the connection for the tenant of its client, or returns why that is refused.
     async fn enter_tenant(&mut self) -> Result<(), String> {
         let (broker, tenant) = (&self.broker, &self.context.tenant);
-        if let Some(reason) = refusal_of_tenant(&broker.metadata.topology(), tenant.name()) {
+        if let Some(reason) = broker.users.refusal(self.context.caller()) {
             return Err(reason);
         }
         if let Some(account) = broker.tenancy.account(tenant) {

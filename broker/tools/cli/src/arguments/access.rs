@@ -99,7 +99,7 @@ pub(crate) enum AclCommand {
 #[command(group = clap::ArgGroup::new("resources").required(true).multiple(true).args(["topic", "group", "transactional_id", "subject", "cluster"]))]
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true).args(["operations", "producer", "consumer"]))]
 pub(crate) struct AclRule {
-    /// User name; '*' means all users
+    /// User name; '*' means all users, and Group:NAME those whose token lists that group
     pub(crate) user: String,
     /// Operations to allow or deny
     #[arg(value_parser = operation())]

@@ -21,6 +21,10 @@ pub(crate) use self::timeline::{Timeline, Window};
 /// The only `retention.ms` that ends within a history.
 pub(crate) const SHORT_RETENTION: &str = "1";
 
+/// Every token lists both groups. ACLs allow reading to the first, and deny everything to the second.
+pub(crate) const ALLOWED_GROUP: &str = "staff";
+pub(crate) const DENIED_GROUP: &str = "guests";
+
 /// Topic configs by name.
 pub(crate) type Configs = BTreeMap<String, String>;
 
@@ -34,7 +38,7 @@ pub(crate) struct Reference {
     /// The topics that an undelete must bring back, each with the time before its deletion.
     pub(crate) deleted: BTreeMap<String, (Topic, i64)>,
     pub(crate) users: BTreeSet<String>,
-    /// Who may read which topic: the user and the topic.
+    /// The user or `Group:NAME` of each ACL, and its topic. Those of users allow reading.
     pub(crate) acls: BTreeSet<(String, String)>,
     pub(crate) terms: Terms,
     pub(crate) subjects: Subjects,
@@ -90,11 +94,18 @@ impl Reference {
         }
         let users: Vec<_> = self.users.iter().collect();
         Mismatch::unless_equal("other users", "", &users, &seen.users.keys().collect())?;
+        let expected = |may_read: &dyn Fn(&str) -> bool| {
+            let topics: BTreeSet<_> =
+                names.iter().copied().filter(|topic| may_read(topic)).cloned().collect();
+            Rights { listed: topics.clone(), readable: topics }
+        };
         for (user, rights) in &seen.users {
-            let may_read = |topic: &&String| self.may_read(user, topic);
-            let topics: BTreeSet<_> = names.iter().copied().filter(may_read).cloned().collect();
-            let expected = Rights { listed: topics.clone(), readable: topics };
+            let expected = expected(&|topic| self.may_read(user, topic));
             Mismatch::unless_equal("other rights", user, &expected, rights)?;
+        }
+        for (user, rights) in &seen.members {
+            let expected = expected(&|topic| self.member_may_read(user, topic));
+            Mismatch::unless_equal("other rights by group", user, &expected, rights)?;
         }
         let mut topics = self.served(path).zip(seen.topics.values());
         topics.try_for_each(|((name, topic), seen)| topic.compare_metadata(name, seen, path))
@@ -116,6 +127,14 @@ impl Reference {
     pub(crate) fn may_read(&self, user: &str, topic: &str) -> bool {
         let is_admin = user == qualified(split(topic).0, "admin");
         is_admin || self.acls.contains(&(user.to_owned(), topic.to_owned()))
+    }
+
+    fn member_may_read(&self, user: &str, topic: &str) -> bool {
+        let has_acl = |group: &str| {
+            self.acls
+                .contains(&(qualified(split(user).0, &format!("Group:{group}")), topic.to_owned()))
+        };
+        (self.may_read(user, topic) || has_acl(ALLOWED_GROUP)) && !has_acl(DENIED_GROUP)
     }
 
     /// Ends the open transaction of a producer.

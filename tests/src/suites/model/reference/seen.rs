@@ -9,6 +9,8 @@ pub(crate) struct Seen {
     pub(crate) topics: BTreeMap<String, SeenTopic>,
     /// The users who can log in.
     pub(crate) users: BTreeMap<String, Rights>,
+    /// Those of them who also have a token, as members of its groups.
+    pub(crate) members: BTreeMap<String, Rights>,
     pub(crate) acls: BTreeSet<(String, String)>,
     pub(crate) terms: Terms,
     pub(crate) subjects: Subjects,

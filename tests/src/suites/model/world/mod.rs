@@ -12,6 +12,7 @@ mod schemas;
 mod session;
 mod source;
 mod tenant;
+mod tokens;
 mod waiting;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ pub(crate) use self::producer::{Batch, Producer, draw_records};
 pub(crate) use self::requests::{TIMEOUT_MS, TOPIC, configs};
 pub(crate) use self::session::{Address, PASSWORD, Session, To, check};
 pub(crate) use self::source::{CONTEXT, Kafka, Source};
+pub(crate) use self::tokens::issue_tokens;
 pub(crate) use self::waiting::{TIMEOUT, now, past_now, persist};
 use super::reference::{Configs, Mismatch, Path, Reference, Timeline, Topic, qualified, split};
 use crate::suites::security::authority::Authority;

@@ -11,7 +11,7 @@ use strandline_harness::ports::{free_pair, free_port};
 use strandline_harness::process::Process;
 use strandline_harness::tools;
 
-use super::{Address, TIMEOUT};
+use super::{Address, TIMEOUT, tokens};
 
 /// Intervals are seconds, so that a minute covers days. Files and memory are small, because many
 /// brokers run side by side. Without a cache, what is not on the disk is read from the store.
@@ -81,7 +81,8 @@ pub(crate) fn set(settings: &[impl AsRef<str>]) -> impl Iterator<Item = &str> {
 pub(super) fn write_settings(dir: &Path) -> Result<()> {
     let level = tools::mixed_program()?
         .map(|_| format!("metadata.initial.level = {}", tools::PREVIOUS_LEVEL));
-    Ok(std::fs::write(dir.join(SETTINGS_FILE), [SETTINGS, &level.unwrap_or_default()].concat())?)
+    let settings = [SETTINGS, &tokens::settings(), &level.unwrap_or_default()].concat();
+    Ok(std::fs::write(dir.join(SETTINGS_FILE), settings)?)
 }
 
 impl Ports {

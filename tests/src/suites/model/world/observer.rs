@@ -7,7 +7,7 @@ use strandline_protocol::messages::{
     DescribeAclsRequest, DescribeConfigsRequest, OffsetFetchRequest,
 };
 
-use super::{Address, Session, TOPIC, To, check};
+use super::{Address, Session, TOPIC, To, check, tokens};
 use crate::suites::model::reference::{Configs, Rights, Seen, SeenTopic, qualified, split};
 
 /// The user who may do everything within the one tenant.
@@ -40,6 +40,13 @@ impl Address {
             }
             let rights = session.rights(tenant, &seen).with_context(|| format!("as {user}"))?;
             seen.users.insert(user.to_owned(), rights);
+            if let Some(login) = tokens::login(user) {
+                let rights = Session::log_in(&self.sasl, Some(login))?.rights(tenant, &seen);
+                seen.members.insert(
+                    user.to_owned(),
+                    rights.with_context(|| format!("with the token of {user}"))?,
+                );
+            }
         }
         Ok(seen)
     }

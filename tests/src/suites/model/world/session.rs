@@ -75,6 +75,10 @@ impl Session {
             user: user.to_owned(),
             password: Secret::new(password),
         });
+        Self::log_in(bootstrap, login)
+    }
+
+    pub(super) fn log_in(bootstrap: &str, login: Option<Login>) -> Result<Self> {
         let security = Security { tls: None, login };
         let options = ClientOptions { security, ..ClientOptions::default() };
         let runtime = Builder::new_current_thread().enable_all().build()?;
