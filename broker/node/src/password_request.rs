@@ -18,7 +18,7 @@ use strandline_metadata::records::AlterScramCredentials;
 use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_security::{
     AdminEvent, Caller, Operation, Principal, Resource, Tenant, alteration, credential_record,
-    login_name,
+    login_name, super_users,
 };
 use strandline_supervisor::Phase;
 use tokio::task::spawn_blocking;
@@ -108,6 +108,18 @@ async fn serve(process: &Process) -> Result<()> {
     let Some((mut file, request)) = spawn_blocking(move || take(&path)).await?? else {
         return Ok(());
     };
+    // A proposal without a majority could be committed long after its command has ended.
+    loop {
+        let has_majority =
+            process.is_read_only || process.stages.joined()?.metadata.catch_up().await;
+        if file.try_lock().is_ok() {
+            return Ok(());
+        }
+        if has_majority {
+            break;
+        }
+        tokio::time::sleep(REQUEST_INTERVAL).await;
+    }
     let result = commit(process, request).await.map_err(|error| format!("{error:#}"));
     let line = serde_json::to_string(&result)? + "\n";
     Ok(spawn_blocking(move || file.write_all(line.as_bytes())).await??)
@@ -140,6 +152,9 @@ async fn commit(process: &Process, request: Vec<u8>) -> Result<()> {
     let first = command.credentials.first().filter(|it| !it.user.is_empty());
     let user = login_name(&process.settings, caller, &first.context("the name is empty")?.user)?;
     let joined = process.stages.joined()?;
+    if joined.metadata.topology().credentials.of_user(&user).is_none() {
+        check_new_user(&user, &super_users(&process.settings)?)?;
+    }
     joined.metadata.propose(command).await.context("cannot set the password")?;
     let event = AdminEvent {
         api: None,
@@ -151,9 +166,35 @@ async fn commit(process: &Process, request: Vec<u8>) -> Result<()> {
     Ok(())
 }
 
+/// Refuses a mistyped name, which would get a login without rights.
+fn check_new_user(user: &str, super_users: &[(Tenant, Principal)]) -> Result<()> {
+    ensure!(!user.starts_with("User:"), "give the name without `User:`");
+    let operators: Vec<&str> = super_users
+        .iter()
+        .filter(|(tenant, it)| tenant.is_none() && *it != Principal::anonymous())
+        .map(|(_, it)| it.name())
+        .collect();
+    ensure!(
+        operators.is_empty() || operators.contains(&user),
+        "there is no user `{user}`, and this command creates only these super users: {}",
+        operators.join(", ")
+    );
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mistyped_name_creates_no_user() {
+        let listed = [(Tenant::default(), Principal::user("operator"))];
+        check_new_user("operator", &listed).unwrap();
+        check_new_user("operater", &listed).unwrap_err();
+        check_new_user("acmee/admin", &listed).unwrap_err();
+        check_new_user("first", &[]).unwrap();
+        check_new_user("User:first", &[]).unwrap_err();
+    }
 
     #[test]
     fn a_request_counts_only_while_its_command_waits() {

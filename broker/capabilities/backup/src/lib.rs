@@ -15,6 +15,7 @@
 //! every record that was acknowledged before the brokers applied that entry. [`Drills`] check that
 //! it can be restored, and [`LineageCheck`] that the cluster is not older than it.
 
+mod access_changes;
 mod admission;
 mod bucket_watch;
 mod cluster_copy;
@@ -68,6 +69,7 @@ mod transactions;
 mod verification;
 mod verification_cursor;
 
+pub use access_changes::AccessChanges;
 pub use admission::Admission;
 pub use bucket_watch::{BucketWatch, transitions};
 pub use collection::{Collection, Root, RootKind};

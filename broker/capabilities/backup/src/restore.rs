@@ -20,6 +20,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
 use strandline_tiering::{BackupObject, BackupStore, Catalog, Erasures};
 
+use crate::access_changes::AccessChanges;
 use crate::deleted_tails::carry_over;
 use crate::error::RestoreError;
 use crate::log_restore::{LogRestore, Moment, RestoredLog, WantedLog, close_journal, open_journal};
@@ -96,6 +97,8 @@ pub struct Restored {
     pub revoked_commits: usize,
     /// `None` if the point does not record the retention of its cluster.
     pub former_retention: Option<Vec<FormerSetting>>,
+    /// Who has gained or lost access.
+    pub access: AccessChanges,
 }
 
 /// How much of a topic was restored.
@@ -174,7 +177,7 @@ impl Restore {
         let commits_in_doubt =
             in_doubt.map(|(tp, _)| partition_name(point.metadata.topology(), tp)).collect();
         let former_retention = self.retention.restore(&mut point.metadata);
-        self.begin_life(&logs, &catalog, point, &restored).await?;
+        let access = self.begin_life(&logs, &catalog, point, &restored).await?;
         let revoked_commits = logs.transactions.revoked_commits();
         let mut damaged = logs.damaged.into_inner();
         damaged.sort();
@@ -192,6 +195,7 @@ impl Restore {
             erased,
             revoked_commits,
             former_retention,
+            access,
         })
     }
 
@@ -258,7 +262,7 @@ impl Restore {
         catalog: &Catalog,
         point: Point,
         restored: &HashMap<TopicPartition, RestoredLog>,
-    ) -> Result<(), RestoreError> {
+    ) -> Result<AccessChanges, RestoreError> {
         let (Point { object, mut metadata, .. }, store_id) = (point, random_id());
         let backup = BackupStore::new(Arc::clone(&self.store), logs.backup.cluster_id(), store_id);
         let (life, now) = (catalog.next_life(metadata.life()), self.clock.unix_millis());
@@ -268,6 +272,8 @@ impl Restore {
             metadata.inherit_protection(&newest.metadata);
             metadata.end_changed_certificates(&newest.metadata);
         }
+        let access =
+            newest.map(|it| AccessChanges::between(it.metadata.topology(), metadata.topology()));
         backup.put_life(life, (object.store_id, object.metadata_index), now).await?;
         let index = (metadata.topology().level >= level::FOURTH).then_some(object.metadata_index);
         carry_over(logs, &backup, index).await?;
@@ -291,7 +297,7 @@ impl Restore {
             let text = "an erasure began during the restore: run the command again";
             return Err(RestoreError::NoPoint(text.to_owned()));
         }
-        Ok(())
+        Ok(access.unwrap_or_default())
     }
 
     pub(crate) fn check_empty(&self) -> Result<(), RestoreError> {

@@ -1,5 +1,7 @@
 //! Lists, creates and deletes ACLs.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, Result};
 use strandline_admin_api::types::AclOperation;
 use strandline_client::Client;
@@ -146,7 +148,8 @@ pub async fn list(client: &Client, user: Option<&str>) -> Result<Vec<Rule>> {
     Ok(rules)
 }
 
-pub async fn create(client: &Client, rules: &[Rule]) -> Result<()> {
+/// Returns the broker's warnings about rules that probably match nothing.
+pub async fn create(client: &Client, rules: &[Rule]) -> Result<BTreeSet<String>> {
     let stored = rules.iter().map(|rule| (rule, rule.resource.stored()));
     let creations = stored.map(|(rule, resource)| AclCreation {
         resource_type: resource.kind,
@@ -162,7 +165,8 @@ pub async fn create(client: &Client, rules: &[Rule]) -> Result<()> {
     for result in &answer.results {
         check(result.error_code, result.error_message.as_deref(), "cannot add the ACL")?;
     }
-    Ok(())
+    let messages = answer.results.iter().filter_map(|result| result.error_message.as_deref());
+    Ok(messages.filter(|text| !text.is_empty()).map(str::to_owned).collect())
 }
 
 pub async fn delete(client: &Client, rules: &[Rule]) -> Result<()> {

@@ -170,6 +170,9 @@ impl Rules<'_> {
             let decisions = names.map(|name| self.decide(operation, Resource::topic(name)));
             return decisions.max().unwrap_or(Decision::NoRule);
         }
+        if self.denies_by_full_name(operation, resource) {
+            return Decision::Denied;
+        }
         // What the operator allows to others does not take anything from a tenant.
         let others = if self.tenant.is_empty() { Decision::NotNamed } else { Decision::NoRule };
         let covering = self.acls.covering(resource.kind as i8, resource.name);
@@ -179,6 +182,19 @@ impl Rules<'_> {
             None => others,
         });
         decisions.max().unwrap_or(Decision::NoRule)
+    }
+
+    /// Whether the operator denies a tenant's topic as `TENANT/NAME`. Such rules allow nothing,
+    /// because an upgrade would then open topics through rules that had no effect before.
+    fn denies_by_full_name(self, operation: Operation, resource: Resource<'_>) -> bool {
+        if self.tenant.is_empty() || resource.kind != ResourceType::Topic {
+            return false;
+        }
+        let name = [self.tenant, resource.name].join("/");
+        self.acls.covering(resource.kind as i8, &name).any(|(pattern, rules)| {
+            // A prefix without the slash is about the names within the tenant.
+            pattern.name.contains('/') && self.verdict(rules, operation) == Some(false)
+        })
     }
 
     /// What the rules of one pattern say.
@@ -345,6 +361,28 @@ mod tests {
         for (who, operation, name, expected) in cases {
             let is_allowed = ask(&acls, who, operation, name) == Decision::Allowed;
             assert_eq!(is_allowed, expected, "{who} {operation:?} {name}");
+        }
+    }
+
+    #[test]
+    fn the_operator_denies_a_topic_by_its_full_name() {
+        let bob = Principal::user("bob").with_groups(vec!["ban".into()]);
+        for (rule, expected) in [
+            ("DENY Group:acme/ban * All acme/secret", Decision::Denied),
+            ("DENY User:acme/bob * All acme/...", Decision::Denied),
+            ("DENY User:acme/* * Read acme/sec...", Decision::Denied),
+            ("DENY User:acme/bob * All acme...", Decision::NoRule),
+            ("DENY User:acme/bob * All bolt/secret", Decision::NoRule),
+            ("DENY User:* * All acme/secret", Decision::NoRule),
+            ("ALLOW User:acme/bob * All acme/secret", Decision::NoRule),
+        ] {
+            let acls = acls(&[rule]);
+            let rules = of_client(&acls, "acme", &bob);
+            assert_eq!(
+                rules.decide(Operation::Read, Resource::topic("secret")),
+                expected,
+                "{rule}"
+            );
         }
     }
 

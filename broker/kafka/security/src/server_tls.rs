@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier as _;
-use rustls::{CertificateError, ServerConfig, SupportedProtocolVersion};
+use rustls::{ServerConfig, SupportedProtocolVersion};
 use strandline_auth::{
     ClientCertificate, ClientVerifier, PemSource, Registration, Registrations as _, Secret,
     Validity, provider, subject_name,
@@ -159,15 +159,13 @@ impl ServerTls {
         }
     }
 
-    /// Ends when the certificates that a client has just shown are revoked, are no longer pinned, or
-    /// no longer mean `principal`. Their expiry, or a new truststore, leaves a connection open.
+    /// Ends when the certificates that a client has just shown are revoked, are no longer pinned or
+    /// trusted, or no longer mean `principal`. Expiry counts only for a registered certificate.
     pub fn revoked(
         self: &Arc<Self>,
         chain: Option<&[CertificateDer<'static>]>,
         principal: Principal,
     ) -> impl Future<Output = ()> + Send + 'static + use<> {
-        let Sources { pinned, revoked, .. } = &self.options.sources;
-        let files_revoke = pinned.is_some() || revoked.is_some();
         let this = Arc::clone(self);
         let chain = chain.unwrap_or_default().to_vec();
         let (mut reloads, accepted) = (self.reloads.subscribe(), UnixTime::now());
@@ -175,28 +173,33 @@ impl ServerTls {
             let Some((own, issuers)) = chain.split_first() else {
                 return std::future::pending().await;
             };
-            // The files may have been replaced during the handshake, so the first check counts every error.
-            let mut is_strict = true;
+            // The files may have been replaced during the handshake, so the first round checks too.
             let mut checked_by = Weak::new();
             loop {
-                match this.options.registered.find(own) {
+                let dates = match this.options.registered.find(own) {
                     Registration::Ended => return,
                     Registration::User(user) if user != principal.name() => return,
-                    _ => {}
-                }
+                    Registration::User(_) => strandline_auth::validity(own),
+                    Registration::Unknown => None,
+                };
                 let Some(verifier) = this.loaded.load().verifier.clone() else { return };
                 // A registration must not make every connection verify its chain again.
-                if files_revoke && checked_by.as_ptr() != Arc::as_ptr(&verifier) {
-                    match verifier.verify_client_cert(own, issuers, accepted) {
-                        Err(error) if is_strict || error == CertificateError::Revoked.into() => {
-                            return;
-                        }
-                        _ => is_strict = verifier.pins(own),
+                if checked_by.as_ptr() != Arc::as_ptr(&verifier) {
+                    if verifier.verify_client_cert(own, issuers, accepted).is_err() {
+                        return;
                     }
                     checked_by = Arc::downgrade(&verifier);
                 }
                 // The sender is a part of `this`.
-                let _ = reloads.changed().await;
+                let changed = reloads.changed();
+                if let Some(dates) = dates {
+                    let Ok(left) = u64::try_from(DAY.min(dates.not_after - this.now())) else {
+                        return;
+                    };
+                    let _ = tokio::time::timeout(Duration::from_secs(left + 1), changed).await;
+                } else {
+                    let _ = changed.await;
+                }
             }
         }
     }

@@ -154,6 +154,23 @@ fn each_key_of_an_authority_has_its_own_lists() {
 }
 
 #[test]
+fn removing_an_authority_ends_only_its_connections() {
+    let [kept, removed] = ["kept", "removed"].map(authority);
+    let folder = Folder::new(&kept);
+    folder.write(TRUSTED, kept.pem() + &removed.pem());
+    let tls = folder.open().unwrap();
+    let mut connections = [&kept, &removed].map(|ca| {
+        let chain = vec![issue(ca, 1).der().clone()];
+        tls.revoked(Some(&chain), Principal::anonymous()).boxed()
+    });
+    let mut are_open = || connections.each_mut().map(|it| it.now_or_never().is_none());
+    assert_eq!(are_open(), [true, true]);
+    folder.write(TRUSTED, kept.pem());
+    tls.current();
+    assert_eq!(are_open(), [true, false]);
+}
+
+#[test]
 fn revoking_an_intermediate_authority_refuses_its_clients() {
     let root = authority("root");
     let middle = Authority::signed_by(params("middle", 7, true), key(), &root).unwrap();

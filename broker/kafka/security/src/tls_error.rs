@@ -10,7 +10,7 @@ const OLD_VERSION: &str = "UnsupportedCertVersion";
 const AUTHORITY: &str = "CaUsedAsEndEntity";
 
 /// Why a client was refused or disconnected.
-pub const REVOKED: &str = "the client's certificate is revoked, or its registration has changed";
+pub const REVOKED: &str = "the client's certificate is revoked, or is no longer valid for its user";
 
 /// Why a client or the broker refused the other; `None` if the connection ended for another reason.
 pub fn tls_refusal(error: &io::Error) -> Option<String> {

@@ -284,6 +284,9 @@ impl Target<'_> {
             _ if !level::allows(self.topology.level, level::SEVENTH) => {
                 invalid("A broker can be held only after `strandline cluster upgrade --finalize`.")
             }
+            Ok(id) if self.topology.retired(id).is_some() => {
+                invalid("This broker was removed, and its id must not be used again.")
+            }
             Ok(id) if self.topology.is_held(id) => self.stored(ResourceType::Broker, name),
             Ok(id) if !self.topology.brokers.contains_key(&id) => Ok(Stored::new()),
             _ => invalid("Only a broker that has not joined yet can be held."),

@@ -10,10 +10,11 @@ use strandline_protocol::messages::create_acls_request::{AclCreation, CreateAcls
 use strandline_protocol::messages::create_acls_response::{AclCreationResult, CreateAclsResponse};
 use strandline_resources::TimeSlice;
 use strandline_security::{ANY_HOST, AddressRange, Operation, Principal, Resource, ResourceType};
+use strandline_settings::own_settings::TENANT_USERS;
 
 use super::acl_filter::{self, OPERATION_MAX, RESOURCE_TYPE_MAX};
 use super::api_error::{ApiError, proposed_for};
-use super::{Broker, RequestContext, authorization, named_user};
+use super::{Broker, RequestContext, acl_warning, authorization, named_user};
 
 /// Rules that are stored with one command, which must fit into an entry of the metadata log.
 pub(super) const RULES_PER_COMMAND: usize = 300;
@@ -26,6 +27,7 @@ pub async fn handle(
     let allowed = acl_filter::require(broker, context, Operation::Alter);
     let mut results = Vec::with_capacity(request.creations.len());
     let mut slice = TimeSlice::begin();
+    let tenant = broker.settings.get(&TENANT_USERS).then(|| context.tenant.name());
     for creations in request.creations.chunks(RULES_PER_COMMAND) {
         let mut outcomes = Vec::with_capacity(creations.len());
         for creation in creations {
@@ -39,7 +41,7 @@ pub async fn handle(
         }
         let acls: Vec<_> = outcomes.iter().flatten().cloned().collect();
         let stored = store(broker, context, acls).await;
-        results.extend(outcomes.into_iter().map(|outcome| result(outcome, &stored)));
+        results.extend(outcomes.into_iter().map(|outcome| result(outcome, &stored, tenant)));
     }
     CreateAclsResponse { results, ..Default::default() }
 }
@@ -121,11 +123,16 @@ async fn store(
 fn result(
     outcome: Result<AclRecord, ApiError>,
     stored: &Result<(), ApiError>,
+    tenant: Option<&str>,
 ) -> AclCreationResult {
+    // Kafka's clients ignore a message without an error code.
+    let warning = outcome.as_ref().ok().and_then(|acl| acl_warning::find(acl, tenant));
     let refused = outcome.and_then(|_| stored.clone()).err();
     AclCreationResult {
         error_code: refused.as_ref().map_or(0, |refused| refused.code.code()),
-        error_message: refused.map(|refused| refused.message),
+        error_message: refused
+            .map(|refused| refused.message)
+            .or_else(|| warning.map(StrBytes::from)),
     }
 }
 

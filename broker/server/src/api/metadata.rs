@@ -43,7 +43,7 @@ pub async fn handle(
         _ => OPERATIONS_OMITTED,
     };
     MetadataResponse {
-        brokers: brokers(broker, context, &topology, !answer.topics.is_empty()),
+        brokers: brokers(broker, context, &topology, &answer.topics),
         cluster_id: Some(topology.cluster_id.to_string().into()),
         controller_id: broker.metadata.controller_id(),
         topics: answer.topics,
@@ -83,7 +83,7 @@ fn brokers(
     broker: &Broker,
     context: &RequestContext,
     topology: &Topology,
-    has_topics: bool,
+    topics: &[MetadataResponseTopic],
 ) -> Vec<MetadataResponseBroker> {
     let entry = |registration: &Arc<BrokerRegistration>| {
         let address = address(broker, context, registration)?;
@@ -97,9 +97,24 @@ fn brokers(
     let is_listed = |registration: &&Arc<BrokerRegistration>| {
         let id = registration.broker_id;
         !registration.is_fenced
-            || (has_topics && broker.metadata.was_live_within(id, LISTED_AFTER_FENCING))
+            || (!topics.is_empty() && broker.metadata.was_live_within(id, LISTED_AFTER_FENCING))
     };
-    topology.brokers.values().filter(is_listed).filter_map(entry).collect()
+    // Clients ask every listed broker for its groups, and a held one may have no route yet. The
+    // operator needs its address to check that route.
+    let is_hidden = |id: i32| {
+        let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+        !context.tenant.is_none()
+            && topology.is_held(id)
+            && id != broker.metadata.controller_id()
+            && !partitions.any(|partition| partition.replica_nodes.contains(&id))
+    };
+    topology
+        .brokers
+        .values()
+        .filter(is_listed)
+        .filter(|it| !is_hidden(it.broker_id))
+        .filter_map(entry)
+        .collect()
 }
 
 /// The address of a broker for clients of the context's listener; `None` if that broker has no such

@@ -15,6 +15,7 @@ use strandline_protocol::ApiKey;
 use strandline_protocol::messages;
 
 mod acl_filter;
+mod acl_warning;
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
 pub mod alter_client_quotas;

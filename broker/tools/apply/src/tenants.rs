@@ -250,8 +250,12 @@ async fn list(target: Target<'_>) -> Result<Existing> {
     let tenants = target.admin.all(ListTenants::default()).await.context("cannot list tenants")?;
     let living = tenants.into_iter().filter(|it| it.state != TenantState::Deleted);
     let described = stream::iter(living).map(async |it| {
-        let found = target.admin.call(GetTenant { tenant: it.tenant.clone() }).await;
-        anyhow::Ok((it.tenant, found.context("cannot describe a tenant")?))
+        match target.admin.call(GetTenant { tenant: it.tenant.clone() }).await {
+            // The list also has names with nothing but traffic, as after a login with a token.
+            Err(problem) if problem.code == Code::NotFound => anyhow::Ok(None),
+            found => Ok(Some((it.tenant, found.context("cannot describe a tenant")?))),
+        }
     });
-    described.buffered(CONCURRENT_READS).try_collect().await
+    let described: Vec<_> = described.buffered(CONCURRENT_READS).try_collect().await?;
+    Ok(described.into_iter().flatten().collect())
 }

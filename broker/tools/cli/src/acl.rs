@@ -10,7 +10,7 @@ use strandline_admin_api::types::AclOperation;
 use strandline_client::Client;
 
 use super::arguments::{Acl, AclCommand, AclResources, AclRule, DataFormat};
-use super::output::{changed, table};
+use super::output::{changed, note, table};
 
 const COLUMNS: [&str; 6] = ["PERMISSION", "USER", "OPERATION", "RESOURCE", "NAME", "HOST"];
 
@@ -51,7 +51,9 @@ async fn create(
     arguments: &AclRule,
 ) -> Result<()> {
     let rules = rules(permission, arguments)?;
-    acls::create(client, &rules).await?;
+    for warning in acls::create(client, &rules).await? {
+        note(format!("warning: {warning}"));
+    }
     show(format, &rules)
 }
 

@@ -36,7 +36,10 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         ClusterCommand::SetPassword { name, configured, output } => {
             let data_dir = settings(&configured)?.data_dir();
             let password = user::password()?;
-            note(format!("waiting for the broker of {}", data_dir.display()));
+            note(format!(
+                "waiting for the broker of {}; after Ctrl-C, the password may still be set",
+                data_dir.display()
+            ));
             set_password(&data_dir, &name, &password, PASSWORD_TIMEOUT)?;
             report(output.output, &json!({ "user": name }), format!("{name} can log in"))?;
             Ok(ExitCode::SUCCESS)

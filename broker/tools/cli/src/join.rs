@@ -95,10 +95,11 @@ pub(super) async fn watch(
     }
 }
 
-/// Only the broker itself tells, and this machine may have no route to it.
+/// Only a broker itself describes its configs, and it may have no route. But any broker validates a
+/// hold, which for one that has joined is valid only if it is held already.
 async fn is_known_as_held(client: &Client, node: i32) -> bool {
-    let configs = configs::describe(client, Owner::Broker(Some(node))).await.unwrap_or_default();
-    configs.iter().any(|it| *it.name == *BROKER_HELD.name && it.value.as_deref() == Some("true"))
+    let hold = [(BROKER_HELD.name.to_owned(), Some("true".to_owned()))];
+    configs::alter_humane(client, Owner::Broker(Some(node)), hold, true).await.is_ok()
 }
 
 /// The balancer pauses while a broker is down, so a quiet period alone does not mean that it is done.

@@ -323,6 +323,7 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         return Ok(());
     };
     report_log_starts(restored);
+    report_access(restored);
     report_retention(restored.former_retention.as_deref());
     note(format!(
         "Cluster {} was restored to its state at {}{}.",
@@ -331,6 +332,22 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         if is_former { "" } else { ", plus the records that were stored since" }
     ));
     Ok(())
+}
+
+fn report_access(restored: &Restored) {
+    note("Passwords, ACLs and suspensions of tenants are those of the restore point.");
+    for tenant in &restored.access.resumed_tenants {
+        note(format!(
+            "warning: tenant {tenant} is no longer suspended. Before clients can connect, run: \
+             strandline tenant suspend {tenant}"
+        ));
+    }
+    for (user, id) in &restored.access.ended_certificates {
+        note(format!(
+            "The registration of certificate {id} for {user} has ended. To keep it, apply it with \
+             `reinstate: true`."
+        ));
+    }
 }
 
 fn report_log_starts(restored: &Restored) {

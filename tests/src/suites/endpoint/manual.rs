@@ -22,7 +22,7 @@ pub(super) fn run(run: &mut Run, dir: &Path) -> Result<()> {
     run.check("an inspection takes --admin", inspection(service));
     run.check("a full tenant fails only its own check", full_tenant(service, customer));
     run.check("a lost password is replaced", lost_password(service, customer));
-    run.check("a broker without a route gets no work", missing_route(service));
+    run.check("a broker without a route gets no work", missing_route(service, customer));
     run.check("the proxy shows a lost majority", lost_majority(service));
     Ok(())
 }
@@ -84,13 +84,15 @@ fn lost_password(service: &mut Service, customer: &Customer) -> Result<()> {
     customer.reads_its_record(service)
 }
 
-fn missing_route(service: &mut Service) -> Result<()> {
+fn missing_route(service: &mut Service, customer: &Customer) -> Result<()> {
     fails(service.shell("strandline cluster add 3 --hold"), "has not joined yet")?;
     service.add_fourth(|service, release| {
         let check = || service.shell("strandline status --check --check-routes");
         fails(service.shell(release), "does not lead to broker 4")?;
         fails(check(), "does not lead to broker 4")?;
         service.run("status --check")?;
+        customer.command(service, "group list").output()?;
+        fails(service.shell("strandline cluster add 4"), "is held")?;
         service.run("topic create spread --partitions 12")?;
         service
             .shell("for p in {0..11}; do echo x | strandline produce spread --partition $p; done")

@@ -212,13 +212,17 @@ fn restores(site: &mut Site) -> Result<()> {
     site.check_refused(&of_deleted_user)?;
     site.check_refused(&of_later_user)?;
 
+    site.command("tenant suspend back")?.output()?;
     site.command("tier snapshot")?.output()?;
     site.broker.stop()?;
     std::fs::remove_dir_all(site.broker.data())?;
     let restore = format!(
         "cluster restore --yes --at {at} --set data.dir=data --from store --set journal.prealloc=64MiB"
     );
-    Broker::command_line()?.dir(&site.dir).args(restore.split(' ')).output()?;
+    let restored = Broker::command_line()?.dir(&site.dir).args(restore.split(' ')).finish()?;
+    let report = restored.all();
+    ensure!(restored.is_success() && report.contains("tenant suspend back"), "{report}");
+    ensure!(report.matches("for back/admin has ended").count() == 1, "{report}");
     site.broker.start_again()?;
     site.check_user(&kept, "back/admin")?;
     let ended = [later, of_deleted_user, of_later_user, of_former_tenant, of_next_tenant];

@@ -135,8 +135,9 @@ pub(super) async fn create(cx: &Context<'_>) -> Result<Done> {
             "The host must be an IP address or a range such as 10.0.0.0/8, not a host name.",
         ));
     }
-    acls::create(&cx.client, std::slice::from_ref(&rule)).await?;
-    Ok(Done::new(LIST, "Added the ACL.", creation(cx, &rule)))
+    let warnings = acls::create(&cx.client, std::slice::from_ref(&rule)).await?;
+    let warning = warnings.first().map(|text| format!(" Warning: {text}.")).unwrap_or_default();
+    Ok(Done::new(LIST, format!("Added the ACL.{warning}"), creation(cx, &rule)))
 }
 
 /// The rule that the parameters name.

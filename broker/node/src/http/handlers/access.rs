@@ -124,7 +124,7 @@ pub(super) async fn create_acl(cx: &Session, request: CreateAcl) -> Result<()> {
     let CreateAcl { user, effect, operation, resource_type, name, is_prefix, host } = request;
     let rule = rule(Acl { user, effect, operation, resource_type, name, is_prefix, host })?;
     let created = acls::create(&cx.kafka().await?, &[rule]).await;
-    created.map_err(|error| refused(cx, &error, &[(Limit::Acls, 1)]))
+    created.map(drop).map_err(|error| refused(cx, &error, &[(Limit::Acls, 1)]))
 }
 
 pub(super) async fn delete_acl(cx: &Session, request: DeleteAcl) -> Result<()> {
