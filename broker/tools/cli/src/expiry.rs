@@ -20,6 +20,8 @@ pub(super) struct Expiry {
     pub(super) expired: u64,
     /// `message.timestamp.after.max.ms`, if it applies.
     ahead_max_ms: Option<i64>,
+    /// Whether the input has timestamps, and the topic replaces them with the time of arrival.
+    pub(super) replaces_times: bool,
 }
 
 impl Expiry {
@@ -36,7 +38,13 @@ impl Expiry {
         let ms = value("retention.ms").await?.parse::<u64>().ok().filter(|_| expires);
         let cutoff_ms =
             SystemClock::default().unix_millis().saturating_sub_unsigned(ms.unwrap_or(0));
-        Ok(Self { retention: ms.map(Duration::from_millis), cutoff_ms, expired: 0, ahead_max_ms })
+        Ok(Self {
+            retention: ms.map(Duration::from_millis),
+            cutoff_ms,
+            expired: 0,
+            ahead_max_ms,
+            replaces_times: !keeps_times,
+        })
     }
 
     /// The broker would refuse the record's whole batch, and accept the later ones of other partitions.

@@ -12,7 +12,7 @@ mod sender;
 
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::json;
 use strandline_client::ClientError;
 use strandline_dev::{Stop, interrupted};
@@ -55,6 +55,9 @@ async fn produce(arguments: &Produce) -> Result<ExitCode> {
     let has_timestamps =
         matches!(arguments.input, Input::Json | Input::Kcat) || arguments.timestamp_field.is_some();
     let expiry = Expiry::of(&client, topic, has_timestamps).await?;
+    if expiry.replaces_times {
+        check_replaced_times(arguments)?;
+    }
     let (rounds, mut received) = mpsc::channel(1);
     let batcher =
         Batcher::new(arguments, (partitions.len(), batch_bytes), encoders, expiry, rounds)?;
@@ -75,6 +78,22 @@ async fn produce(arguments: &Produce) -> Result<ExitCode> {
             None => join().map(|()| ExitCode::SUCCESS),
         });
     report(arguments, sender, ended)
+}
+
+/// Warns that the topic discards the timestamps, or fails if the values lack them too.
+fn check_replaced_times(arguments: &Produce) -> Result<()> {
+    let Produce { topic, bootstrap, timestamp_field, csv, .. } = arguments;
+    let text = format!(
+        "{topic} replaces the timestamps of the input with the time of arrival; to keep them, first \
+         run `strandline topic{} alter {topic} --set message.timestamp.type=CreateTime`",
+        bootstrap.suggested()
+    );
+    let field = timestamp_field.as_deref().map(str::to_lowercase);
+    let is_ignored =
+        csv.ignore_columns.iter().any(|name| Some(name.trim().to_lowercase()) == field);
+    ensure!(!is_ignored, "{text}, or remove their column from --ignore-columns");
+    note(format!("warning: {text}"));
+    Ok(())
 }
 
 /// Returns at the end of the input, or with the number of a signal. The first signal lets the

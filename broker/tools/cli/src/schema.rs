@@ -1,5 +1,6 @@
 //! `strandline schema`: the subjects of the built-in registry.
 
+mod cells;
 mod import;
 mod records;
 

@@ -4,11 +4,13 @@ use std::borrow::Cow;
 
 use anyhow::{Result, bail};
 
-/// For dates that end with the year.
+/// For dates that can be read in several ways.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DateOrder {
     DayFirst,
     MonthFirst,
+    /// Digits such as `202612240830` are a date, and do not count from 1970.
+    YearFirst,
 }
 
 struct Parts<'a> {
@@ -47,7 +49,7 @@ pub(crate) fn to_iso(text: &str, order: Option<DateOrder>) -> Result<Cow<'_, str
     let [year, month, day] = match order {
         _ if first.len() == 4 => numbers,
         Some(DateOrder::MonthFirst) => [third, first, second],
-        None if separator != '.' => bail!(
+        None | Some(DateOrder::YearFirst) if separator != '.' => bail!(
             "dates such as `{text:.40}` may begin with the month or the day; pass --date-order mdy \
              or --date-order dmy"
         ),
@@ -56,6 +58,27 @@ pub(crate) fn to_iso(text: &str, order: Option<DateOrder>) -> Result<Cow<'_, str
     let time = hours.as_deref().unwrap_or(time);
     let between = if time.is_empty() { "" } else { "T" };
     Ok(format!("{year}-{month:0>2}-{day:0>2}{between}{time}").into())
+}
+
+/// The length of `202612240830`. As milliseconds, such digits are a plausible time in 1976.
+pub(crate) const MINUTE_DIGITS: usize = 12;
+
+/// ISO 8601 for `20261224`, `202612240830` and `20261224083000`. The caller checks the calendar.
+pub(crate) fn from_digits(text: &str) -> Option<String> {
+    if !matches!(text.len(), 8 | 12 | 14) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let year = &text[..4];
+    let [month, day, hour, minute, second] =
+        [4, 6, 8, 10, 12].map(|at| text.get(at..at + 2).unwrap_or("00"));
+    // Databases use the year 9999 for "no end".
+    let is_date = (("1800".."2200").contains(&year) || year == "9999")
+        && ("01"..="12").contains(&month)
+        && ("01"..="31").contains(&day)
+        && hour < "24"
+        && minute < "60"
+        && second < "60";
+    is_date.then(|| format!("{year}-{month}-{day}T{hour}:{minute}:{second}"))
 }
 
 /// `08:30` for `8:30`, and `20:30` for `8:30 PM`. `None` if there is nothing to change.

@@ -6,8 +6,9 @@ use anyhow::{Context as _, Result};
 use serde_json::value::RawValue;
 use strandline_admin::timestamp::instant;
 
-use crate::dates::{DateOrder, to_iso};
-use crate::{Bytes, Record};
+use crate::dates::{DateOrder, MINUTE_DIGITS, from_digits, to_iso};
+use crate::doubts::{Doubt, Doubts};
+use crate::{Bytes, Record, Sink};
 
 /// Names of fields. A dot leads into a nested object, unless a field has that very name.
 #[derive(Debug, Clone, Default)]
@@ -20,13 +21,19 @@ pub struct Fields {
 
 impl Fields {
     /// `json` must be valid.
-    pub(crate) fn record<'a>(&self, json: &'a str, line: u64) -> Result<Record<'a>> {
+    pub(crate) fn record<'a>(
+        &self,
+        json: &'a str,
+        line: u64,
+        doubts: &mut Doubts,
+        sink: &mut dyn Sink,
+    ) -> Result<Record<'a>> {
         let field = |name: &str| {
             find(json, name).with_context(|| format!("line {line} has no field `{name}`"))
         };
         let key = self.key.as_deref().map(field).transpose()?;
         let timestamp = self.timestamp.as_deref().map(field).transpose()?;
-        self.assemble(json.as_bytes().into(), key, timestamp, line)
+        self.assemble(json.as_bytes().into(), key, timestamp, line, doubts, sink)
     }
 
     /// `key` and `timestamp` are the JSON of these fields.
@@ -36,11 +43,29 @@ impl Fields {
         key: Option<&str>,
         timestamp: Option<&str>,
         line: u64,
+        doubts: &mut Doubts,
+        sink: &mut dyn Sink,
     ) -> Result<Record<'a>> {
         let key = key.and_then(plain).map(|key| key.into_bytes().into());
         let mut record = Record { line, key, value: Some(value), ..Record::default() };
         if let Some((name, json)) = self.timestamp.as_ref().zip(timestamp) {
-            let text = plain(json).unwrap_or_default();
+            let mut text = plain(json).unwrap_or_default();
+            if let Some(iso) = from_digits(text.trim()) {
+                if text.trim().len() != MINUTE_DIGITS
+                    || self.date_order == Some(DateOrder::YearFirst)
+                {
+                    text = iso;
+                } else {
+                    doubts.warn(
+                        Doubt::TimestampDigits,
+                        sink,
+                        format_args!(
+                            "line {line}: `{text}` in `{name}` is read as milliseconds since 1970; \
+                             if it means {iso}, pass --date-order ymd"
+                        ),
+                    );
+                }
+            }
             let time = match instant(&text) {
                 None => instant(
                     &to_iso(&text, self.date_order).with_context(|| format!("line {line}"))?,

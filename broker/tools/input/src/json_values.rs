@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
 
+use crate::doubts::Doubts;
 use crate::source::{BUFFER_BYTES, Source};
 use crate::{Fields, Sink, check_size, invalid_json};
 
@@ -21,7 +22,11 @@ pub(crate) fn read(input: Source<'_>, fields: &Fields, sink: &mut dyn Sink) -> R
         has_ended: false,
     };
     let mut compact = String::new();
-    let mut send = |json: &str, line| sink.record(fields.record(minify(json, &mut compact), line)?);
+    let mut doubts = Doubts::default();
+    let mut send = |json: &str, line| {
+        let record = fields.record(minify(json, &mut compact), line, &mut doubts, sink)?;
+        sink.record(record)
+    };
     if values.peek()? != Some(b'[') {
         while values.peek()?.is_some() {
             values.value(&mut send)?;

@@ -12,6 +12,7 @@
 
 mod csv;
 mod dates;
+mod doubts;
 mod exports;
 mod fields;
 mod json_values;
@@ -74,6 +75,9 @@ pub trait Sink {
 
     /// Says how the input is read.
     fn note(&mut self, text: String);
+
+    /// Takes the cells of a CSV file's header, before its records.
+    fn header(&mut self, _names: &[&str]) {}
 
     /// Waits a limited time for more input, and returns whether none has arrived. It is called
     /// while records are held back as a sample.

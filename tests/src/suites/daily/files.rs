@@ -59,6 +59,7 @@ pub(super) fn formats(dir: &Path) -> Result<()> {
         &fs::metadata(dir.join("a.json.gz"))?.len().to_string(),
     )?;
     dialect(&shell, dir)?;
+    doubts(&shell, dir)?;
     typing(&shell, dir)?;
     broker.stop()
 }
@@ -80,6 +81,31 @@ fn dialect(shell: &Shell, dir: &Path) -> Result<()> {
         .expect(&format!("{load} --dry-run"), "key=5\" {\"day\":\"2026-12-24\",\"sum\":12000}\n")?;
     shell.run(&load)?;
     shell.expect("consume costs --decode --format '%k %s'", r#"5" {"day":20811,"sum":12000}"#)
+}
+
+/// What only the schema, the topic or another file reveals.
+fn doubts(shell: &Shell, dir: &Path) -> Result<()> {
+    shell.run("topic create parts -c message.timestamp.type=LogAppendTime")?;
+    let schema = r#"{"type":"record","name":"Part","fields":[
+        {"name":"day","type":{"type":"int","logicalType":"date"}},
+        {"name":"id","type":["null",{"type":"string","logicalType":"uuid"}]},
+        {"name":"note","type":["null","string"]},
+        {"name":"count","type":"long"}]}"#;
+    fs::write(dir.join("part.avsc"), schema)?;
+    shell.run("schema register parts-value part.avsc")?;
+    fs::write(dir.join("xaa"), "day,id,note,count\n20261224,,,5.0\n")?;
+    fs::write(dir.join("xab"), "a,b,c,d\n")?;
+    let load = "produce parts xaa --input csv --schema parts-value --timestamp-field day";
+    shell.refuses(&format!("{load} --ignore-columns day"), "CreateTime")?;
+    let warned = shell.command(load)?.finish()?.succeeded()?.stderr;
+    ensure!(warned.contains("CreateTime") && warned.contains("--null"), "{warned}");
+    shell.expect(
+        "consume parts --decode",
+        "{\"day\":20811,\"id\":null,\"note\":\"\",\"count\":5}\n",
+    )?;
+    let warned = shell.command("produce parts xaa xab --input csv")?.finish()?.succeeded()?.stderr;
+    ensure!(warned.contains("xab: its header differs"), "{warned}");
+    Ok(())
 }
 
 /// A typed row arrives before the input ends. It waits a second for the sample, so progress is due.

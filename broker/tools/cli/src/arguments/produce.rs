@@ -41,7 +41,8 @@ pub(crate) struct Produce {
     /// milliseconds [default: now]
     #[arg(long, value_name = "NAME")]
     pub(crate) timestamp_field: Option<String>,
-    /// The order in dates such as 01/02/2026: dmy or mdy [default: dmy if they have dots]
+    /// The order in dates such as 01/02/2026: dmy or mdy; ymd reads 202612240830 as a date
+    /// [default: dmy if they have dots]
     #[arg(long, value_name = "ORDER", value_parser = date_order)]
     pub(crate) date_order: Option<DateOrder>,
     /// Check the whole input and show its first records, but write nothing
@@ -87,6 +88,9 @@ pub(crate) struct CsvFlags {
     /// The decimal mark in the numbers of --schema: . or , [default: detected]
     #[arg(long, value_name = "CHARACTER", value_parser = decimal_mark, requires = "schema")]
     pub(crate) decimal_mark: Option<DecimalMark>,
+    /// Read cells with this text and without quotes as null, such as '\N' or ''
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) null: Option<String>,
     /// The line that has the names of the columns [default: detected]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) header_line: Option<u64>,
@@ -148,6 +152,7 @@ fn date_order(text: &str) -> Result<DateOrder, &'static str> {
     match text {
         "dmy" => Ok(DateOrder::DayFirst),
         "mdy" => Ok(DateOrder::MonthFirst),
-        _ => Err("expected dmy or mdy"),
+        "ymd" => Ok(DateOrder::YearFirst),
+        _ => Err("expected dmy, mdy or ymd"),
     }
 }

@@ -1,6 +1,6 @@
 //! Opens the inputs of `produce` in turn, and passes their records to the batcher.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read};
 use std::os::fd::AsFd as _;
@@ -21,6 +21,7 @@ pub(super) struct Reading {
     paths: Vec<PathBuf>,
     format: Format,
     encoding: Option<Encoding>,
+    first_header: OnceCell<Vec<String>>,
 }
 
 impl Reading {
@@ -73,7 +74,7 @@ impl Reading {
             Input::Kcat => Format::Kcat,
             Input::Whole => Format::Whole,
         };
-        Ok(Self { paths, format, encoding })
+        Ok(Self { paths, format, encoding, first_header: OnceCell::new() })
     }
 
     /// Whether a person types an input.
@@ -110,7 +111,7 @@ impl Reading {
                 input,
                 &self.format,
                 self.encoding,
-                &mut Shared { batcher, pipe },
+                &mut Shared { batcher, pipe, first_header: &self.first_header },
             )
         };
         if file.metadata()?.is_file() {
@@ -126,6 +127,7 @@ fn csv_options(Produce { csv, .. }: &Produce) -> CsvOptions {
         delimiter: csv.delimiter,
         quoting: if csv.no_quotes { Some(Quoting::Off) } else { csv.escape.map(Quoting::Escape) },
         decimal_mark: csv.decimal_mark,
+        null: csv.null.clone(),
         header_line: csv.header_line,
         skip_lines: csv.skip_lines.unwrap_or(0),
         no_header: csv.no_header,
@@ -138,6 +140,7 @@ fn csv_options(Produce { csv, .. }: &Produce) -> CsvOptions {
 struct Shared<'a> {
     batcher: &'a RefCell<Batcher>,
     pipe: Option<&'a Pipe<'a>>,
+    first_header: &'a OnceCell<Vec<String>>,
 }
 
 impl Sink for Shared<'_> {
@@ -151,6 +154,16 @@ impl Sink for Shared<'_> {
 
     fn note(&mut self, text: String) {
         note(format!("{}{text}", self.batcher.borrow().input_name));
+    }
+
+    fn header(&mut self, names: &[&str]) {
+        let mut names: Vec<_> = names.iter().map(|name| name.to_lowercase()).collect();
+        names.sort();
+        if *self.first_header.get_or_init(|| names.clone()) != names {
+            let text = "its header differs from that of the first file; if that row is a record, as \
+                        after `split`, join the files with `cat`, or load this one with --columns";
+            self.warn(text.to_owned());
+        }
     }
 
     fn is_input_slow(&mut self) -> bool {

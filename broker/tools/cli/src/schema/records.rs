@@ -7,16 +7,19 @@ use strandline_admin::configs::topic_value;
 use strandline_input::{CellType, Record};
 use strandline_registry::client::{Client, Encoder, RemoteDecoder};
 use strandline_schema::Part;
-use strandline_schema::rows::{Member, Shape};
 use strandline_settings::SchemaValidation;
 use strandline_settings::topic_settings::CONFLUENT_SCHEMA_CONTEXT;
 
+use super::cells::cell_types;
 use crate::arguments::{Bootstrap, Encoding};
 use crate::command_config::check_same_cluster;
 
-/// For keys and for values.
 #[derive(Debug, Default)]
-pub(crate) struct Encoders([Option<Encoder>; 2]);
+pub(crate) struct Encoders {
+    /// For keys and for values.
+    parts: [Option<Encoder>; 2],
+    cell_types: Vec<(String, CellType)>,
+}
 
 impl Encoders {
     pub(crate) async fn open(
@@ -26,19 +29,23 @@ impl Encoders {
     ) -> Result<Self> {
         let mut encoders = Self::default();
         if arguments.schema.is_some() || arguments.key_schema.is_some() {
-            let topic = open_decoder(kafka, arguments.admin.clone(), bootstrap, topic).await?;
+            let registry = connect(kafka, arguments.admin.clone(), bootstrap).await?;
+            let topic = decoder(kafka, &registry, topic).await?;
             if let Some(subject) = &arguments.key_schema {
-                encoders.0[0] = Some(topic.encoder(Part::Key, (subject, "latest"), None).await?);
+                encoders.parts[0] =
+                    Some(topic.encoder(Part::Key, (subject, "latest"), None).await?);
             }
             if let Some(subject) = &arguments.schema {
                 let version = arguments
                     .schema_version
                     .map_or_else(|| "latest".to_owned(), |of| of.to_string());
-                encoders.0[1] = Some(
-                    topic
-                        .encoder(Part::Value, (subject, &version), arguments.message.as_deref())
-                        .await?,
-                );
+                let document = registry.version(subject, &version, false).await?;
+                // Another version may become the latest between the two requests.
+                let version = document.version.map_or(version, |number| number.to_string());
+                let message = arguments.message.as_deref();
+                let encoder = topic.encoder(Part::Value, (subject, &version), message).await?;
+                encoders.cell_types = cell_types(encoder.fields(), &document.schema);
+                encoders.parts[1] = Some(encoder);
             }
         }
         Ok(encoders)
@@ -46,30 +53,20 @@ impl Encoders {
 
     /// Whether it is a blank line, which no schema can encode.
     pub(crate) fn skips(&self, record: &Record<'_>) -> bool {
-        self.0[1].is_some()
+        self.parts[1].is_some()
             && record.key.is_none()
             && record.value.as_ref().is_some_and(|value| value.trim_ascii().is_empty())
     }
 
     /// The fields of the values' schema, for the columns of a CSV file.
     pub(crate) fn cell_types(&self) -> Vec<(String, CellType)> {
-        let typed = |Member { name, shape, .. }| {
-            let kind = match shape {
-                Shape::Boolean => CellType::Boolean,
-                Shape::Text | Shape::Bytes | Shape::TimeText => CellType::Text,
-                Shape::Json | Shape::List(_) | Shape::Map(_) | Shape::Struct(_) => CellType::Json,
-                Shape::Date | Shape::Timestamp | Shape::LocalTimestamp => CellType::Date,
-                _ => CellType::Number,
-            };
-            (name, kind)
-        };
-        self.0[1].iter().flat_map(Encoder::fields).map(typed).collect()
+        self.cell_types.clone()
     }
 
     /// Replaces the JSON in a record with its encoding. A plain key is text, or the JSON of another type.
     pub(crate) fn encode(&self, record: &mut Record<'_>, has_plain_key: bool) -> Result<()> {
         let parts = [(Part::Key, &mut record.key), (Part::Value, &mut record.value)];
-        for (encoder, (part, bytes)) in self.0.iter().zip(parts) {
+        for (encoder, (part, bytes)) in self.parts.iter().zip(parts) {
             if let Some((encoder, bytes)) = encoder.as_ref().zip(bytes.as_mut()) {
                 let mut encoded = encoder.encode(bytes);
                 if has_plain_key && part == Part::Key {
@@ -92,7 +89,14 @@ pub(crate) async fn open_decoder(
     bootstrap: &Bootstrap,
     topic: &str,
 ) -> Result<RemoteDecoder> {
-    let registry = connect(kafka, admin, bootstrap).await?;
+    decoder(kafka, &connect(kafka, admin, bootstrap).await?, topic).await
+}
+
+async fn decoder(
+    kafka: &strandline_client::Client,
+    registry: &Client,
+    topic: &str,
+) -> Result<RemoteDecoder> {
     let context = topic_value(kafka, topic, CONFLUENT_SCHEMA_CONTEXT.name).await?;
     Ok(registry.decoder(topic, context.as_deref().map_or("", SchemaValidation::context_named)))
 }

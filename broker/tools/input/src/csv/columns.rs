@@ -14,10 +14,20 @@ const SHOWN_NAMES: usize = 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CellType {
     Text,
+    /// Text or null.
+    OptionalText,
+    /// Text that cannot be empty, such as a UUID.
+    Symbol,
     Number,
+    /// A number that the schema refuses with a decimal point.
+    Integer,
     Boolean,
-    /// A date or a timestamp, as text or as a number.
+    /// As text, or as days since 1970.
     Date,
+    /// As text, or as fractions of a second since 1970.
+    Timestamp {
+        per_second: i64,
+    },
     /// A list or an object, written as JSON in the cell.
     Json,
 }

@@ -15,6 +15,7 @@ mod report;
 mod rows;
 mod sample;
 mod table;
+mod times;
 
 use anyhow::{Result, bail};
 
@@ -36,6 +37,8 @@ pub struct CsvOptions {
     pub delimiter: Option<u8>,
     pub quoting: Option<Quoting>,
     pub decimal_mark: Option<DecimalMark>,
+    /// A cell with this text and without quotes is null.
+    pub null: Option<String>,
     /// From 1. The lines before it are left out.
     pub header_line: Option<u64>,
     /// The lines to leave out if there is no `header_line`.
@@ -85,6 +88,9 @@ pub(crate) fn read(
     let mut table = Table::new(layout, first, sampled, fields, options)?;
     sink.note(report::decisions(&table));
     report::header_doubts(&table, &sample, first, under, sink)?;
+    if options.has_header() {
+        sink.header(&first.trimmed().collect::<Vec<_>>());
+    }
     table.check(first, sink)?;
     // Nothing is written unless the layout holds for the whole sample.
     sampled.iter().try_for_each(|row| table.record(row, sink).map(drop))?;
@@ -97,6 +103,10 @@ pub(crate) fn read(
     }
     while let Some(record) = reader.next(|row| table.record(row, sink))? {
         sink.record(record)?;
+    }
+    let is_in_table = |line: &u64| *line > first.line || !options.has_header();
+    if let Some(line) = reader.rows.last_empty_line.filter(is_in_table) {
+        sink.warn(format!("rows with only empty cells are left out; the last is line {line}"));
     }
     Ok(())
 }

@@ -66,6 +66,21 @@ fn is_exponent(text: &str) -> bool {
     text.strip_prefix(['e', 'E']).is_some_and(|power| power.parse::<i32>().is_ok())
 }
 
+/// `5` for the JSON `5.0`, which pandas writes in a column of integers that has missing values.
+pub(super) fn to_integer(json: Cow<'_, str>, given: Option<DecimalMark>) -> Result<Cow<'_, str>> {
+    let parts = json.split_once('.').filter(|(_, zeros)| zeros.bytes().all(|byte| byte == b'0'));
+    let Some((whole, zeros)) = parts else { return Ok(json) };
+    ensure!(
+        zeros.len() != 3 || given.is_some(),
+        "the integer may be {whole} or {whole}000; {CHOICE}"
+    );
+    ensure!(
+        whole.parse::<i64>().is_ok_and(|it| it.unsigned_abs() < 1 << f64::MANTISSA_DIGITS),
+        "`{json:.40}` was saved as a float and may have been rounded; save its column as integers"
+    );
+    Ok(whole.to_owned().into())
+}
+
 pub(super) fn is_number(cell: &str) -> bool {
     let is_code = !cell.is_empty() && split_digits(cell).1.is_empty();
     is_code || !matches!(Meaning::new(cell), Meaning::Text)

@@ -54,10 +54,19 @@ pub(super) fn header_doubts(
     let line = first.line;
     let renamed = columns.names(|column| column.is_renamed && !column.is_ignored);
     let mut above = sample.lines.iter().take_while(|it| it.number < line);
-    if above.any(|it| it.text.contains(char::is_alphanumeric)) {
+    let has_title = above.any(|it| it.text.contains(char::is_alphanumeric));
+    if has_title {
         sink.warn(format!(
             "the text above line {line} is left out as a title; if it belongs to the table, pass \
              --header-line, or --columns if there is no header"
+        ));
+    }
+    // Programs write no space after a delimiter, but people do after a comma.
+    if has_title && first.cell(1).starts_with(' ') {
+        sink.warn(format!(
+            "if the file has only one column, and {} is part of its text, pass a --delimiter that \
+             does not occur in it",
+            quoted(layout.dialect.delimiter)
         ));
     }
     if let Some(rival) = layout.rival_line {

@@ -33,6 +33,9 @@ pub(super) struct Row {
     /// All cells, and where each of them ends.
     text: String,
     ends: Vec<usize>,
+    /// The indexes of the quoted cells, in order.
+    quoted: Vec<usize>,
+    is_multiline: bool,
     /// The cells up to the last one that is not blank. Spreadsheets pad rows to one width.
     pub(super) width: usize,
     pub(super) follows_blank: bool,
@@ -60,6 +63,25 @@ impl Row {
     /// The cells within its width, without white space around them.
     pub(super) fn trimmed(&self) -> impl Iterator<Item = &str> {
         (0..self.width).map(|at| self.cell(at).trim())
+    }
+
+    pub(super) fn is_quoted(&self, at: usize) -> bool {
+        self.quoted.binary_search(&at).is_ok()
+    }
+
+    pub(super) fn cells_with_backslash(&self) -> impl Iterator<Item = usize> {
+        let count = memchr::memchr(b'\\', self.text.as_bytes()).map_or(0, |_| self.len());
+        (0..count).filter(|at| self.cell(*at).contains('\\'))
+    }
+
+    /// Whether the first and the last line of a cell would be complete rows without its quotes.
+    pub(super) fn may_be_several(&self, delimiter: u8) -> bool {
+        let delimiters = |line: &str| line.matches(char::from(delimiter)).count();
+        self.is_multiline
+            && self.quoted.iter().any(|at| {
+                let mut lines = self.cell(*at).split(['\r', '\n']).map(delimiters);
+                lines.next() == Some(self.len() - 1 - at) && lines.next_back() == Some(*at)
+            })
     }
 
     /// Adds quoted text to the current cell. Returns what follows the closing quote, if there is one.
@@ -90,11 +112,13 @@ pub(super) struct Rows {
     row: Row,
     /// Whether a quoted cell continues in the next line.
     is_open: bool,
+    /// The last line that was left out because all its cells are empty. Blank lines do not count.
+    pub(super) last_empty_line: Option<u64>,
 }
 
 impl Rows {
     pub(super) fn new(dialect: Dialect) -> Self {
-        Self { dialect, row: Row::default(), is_open: false }
+        Self { dialect, row: Row::default(), is_open: false, last_empty_line: None }
     }
 
     /// The unfinished row.
@@ -109,6 +133,7 @@ impl Rows {
     /// Returns the row that the line completes, unless that is blank.
     pub(super) fn push(&mut self, line: &Line<'_>) -> Option<&Row> {
         let row = &mut self.row;
+        row.is_multiline = self.is_open;
         if self.is_open {
             row.text.push_str(line.break_before);
         } else {
@@ -116,6 +141,7 @@ impl Rows {
             row.line = line.number;
             row.text.clear();
             row.ends.clear();
+            row.quoted.clear();
             row.has_stray_quote = false;
             row.has_backslash = false;
         }
@@ -129,6 +155,7 @@ impl Rows {
                 self.is_open = after.is_none();
                 rest = after?;
                 was_quoted = true;
+                row.quoted.push(row.ends.len());
             }
             let end = memchr::memchr(self.dialect.delimiter, rest.as_bytes());
             let plain = &rest[..end.unwrap_or(rest.len())];
@@ -140,6 +167,9 @@ impl Rows {
         }
         let last = (0..row.len()).rfind(|at| !row.cell(*at).trim().is_empty());
         row.width = last.map_or(0, |last| last + 1);
+        if last.is_none() && (row.len() > 1 || row.is_quoted(0)) {
+            self.last_empty_line = Some(row.line);
+        }
         last.map(|_| &self.row)
     }
 }

@@ -5,19 +5,17 @@ use std::borrow::Cow;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::value::RawValue;
 
-use super::CsvOptions;
 use super::columns::{CellType, Columns};
 use super::layout::Layout;
-use super::numbers::Numbers;
+use super::numbers::{Numbers, to_integer};
 use super::rows::{Quoting, Row};
-use crate::{Fields, Record, Sink, dates};
+use super::{CsvOptions, times};
+use crate::doubts::{Doubt, Doubts};
+use crate::{Fields, Record, Sink};
 
 /// As PostgreSQL and spreadsheets write them.
 const TRUE: [&str; 6] = ["true", "t", "yes", "y", "1", "wahr"];
 const FALSE: [&str; 6] = ["false", "f", "no", "n", "0", "falsch"];
-
-/// The years 1982 to 2064 as spreadsheets count days. Counted from 1970, they are 2052 to 2134.
-const SERIAL_DAYS: std::ops::Range<u32> = 30_000..60_000;
 
 pub(super) struct Table<'a> {
     pub(super) layout: Layout,
@@ -29,9 +27,7 @@ pub(super) struct Table<'a> {
     timestamp_column: Option<usize>,
     /// The size of the last value, which the next one probably has too.
     value_bytes: usize,
-    has_short_row: bool,
-    has_backslash: bool,
-    has_serial_day: bool,
+    doubts: Doubts,
 }
 
 impl<'a> Table<'a> {
@@ -48,7 +44,9 @@ impl<'a> Table<'a> {
         let mut numbers =
             Numbers::new(options.decimal_mark, layout.dialect.delimiter, columns.all.len());
         for (at, column) in columns.all.iter().enumerate() {
-            if column.kind == Some(CellType::Number) && !column.is_ignored {
+            if matches!(column.kind, Some(CellType::Number | CellType::Integer))
+                && !column.is_ignored
+            {
                 records.iter().for_each(|row| numbers.observe(at, row.cell(at).trim()));
             }
         }
@@ -62,9 +60,7 @@ impl<'a> Table<'a> {
             options,
             fields,
             value_bytes: 0,
-            has_short_row: false,
-            has_backslash: false,
-            has_serial_day: false,
+            doubts: Doubts::default(),
         })
     }
 
@@ -93,22 +89,41 @@ impl<'a> Table<'a> {
         };
         let key = key_column.map(&mut cell).transpose()?;
         let timestamp = timestamp_column.map(&mut cell).transpose()?;
-        fields.assemble(json.into(), key.as_deref(), timestamp.as_deref(), row.line)
+        fields.assemble(
+            json.into(),
+            key.as_deref(),
+            timestamp.as_deref(),
+            row.line,
+            &mut self.doubts,
+            sink,
+        )
     }
 
     /// Rejects a row with misplaced quotes or too many cells.
     pub(super) fn check(&mut self, row: &Row, sink: &mut dyn Sink) -> Result<()> {
         let Row { line, width, .. } = *row;
         check_quotes(row, &self.layout)?;
-        if row.has_backslash
-            && !self.layout.is_quoting_certain
-            && !std::mem::replace(&mut self.has_backslash, true)
-        {
-            sink.warn(format!(
-                "line {line}: backslashes within quotes are kept; if they escape the next \
+        if row.has_backslash && !self.layout.is_quoting_certain {
+            self.doubts.warn(
+                Doubt::QuotedBackslash,
+                sink,
+                format_args!(
+                    "line {line}: backslashes within quotes are kept; if they escape the next \
                  character, as in files of Spark, pass --escape '\\'"
-            ));
+                ),
+            );
         }
+        if self.options.quoting.is_none() && row.may_be_several(self.layout.dialect.delimiter) {
+            self.doubts.warn(
+                Doubt::MergedRows,
+                sink,
+                format_args!(
+                    "line {line}: quotes join several lines into one record, although they look \
+                     like rows; if quotes are ordinary text, pass --no-quotes"
+                ),
+            );
+        }
+        self.warn_of_escapes(row, sink);
         let count = self.columns.all.len();
         if width > count {
             let first = self.layout.first_line;
@@ -121,13 +136,35 @@ impl<'a> Table<'a> {
                 "line {line} has {width} cells, but {origin} has {count}; see {flags} and --delimiter"
             );
         }
-        if row.len() < self.columns.width && !std::mem::replace(&mut self.has_short_row, true) {
-            sink.warn(format!(
-                "line {line} has fewer cells than there are columns, so the others are empty; see \
+        if row.len() < self.columns.width {
+            self.doubts.warn(Doubt::ShortRow, sink, format_args!("line {line} has fewer cells than there are columns, so the others are empty; see \
                  --delimiter and --header-line"
             ));
         }
         Ok(())
+    }
+
+    fn warn_of_escapes(&mut self, row: &Row, sink: &mut dyn Sink) {
+        let line = row.line;
+        for at in row.cells_with_backslash() {
+            let cell = row.cell(at);
+            if cell == r"\N" && !row.is_quoted(at) && self.options.null.is_none() {
+                self.doubts.warn(
+                    Doubt::NullMarker,
+                    sink,
+                    format_args!(r"line {line}: `\N` is text; if it means null, pass --null '\N'"),
+                );
+            } else if has_only_escapes(cell) {
+                self.doubts.warn(
+                    Doubt::Escape,
+                    sink,
+                    format_args!(
+                        "line {line}: backslashes stay in the cell; if they are escapes, as MySQL \
+                         and PostgreSQL's text format write them, export the table as plain CSV"
+                    ),
+                );
+            }
+        }
     }
 
     fn write_cell(
@@ -154,36 +191,69 @@ impl<'a> Table<'a> {
         at: usize,
         sink: &mut dyn Sink,
     ) -> Result<Option<Cow<'r, str>>> {
-        let Some(kind) = self.columns.all[at].kind.filter(|kind| *kind != CellType::Text) else {
+        let line = row.line;
+        let column = &self.columns.all[at];
+        let name = &column.name;
+        let is_bare = |text: &str| row.cell(at) == text && !row.is_quoted(at);
+        if self.options.null.as_deref().is_some_and(is_bare) {
+            return Ok(Some("null".into()));
+        }
+        let Some(kind) = column.kind.filter(|kind| *kind != CellType::Text) else {
             return Ok(None);
         };
         let cell = row.cell(at).trim();
         let is = |word: &str| word.eq_ignore_ascii_case(cell);
         let typed =
             match kind {
+                CellType::OptionalText => {
+                    if self.options.null.is_none() && is_bare("") {
+                        self.doubts.warn(Doubt::EmptyText, sink, format_args!(
+"line {line}: the empty cell in `{name}` is an empty string; if such \
+                             cells mean null, as in files of PostgreSQL, pass --null ''"));
+                    }
+                    return Ok(None);
+                }
                 _ if cell.is_empty() => Some("null".into()),
-                CellType::Number => self.numbers.read(at, cell, row.line, sink)?,
+                CellType::Symbol => return Ok(None),
+                CellType::Number => self.numbers.read(at, cell, line, sink)?,
+                CellType::Integer => {
+                    let json = self.numbers.read(at, cell, line, sink)?;
+                    json.map(|json| to_integer(json, self.options.decimal_mark)).transpose()?
+                }
                 CellType::Boolean if TRUE.into_iter().any(is) => Some("true".into()),
                 CellType::Boolean if FALSE.into_iter().any(is) => Some("false".into()),
                 CellType::Boolean if is("null") => Some("null".into()),
-                CellType::Date if dates::is_date(cell) => Some(
-                    serde_json::to_string(&dates::to_iso(row.cell(at), self.fields.date_order)?)?
-                        .into(),
-                ),
-                CellType::Date
-                    if !self.has_serial_day
-                        && cell.parse().is_ok_and(|day| SERIAL_DAYS.contains(&day)) =>
-                {
-                    self.has_serial_day = true;
-                    sink.warn(format!(
-"line {}: the date `{cell}` is counted from 1970, but spreadsheets count from \
-                     1900; if it comes from one, format its column as a date", row.line));
+                CellType::Date | CellType::Timestamp { .. } => {
+                    if let Some(iso) = times::to_iso(row.cell(at), kind, self.fields.date_order)? {
+                        return Ok(Some(serde_json::to_string(&iso)?.into()));
+                    }
+                    if let Some(doubt) = times::doubt(cell, kind) {
+                        self.doubts.warn(
+                            Doubt::TimeNumber(at),
+                            sink,
+                            format_args!(
+                                "line {line}: `{cell}` in `{name}` counts from 1970, but {doubt}"
+                            ),
+                        );
+                    }
                     None
                 }
                 _ => None,
             };
         Ok(typed.or_else(|| serde_json::from_str::<&RawValue>(cell).is_ok().then(|| cell.into())))
     }
+}
+
+/// Whether each backslash begins an escape of MySQL. In most paths of Windows, some do not.
+fn has_only_escapes(cell: &str) -> bool {
+    let mut bytes = cell.bytes();
+    while bytes.any(|byte| byte == b'\\') {
+        // At the end of a cell, it may escape the delimiter or the line break.
+        if bytes.next().is_some_and(|next| !b"0bnrtZ\\\t\r\n".contains(&next)) {
+            return false;
+        }
+    }
+    true
 }
 
 fn check_quotes(row: &Row, layout: &Layout) -> Result<()> {

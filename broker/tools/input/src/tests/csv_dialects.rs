@@ -78,7 +78,7 @@ impl Program {
                 };
                 (cell, json!(iso).to_string())
             }
-            CellType::Text | CellType::Json => {
+            _ => {
                 let pieces =
                     ["tea", "ü", "7", " ", ",", ";", "\t", "|", "\"", "\\", "\n", "\r\n", "#"];
                 let text: String = (0..random.random_range(0..5))

@@ -193,6 +193,82 @@ fn booleans_and_dates_are_read_as_databases_and_spreadsheets_write_them() {
 }
 
 #[test]
+fn a_cell_is_read_as_its_type_or_gets_a_warning() {
+    let millis = CellType::Timestamp { per_second: 1_000 };
+    let micros = CellType::Timestamp { per_second: 1_000_000 };
+    for (kind, cell, json, warning) in [
+        (CellType::Date, "20261224", r#""2026-12-24T00:00:00""#, ""),
+        (CellType::Date, "20811", "20811", ""),
+        (CellType::Date, "24122026", "24122026", "after the year"),
+        (millis, "20261224083000", r#""2026-12-24T08:30:00""#, ""),
+        (millis, "202612240830", "202612240830", "--date-order ymd"),
+        (millis, "1798070400", "1798070400", "early 1970"),
+        (millis, "1798070400000", "1798070400000", ""),
+        (micros, "1798070400000", "1798070400000", "early 1970"),
+        (micros, "20261224083000", "20261224083000", "--date-order ymd"),
+        (CellType::Symbol, "", "null", ""),
+        (CellType::Symbol, "12", r#""12""#, ""),
+        (CellType::OptionalText, "", r#""""#, "--null ''"),
+        (CellType::OptionalText, r#""""#, r#""""#, ""),
+        (CellType::Integer, "-5.0", "-5", ""),
+        (CellType::Integer, "5.5", "5.5", ""),
+        (CellType::Text, r"\N", r#""\\N""#, r"--null '\N'"),
+        (CellType::Text, r"x\0y", r#""x\\0y""#, "MySQL"),
+        (CellType::Text, r"C:\Users\tom", r#""C:\\Users\\tom""#, ""),
+    ] {
+        let input = format!("n,a\n1,{cell}");
+        let format = with(typed(kind));
+        assert_eq!(values(&input, &format), [format!(r#"{{"n":"1","a":{json}}}"#)]);
+        let said = warnings(&input, &format);
+        assert!(said.contains(warning) && said.is_empty() == warning.is_empty(), "{cell}: {said}");
+    }
+    let integers = with(typed(CellType::Integer));
+    assert!(error("a\n12.000", &integers).contains("--decimal-mark"));
+    assert!(error("a\n9007199254740992.0", &integers).contains("rounded"));
+}
+
+#[test]
+fn only_a_cell_without_quotes_is_null() {
+    for null in ["", "NULL"] {
+        let format = with(CsvOptions { null: Some(null.into()), ..CsvOptions::default() });
+        let expected = format!(r#"{{"a":null,"b":"{null}","c":"1"}}"#);
+        assert_eq!(values(format!("a,b,c\n{null},\"{null}\",1"), &format), [expected]);
+    }
+}
+
+#[test]
+fn a_timestamp_of_digits_is_a_date_unless_it_may_be_milliseconds() {
+    for (digits, date_order, time, warnings) in [
+        ("20261224", None, 1_798_070_400_000, 0),
+        ("20261224083000", None, 1_798_101_000_000, 0),
+        ("202612240830", None, 202_612_240_830, 1),
+        ("202612240830", Some(DateOrder::YearFirst), 1_798_101_000_000, 0),
+    ] {
+        let fields = Fields { timestamp: Some("a".into()), date_order, key: None };
+        let input = format!("{{\"a\":{digits}}}\n").repeat(2);
+        let read = collect(input.as_bytes(), 9, &Format::JsonValues(fields)).unwrap();
+        assert_eq!((read.records[1].timestamp, read.warnings.len()), (Some(time), warnings));
+    }
+}
+
+#[test]
+fn rows_that_become_no_record_get_a_warning() {
+    for (input, warning) in [
+        ("id\tn\n1\t\"Big\n2\tfoo\n3\tTV 5\"\n4\tx", "--no-quotes"),
+        ("id,n\n1,\"two, or\nmore lines\"\n\n", ""),
+        ("a,b\n1,2\n,\n3,4", "the last is line 3"),
+        ("n\na\n\"\"\n\nb", "the last is line 3"),
+        (",\na,b\n1,2", ""),
+        ("name\nSmith, John\nDoe, Jane", "--delimiter"),
+    ] {
+        let said = warnings(input, &csv());
+        assert!(said.contains(warning) && said.is_empty() == warning.is_empty(), "{input}: {said}");
+    }
+    let tabs = with(CsvOptions { delimiter: Some(b'\t'), ..CsvOptions::default() });
+    assert_eq!(values("name\nSmith, John", &tabs), [r#"{"name":"Smith, John"}"#]);
+}
+
+#[test]
 fn records_of_a_slow_input_do_not_wait_for_the_sample() {
     /// Fails where a pipe would block.
     struct Stalled;
