@@ -6,6 +6,7 @@ use anyhow::{Result, bail};
 
 /// For dates that can be read in several ways.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::enum_variant_names, reason = "they are the values of --date-order")]
 pub enum DateOrder {
     DayFirst,
     MonthFirst,
