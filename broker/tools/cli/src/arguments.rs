@@ -439,9 +439,6 @@ pub(super) enum TopicCommand {
         /// Leave out the topic's Iceberg table
         #[arg(long)]
         except_table: bool,
-        /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
-        #[arg(long, value_name = "HOST:PORT")]
-        admin: Option<String>,
     },
     /// Verify a partition, and discard the damaged offsets that have no other copy
     ///

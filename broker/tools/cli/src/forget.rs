@@ -10,25 +10,30 @@ use serde_json::json;
 use strandline_admin_api::types::{ForgetValues, Forgotten, Operation};
 use strandline_registry::client::Client as Registry;
 
-use super::arguments::{Bootstrap, DataFormat};
+use super::admin::AdminPort;
+use super::arguments::{AdminTarget, DataFormat};
 use super::command_config::check_same_cluster;
 use super::operation::{Interrupt, follow};
 use super::output::{note, report};
 use super::selector::SchemaSource;
 
 pub(super) async fn run(
-    bootstrap: Bootstrap,
-    admin: Option<String>,
+    target: &AdminTarget,
     request: ForgetValues,
     key: Option<String>,
     format: DataFormat,
 ) -> Result<()> {
-    let port = bootstrap.admin(admin.clone()).await?;
+    let port = AdminPort::of(target).await?;
     if let Some(key) = &key {
-        let client = Arc::new(bootstrap.connect().await?);
+        let client = Arc::new(target.bootstrap.connect().await?);
         let cluster_id = Registry::new(&port, None).cluster_id().await?;
         check_same_cluster(&cluster_id, &client, "the brokers").await?;
-        let topic = SchemaSource { client, bootstrap, admin, topic: request.name.clone() };
+        let topic = SchemaSource {
+            client,
+            bootstrap: target.bootstrap.clone(),
+            admin: target.admin.clone(),
+            topic: request.name.clone(),
+        };
         Box::pin(tombstones::delete_key(topic, key)).await?;
     } else if request.before_ms.is_none() {
         note(

@@ -47,10 +47,10 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
         TopicCommand::Undelete { name, at } => {
             made(AdminPort::of(&target).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
-        TopicCommand::Forget { name, key, before, wait, except_clones, except_table, admin } => {
+        TopicCommand::Forget { name, key, before, wait, except_clones, except_table } => {
             let request =
                 ForgetValues { name, before_ms: before, wait, except_clones, except_table };
-            Box::pin(super::forget::run(bootstrap.clone(), admin, request, key, format)).await
+            Box::pin(super::forget::run(&target, request, key, format)).await
         }
         TopicCommand::Delete { mut names, consent, erase } if erase.erase => {
             // The operator has no Kafka listener for the topics of a tenant.

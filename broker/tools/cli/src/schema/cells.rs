@@ -15,7 +15,7 @@ pub(super) fn cell_types(fields: Vec<Member>, schema: &str) -> Vec<(String, Cell
 
 /// `avro` is the type of the field, or null in the other formats.
 fn cell_type(shape: &Shape, avro: &Value) -> CellType {
-    let branches = avro.as_array().map_or(std::slice::from_ref(avro), Vec::as_slice);
+    let branches = avro.as_array().map_or_else(|| std::slice::from_ref(avro), Vec::as_slice);
     let logical = branches.iter().find_map(|it| it["logicalType"].as_str()).unwrap_or_default();
     let is_enum = branches.iter().any(|it| it["type"] == "enum");
     match shape {

@@ -130,6 +130,8 @@ async fn restored(dir: &Path, provider: &Provider) -> Result<()> {
     site.run("acme/admin", &["acl allow Group:staff read --topic t-wages"])?;
     former.sees(&[WAGES]).await?;
     site.check_pruning(&former)?;
+    Member::log_in(&site, "ghost/alice", &[]).await?.sees(&[]).await?;
+    site.run("admin", &["export"]).context("after a login to an unknown tenant")?;
     broker.stop()
 }
 
@@ -172,7 +174,7 @@ impl Site<'_> {
             "admin",
             &[
                 "acl allow Group:acme/press read --topic t-news",
-                "acl deny Group:acme/press all --topic t-orders",
+                "acl deny Group:acme/press all --topic acme/t-orders",
                 "acl allow Group:staff describe --topic t-news --topic acme/* --cluster",
                 "acl deny Group:guests all --topic acme/t-wages",
             ],
