@@ -75,7 +75,7 @@ pub(super) fn run(arguments: &Dev) -> Result<ExitCode> {
         return Ok(Ended::DuringStart(signal).code(!arguments.exec.is_empty()));
     }
     let ended = run.serve(&runtime, &mut stop);
-    let settled = run.new_store.as_ref().map(|store| runtime.block_on(store.settle()));
+    let settled = run.new_store.as_ref().map(|store| runtime.block_on(store.settle(ended.is_ok())));
     let cleaned = runtime.block_on(async {
         tokio::select! {
             cleaned = run.clean_up() => cleaned,

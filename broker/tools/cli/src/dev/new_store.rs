@@ -50,17 +50,20 @@ impl NewStore {
         }
     }
 
-    /// Notes or forgets the store after the brokers have stopped.
-    pub(super) async fn settle(&self) -> Result<()> {
+    /// Notes or forgets the store after the brokers have stopped. Unless they `have_run`, the
+    /// error of their start is the only message.
+    pub(super) async fn settle(&self, have_run: bool) -> Result<()> {
         if let Ok(noted) = tokio::time::timeout(STORE_TIMEOUT, self.note_if_working()).await
             && noted?
         {
             return Ok(());
         }
-        note(format!(
-            "no objects of this cluster were found in {}, so the next start does not use it unless --tier names it",
-            self.url
-        ));
+        if have_run {
+            note(format!(
+                "no objects of this cluster were found in {}, so the next start does not use it unless --tier names it",
+                self.url
+            ));
+        }
         node_files::replace_store(&self.data, &self.url, self.former.as_deref())
     }
 
