@@ -139,12 +139,6 @@ impl ClientVerifier {
         Ok(Self { exact, chains, revoked, pinned, registrations, is_required })
     }
 
-    /// Whether a certificate is in the pinned list.
-    #[must_use]
-    pub fn pins(&self, certificate: &[u8]) -> bool {
-        self.pinned.contains(certificate)
-    }
-
     /// The certificates that log in by their subjects because a file lists them.
     pub fn listed(&self) -> impl Iterator<Item = &[u8]> {
         let all = self.exact.certificates.iter().map(Vec::as_slice);
