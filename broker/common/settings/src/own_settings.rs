@@ -244,7 +244,7 @@ settings! {
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
         };
-    SUPER_USERS_NETWORKS: Vec<String> = BrokerStatic "super.users.networks",
+    SUPER_USER_NETWORKS: Vec<String> = BrokerStatic "super.user.networks",
         "Addresses or ranges from which the users in super.users can log in, on all listeners and \
          the admin port. If it is empty, they can log in from anywhere." {
             default: Fallback::Text(""),

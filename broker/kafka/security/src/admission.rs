@@ -3,7 +3,7 @@
 
 use strandline_metadata::{Topology, level};
 use strandline_settings::Settings;
-use strandline_settings::own_settings::SUPER_USERS_NETWORKS;
+use strandline_settings::own_settings::SUPER_USER_NETWORKS;
 
 use super::authorizer::Caller;
 use super::super_users::SuperUsers;
@@ -34,7 +34,7 @@ impl Admission {
             let host = caller.host.to_canonical();
             format!(
                 "this user cannot log in from {host}, which is not in {}",
-                SUPER_USERS_NETWORKS.name
+                SUPER_USER_NETWORKS.name
             )
         })
     }
@@ -64,7 +64,7 @@ mod tests {
     fn refusal(level: i32, principal: &Principal, host: &str) -> Option<String> {
         let mut loader = Loader::new(Profile::Server, Machine::default());
         loader.set("super.users=User:op").unwrap();
-        loader.set("super.users.networks=10.0.0.0/8").unwrap();
+        loader.set("super.user.networks=10.0.0.0/8").unwrap();
         let mut topology = Topology::default();
         topology.level = level;
         let caller = Caller { principal, tenant: &Tenant::default(), host: host.parse().unwrap() };
@@ -75,9 +75,7 @@ mod tests {
     fn only_super_users_are_confined() {
         for op in [Principal::user("op"), Principal::user("op").with_groups(vec!["eng".into()])] {
             assert_eq!(refusal(level::MAX, &op, "::ffff:10.1.2.3"), None);
-            assert!(
-                refusal(level::MAX, &op, "192.0.2.1").unwrap().contains("super.users.networks")
-            );
+            assert!(refusal(level::MAX, &op, "192.0.2.1").unwrap().contains("super.user.networks"));
         }
         assert_eq!(refusal(level::MAX, &Principal::user("alice"), "192.0.2.1"), None);
     }

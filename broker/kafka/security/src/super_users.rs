@@ -2,7 +2,7 @@
 
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::SUPER_USERS;
-use strandline_settings::own_settings::{SUPER_USERS_NETWORKS, TENANT_USERS};
+use strandline_settings::own_settings::{SUPER_USER_NETWORKS, TENANT_USERS};
 
 use super::AddressRange;
 use super::authorizer::Caller;
@@ -18,7 +18,7 @@ pub(crate) struct SuperUsers {
 impl SuperUsers {
     /// Both settings were checked at the start.
     pub(crate) fn new(settings: &Settings) -> Self {
-        let networks = settings.get(&SUPER_USERS_NETWORKS);
+        let networks = settings.get(&SUPER_USER_NETWORKS);
         Self {
             users: super_users(settings).unwrap_or_default(),
             networks: networks.iter().filter_map(|text| AddressRange::parse(text)).collect(),

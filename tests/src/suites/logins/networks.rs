@@ -1,4 +1,4 @@
-//! `super.users.networks` on Kafka listeners, the admin API and the console.
+//! `super.user.networks` on Kafka listeners, the admin API and the console.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use strandline_protocol::messages::MetadataRequest;
 use super::browser::Browser;
 use super::{CommandLine, PASSWORD, TIMEOUT, basic, connect, password, with_sasl};
 
-const SETTING: &str = "super.users.networks";
+const SETTING: &str = "super.user.networks";
 const PAGE: &str = "/console/topics";
 
 const INSIDE: [u8; 4] = [127, 0, 0, 6];
