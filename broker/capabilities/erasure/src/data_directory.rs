@@ -104,8 +104,9 @@ impl DataDirectory {
         last: &mut Option<Purge>,
     ) -> Result<(), String> {
         let (journal, failed) = (Arc::clone(&self.journal), last.take());
-        let begin =
-            move || failed.map_or_else(|| journal.purge(&topics), |of| journal.retry_purge(&of));
+        let begin = move || {
+            failed.map_or_else(|| journal.purge(&topics), |purge| journal.retry_purge(&purge))
+        };
         let purge = tokio::task::spawn_blocking(begin).await.map_err(|error| error.to_string())?;
         let purge = last.insert(purge);
         loop {

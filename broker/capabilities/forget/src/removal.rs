@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// An obstacle that lasts this long is reported. Elections and most transactions end sooner.
 const OBSTACLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// After this time, a round goes on without the compactions that are still running.
+/// After this time, a round continues without the compactions that are still running.
 const COMPACTION_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// While compaction has not finished, newer records are uploaded after these pauses.
