@@ -53,7 +53,7 @@ impl Body {
         let (mut reader, mut texts) = (Reader::from_str(&xml), Vec::new());
         loop {
             match reader.read_event() {
-                Ok(Event::Start(start)) if start.local_name().as_ref() == name.as_bytes() => {
+                Ok(Event::Start(start)) if start.local_name().as_ref() == name => {
                     let span = reader.read_to_end(start.name()).unwrap_or_default();
                     let [start, end] =
                         [span.start, span.end].map(|at| usize::try_from(at).unwrap_or(0));
