@@ -55,6 +55,7 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 /// place here, and so does a new value in an existing one.
 pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
+        _ if sets_config(command, chooses_replication_path) => SEVENTH,
         _ if sets_config(command, protects) => SIXTH,
         _ if has_value_of_fifth(command) => FIFTH,
         // An older broker would accept every record, or delete records that a table has not read.
@@ -149,6 +150,11 @@ fn is_of_fifth(name: &str, value: &str) -> bool {
 /// An older broker would not enforce the protection.
 fn protects(name: &str, value: &str) -> bool {
     name == crate::protection::PROTECTION && !value.is_empty()
+}
+
+/// An older follower cannot read its records from a bucket.
+fn chooses_replication_path(name: &str, value: &str) -> bool {
+    ["replication.path", "default.replication.path"].contains(&name) && !value.is_empty()
 }
 
 fn makes_table(name: &str, value: &str) -> bool {

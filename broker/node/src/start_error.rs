@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use strandline_carrier::CarrierStoreError;
 use strandline_log::LogError;
 use strandline_metadata::{MetadataError, ProposeError};
 use strandline_replica::tier::TierOpenError;
@@ -64,6 +65,9 @@ pub enum StartError {
     /// The object store cannot be used.
     #[error(transparent)]
     Tier(#[from] TierOpenError),
+    /// The bucket for replication cannot be used.
+    #[error(transparent)]
+    ReplicationStore(#[from] CarrierStoreError),
     /// A task of the start panicked.
     #[error("internal error: {0}")]
     Panicked(String),

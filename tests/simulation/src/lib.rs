@@ -8,13 +8,17 @@
 //! 3. (I6) A high watermark never goes back within a leadership.
 //! 4. (I7) No log is truncated below its high watermark.
 //! 5. (I11) No broker deletes by a time that is wrong.
+//! 6. With a bucket between the zones, the records of a session arrive once and in order, and every replica shows
+//!    transactions whole or not at all.
 //!
 //! When the faults are over, all replicas must get in sync and equal again. The checks must notice when a replica breaks
 //! one of its [rules](strandline_replica::rules), and when the metadata does less than it should ([`Sabotage`]).
 
+mod bucket;
 mod clocks;
 mod log;
 mod node;
+mod transactions;
 mod wire;
 mod world;
 

@@ -254,6 +254,8 @@ impl Node {
                 let acknowledged = self.replica.replicated(high_watermark, self.ends());
                 Ok(acknowledged.map(self::message))
             }
+            // These come here only after their stream has ended, with its inbox and its sections.
+            Message::Section(_) | Message::Receipt(_) => Ok(None),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Messages between two brokers, in order until the connection breaks.
 
+use strandline_carrier::{Outgoing, SectionReceipt};
 use strandline_protocol::Uuid;
 use strandline_replica::epoch_history::{EpochHistory, Resumption};
 
@@ -39,10 +40,12 @@ pub(crate) enum Message {
         session: i32,
         end: i64,
     },
+    Section(Outgoing),
+    Receipt(SectionReceipt),
 }
 
 impl Message {
     pub(crate) fn is_from_follower(&self) -> bool {
-        matches!(self, Self::Follow { .. } | Self::Acknowledge { .. })
+        matches!(self, Self::Follow { .. } | Self::Acknowledge { .. } | Self::Receipt(_))
     }
 }

@@ -12,9 +12,11 @@ use strandline_metadata::{Command, NO_BROKER, PartitionRegistration, Topology};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::leader::{Event, IsrProposal};
 
+use crate::bucket::{Bucket, Ends};
 use crate::clocks::Clocks;
 use crate::log::{Record, length, offset};
 use crate::node::Node;
+use crate::transactions::Transactions;
 use crate::wire::{Message, Wire};
 
 const TOPIC: Uuid = Uuid([7; 16]);
@@ -35,10 +37,12 @@ pub enum Sabotage {
     OlderCopyInSync,
     /// A broker believes its own clock.
     OneClock,
+    /// A session leaves the bucket without sending its sections first.
+    NoFlush,
 }
 
 impl Sabotage {
-    /// Every broken build.
+    /// Every broken build that needs no bucket.
     pub const ALL: [Self; 6] = [
         Self::SameIncarnation,
         Self::DeadInSync,
@@ -74,6 +78,8 @@ pub struct World {
     next_value: u64,
     starts: u8,
     clocks: Clocks,
+    bucket: Option<Bucket>,
+    transactions: Transactions,
     sabotage: Option<Sabotage>,
 }
 
@@ -104,6 +110,8 @@ impl World {
             next_value: 0,
             starts: 0,
             clocks,
+            bucket: None,
+            transactions: Transactions::default(),
             sabotage,
         };
         (0..NODES).for_each(|node| world.start(node));
@@ -116,6 +124,33 @@ impl World {
         };
         world.propose(0, create.into()).expect("the first topic");
         world
+    }
+
+    /// Puts the brokers into three zones, with a faulty bucket between them that never heals.
+    #[must_use]
+    pub fn with_bucket(mut self) -> Self {
+        let mut bucket = Bucket::new(self.random.random());
+        bucket.flushes = self.sabotage != Some(Sabotage::NoFlush);
+        self.bucket = Some(bucket);
+        self
+    }
+
+    /// What a history with a bucket has covered: the bytes of each route, and the committed transactions.
+    pub fn coverage(&self) -> Vec<(&'static str, u64)> {
+        let commits = ("commits", self.transactions.commit_count() as u64);
+        self.bucket.iter().flat_map(Bucket::routed_bytes).chain([commits]).collect()
+    }
+
+    fn step_bucket(&mut self, time: Duration) -> Result<(), String> {
+        let Some(mut bucket) = self.bucket.take() else { return Ok(()) };
+        bucket.step(time);
+        for ends @ Ends { leader, follower } in bucket.streams() {
+            bucket.outgoing(ends).into_iter().for_each(|it| self.send(leader, follower, it));
+            bucket.receipts(ends).into_iter().for_each(|it| self.send(follower, leader, it));
+            self.receive(leader, follower, bucket.delivered(ends)?)?;
+        }
+        self.bucket = Some(bucket);
+        self.nodes.iter().try_for_each(|node| self.transactions.check(node))
     }
 
     fn propose(&mut self, node: usize, command: Command) -> strandline_metadata::Outcome {
@@ -214,6 +249,7 @@ impl World {
             let lost = self.wires.remove(&self.wire(from, to, follower)).unwrap_or_default();
             self.ghosts.extend(lost.into_iter().map(|message| (from, to, message)));
         }
+        self.bucket.iter_mut().for_each(|bucket| bucket.end_stream(Ends { leader, follower }));
         self.nodes[index(leader)].sessions.retain(|_, session| session.replica != follower);
         let node = &mut self.nodes[index(follower)];
         if node.replica.follower().is_some_and(|following| following.leader() == leader) {
@@ -287,6 +323,7 @@ impl World {
             450..600 => self.push(node),
             _ => self.deliver(node)?,
         }
+        self.step_bucket(Duration::from_millis(10))?;
         let topology = self.images.last().expect("brokers are registered");
         self.clocks.step(&mut self.random, topology, self.sabotage == Some(Sabotage::OneClock))?;
         self.check()
@@ -407,6 +444,7 @@ impl World {
         self.next_value += 1;
         let former = self.written.insert((node.log.end(), epoch), self.next_value);
         node.log.records.push((epoch, self.next_value));
+        self.transactions.written(self.next_value, epoch, node.log.end());
         match former {
             None => Ok(()),
             // A record that a crash took may be written again by nobody else.
@@ -435,9 +473,16 @@ impl World {
     fn push(&mut self, node: usize) {
         let sessions: Vec<(i32, i32)> = self.nodes[node].sessions.keys().copied().collect();
         for of in sessions {
-            if let Some(message) = self.nodes[node].push(of) {
-                self.send(self.nodes[node].id, of.0, message);
-            }
+            let Some(message) = self.nodes[node].push(of) else { continue };
+            let ends = Ends { leader: self.nodes[node].id, follower: of.0 };
+            let leader = self.nodes[node].replica.leader();
+            let is_urgent =
+                leader.is_none_or(|it| !it.is_in_isr(ends.follower) || it.successor().is_some());
+            let messages = match &mut self.bucket {
+                Some(bucket) => bucket.route(ends, message, is_urgent),
+                None => vec![message],
+            };
+            messages.into_iter().for_each(|message| self.send(ends.leader, ends.follower, message));
         }
     }
 
@@ -455,8 +500,22 @@ impl World {
         let Some(message) = message else {
             return Ok(());
         };
-        if let Some(answer) = self.nodes[node].receive(from, message)? {
-            self.send(to, from, answer);
+        let ends = match message.is_from_follower() {
+            true => Ends { leader: to, follower: from },
+            false => Ends { leader: from, follower: to },
+        };
+        let messages = match &mut self.bucket {
+            Some(bucket) => bucket.receive(ends, message)?,
+            None => vec![message],
+        };
+        self.receive(from, to, messages)
+    }
+
+    fn receive(&mut self, from: i32, to: i32, messages: Vec<Message>) -> Result<(), String> {
+        for message in messages {
+            if let Some(answer) = self.nodes[index(to)].receive(from, message)? {
+                self.send(to, from, answer);
+            }
         }
         Ok(())
     }
@@ -574,6 +633,7 @@ impl World {
             self.flush(node);
             self.change_isr(node);
             self.hand_over(node, false);
+            self.step_bucket(Duration::from_millis(300))?;
             self.check()?;
         }
         Ok(())

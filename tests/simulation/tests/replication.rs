@@ -10,7 +10,10 @@ use strandline_simulation::{Sabotage, World};
 const STEPS: usize = 1_500;
 
 fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<(), String> {
-    let mut world = World::new(seed, sabotage);
+    run_in(&mut World::new(seed, sabotage))
+}
+
+fn run_in(world: &mut World) -> Result<(), String> {
     for step in 0..STEPS {
         world.step().map_err(|error| format!("step {step}: {error}"))?;
     }
@@ -28,6 +31,27 @@ fn failure(seed: u64, sabotage: Option<Sabotage>) -> Option<String> {
 #[test]
 fn committed_records_stay() {
     check_seeds(seed_count(50, 2_000), |seed| run(seed, None));
+}
+
+#[test]
+fn committed_records_stay_whatever_the_bucket_does() {
+    check_seeds(seed_count(30, 1_000), |seed| run_in(&mut World::new(seed, None).with_bucket()));
+}
+
+#[test]
+fn histories_with_a_bucket_take_every_route_and_notice_a_wrong_order() {
+    let mut coverage = std::collections::BTreeMap::<_, u64>::new();
+    for seed in 0..20 {
+        let mut world = World::new(seed, None).with_bucket();
+        (0..STEPS).try_for_each(|_| world.step()).unwrap();
+        for (name, count) in world.coverage() {
+            *coverage.entry(name).or_default() += count;
+        }
+    }
+    println!("{coverage:?}");
+    assert!(coverage.values().all(|count| *count > 0), "{coverage:?}");
+    let broken = |seed| run_in(&mut World::new(seed, Some(Sabotage::NoFlush)).with_bucket());
+    assert!((0..200).any(|seed| broken(seed).is_err()));
 }
 
 /// Only the profile `ci` can break rules.

@@ -107,7 +107,7 @@ fn s3_store(
         .with_retry(retry_config(options))
         // A signed payload would be hashed a second time. TLS protects the bytes in transit,
         // loopback needs no protection, and every object is read back before it is committed.
-        .with_unsigned_payload(encrypted || is_loopback(&url))
+        .with_unsigned_payload(encrypted || is_loopback(&url) || !options.signs_payloads)
         .with_endpoint(url)
         .with_allow_http(!encrypted);
     // A bucket with Object Lock rejects uploads without a checksum. Other stores often do not

@@ -157,7 +157,8 @@ impl StoreStats {
         std::mem::take(&mut self.topics.lock())
     }
 
-    pub(crate) fn inject(&self, fault: InjectedFault, duration: Duration) {
+    /// Makes requests slow or fail for `duration`.
+    pub fn inject(&self, fault: InjectedFault, duration: Duration) {
         self.faults.set(fault, duration);
     }
 

@@ -22,6 +22,21 @@ pub enum StoreLocation {
 }
 
 impl StoreLocation {
+    /// Whether both are in one bucket, or one directory contains the other.
+    pub fn shares_store_with(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Bucket(own), Self::Bucket(other)) => {
+                let is_same_cloud = own.cloud == other.cloud || (own.is_s3() && other.is_s3());
+                is_same_cloud && own.bucket == other.bucket && own.endpoint == other.endpoint
+            }
+            (Self::Directory(own), Self::Directory(other)) => {
+                let paths = std::path::absolute(own).ok().zip(std::path::absolute(other).ok());
+                paths.is_some_and(|(own, other)| own.starts_with(&other) || other.starts_with(&own))
+            }
+            _ => false,
+        }
+    }
+
     /// The prefix inside the bucket; directories and memory have none.
     pub fn prefix(&self) -> &str {
         match self {
@@ -80,6 +95,22 @@ mod tests {
         ] {
             let location: StoreLocation = text.parse().unwrap();
             assert_eq!(location.to_string(), text);
+        }
+    }
+
+    #[test]
+    fn prefixes_of_one_bucket_and_nested_directories_share_a_store() {
+        for (one, other, expected) in [
+            ("s3://bucket/a", "s3://bucket/b?region=eu-west-1", true),
+            ("s3://bucket/a", "s3://other/a", false),
+            ("s3://bucket", "gs://bucket", false),
+            ("az://bucket?account=one", "az://bucket?account=two", false),
+            ("./tier", "tier/carriers", true),
+            ("/data/tier", "/data/tier-2", false),
+        ] {
+            let [one, other] = [one, other].map(|text| text.parse::<StoreLocation>().unwrap());
+            assert_eq!(one.shares_store_with(&other), expected, "{one} and {other}");
+            assert_eq!(other.shares_store_with(&one), expected, "{other} and {one}");
         }
     }
 

@@ -20,6 +20,8 @@ pub struct StoreOptions {
     pub create_missing: bool,
     /// Profile in the AWS configuration files; `None` for the default chain.
     pub profile: Option<String>,
+    /// Whether uploads to another machine without TLS are protected by a signed hash.
+    pub signs_payloads: bool,
     /// Time to establish a connection.
     pub connect_timeout: Duration,
     /// Idle connections that are kept for later requests.
@@ -39,6 +41,7 @@ impl Default for StoreOptions {
         Self {
             create_missing: false,
             profile: None,
+            signs_payloads: true,
             connect_timeout: Duration::from_secs(5),
             idle_connections: 16,
             create_timeout: Duration::from_secs(30),

@@ -15,6 +15,7 @@ mod jobs;
 mod monitor;
 mod partitions;
 mod replicas;
+mod replication_store;
 mod report;
 mod view;
 
@@ -23,5 +24,6 @@ pub use cluster::{clock_problems, unregistered};
 pub use monitor::{Freshness, HealthMonitor, HealthOptions};
 pub use partitions::about_partitions;
 pub use replicas::ReplicaHealth;
+pub use replication_store::ReplicationStoreHealth;
 pub use report::Report;
 pub use view::Viewer;

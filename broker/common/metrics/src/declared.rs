@@ -131,6 +131,14 @@ pub const DECLARED: &[Declared] = &[
         "Bytes of record batches sent to consumers from partitions that this broker follows",
     ),
     counter(
+        "replication_store_bytes",
+        "route",
+        "Bytes of topics with replication.path=store that this broker sent to other zones: through \
+         the bucket (`store`), or directly because that was cheaper (`small`), a replica or a new \
+         leader could not wait (`bypass`), or the bucket failed (`fallback`)",
+    ),
+    counter("replication_store_requests", "operation", "Requests to replication.store.url"),
+    counter(
         "zone_traffic_bytes",
         "kind",
         "Bytes of records from leaders in other racks (`replication`), to consumers in other racks \

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use super::broker_settings::{
     ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, GROUP_MAX_SESSION_TIMEOUT_MS,
     GROUP_MIN_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP, LISTENERS,
+    REPLICA_LAG_TIME_MAX_MS,
 };
 use super::file;
 use super::kafka_only::{is_kafka_only, reason_without_meaning};
@@ -15,7 +16,8 @@ use super::kafka_variables::{self, Meaning};
 use super::listeners::{ADMIN, ListenerAddress};
 use super::machine::Machine;
 use super::own_settings::{
-    AUDIT_TOPIC, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_DEFAULT_ENABLE, TIER_READ_ONLY, TIER_URL,
+    AUDIT_TOPIC, CLUSTER_JOIN, CLUSTER_LISTENER, REPLICATION_STORE_URL, TIER_DEFAULT_ENABLE,
+    TIER_READ_ONLY, TIER_URL,
 };
 use super::registry::{
     broker_setting, broker_settings, name_of_listener, setting_of_listener, suggestion,
@@ -433,6 +435,14 @@ fn check_together(settings: &Settings) -> Result<(), String> {
         return Err(format!(
             "{} ({min}) is more than {} ({max})",
             GROUP_MIN_SESSION_TIMEOUT_MS.name, GROUP_MAX_SESSION_TIMEOUT_MS.name
+        ));
+    }
+    if settings.get(&REPLICATION_STORE_URL).is_some()
+        && settings.get(&REPLICA_LAG_TIME_MAX_MS).as_secs() < 5
+    {
+        return Err(format!(
+            "{} needs a {} of at least 5000, or a slow bucket would remove followers from the ISR",
+            REPLICATION_STORE_URL.name, REPLICA_LAG_TIME_MAX_MS.name
         ));
     }
     let asked = settings.place(&TIER_DEFAULT_ENABLE).is_some();

@@ -178,6 +178,39 @@ settings! {
          cluster keeps its id, and a broker with a different value here does not start." {
             validator: Validator::NonEmpty,
         };
+    DEFAULT_REPLICATION_PATH: String = BrokerDynamic "default.replication.path",
+        "The default of the topic setting replication.path." {
+            default: Fallback::Text("direct"),
+            validator: super::topic_settings::REPLICATION_PATHS,
+        };
+    REPLICATION_STORE_LINGER_MS: Duration = BrokerStatic "replication.store.linger.ms",
+        "How long a leader gathers records for one object in replication.store.url, unless they \
+         reach 8 MiB sooner. A shorter time lowers the latency, and costs more requests." {
+            default: Fallback::Text("200"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(1, 1_000),
+        };
+    REPLICATION_STORE_MIN_BYTES: i32 = BrokerStatic "replication.store.min.bytes",
+        "If a leader has gathered fewer bytes than this, it sends them directly, because that is \
+         cheaper than the requests to replication.store.url. It also does so for a connection that \
+         has less than a fourteenth of this." {
+            default: Fallback::Text("290000"),
+            unit: Unit::Bytes,
+            validator: Validator::Between(0, 4 << 20),
+        };
+    REPLICATION_STORE_SWEEP_MS: Duration = BrokerStatic "replication.store.sweep.ms",
+        "How often this broker deletes the objects that dead brokers have left in \
+         replication.store.url. It deletes its own objects within seconds." {
+            default: Fallback::Text("900000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(100, 86_400_000),
+        };
+    REPLICATION_STORE_URL: Option<String> = BrokerStatic "replication.store.url",
+        "The bucket through which topics with replication.path=store are replicated between zones. \
+         It must be the same on all brokers, and must not be the bucket of tier.url, whose forms and \
+         credentials it shares." {
+            validator: TIER_URL_RULE,
+        };
     CLUSTER_REPLICATION_COMPRESSION: String = BrokerStatic "cluster.replication.compression",
         "Which followers get records compressed with zstd, from level 7 on: `all`, those in other \
          `zones` (`broker.rack`), or `none`. Batches that producers have compressed are sent as they \
@@ -462,8 +495,8 @@ settings! {
             validator: Validator::OneOf(&["zstd", "none"]),
         };
     TIER_CREATE_BUCKET: bool = BrokerStatic "tier.create.bucket",
-        "Whether the buckets of tier.url and cluster.join are created if they do not exist. \
-         Those of Google are not." {
+        "Whether the buckets of tier.url, replication.store.url and cluster.join are created if \
+         they do not exist. Those of Google are not." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };

@@ -260,6 +260,7 @@ mod tests {
             "deletion.protection",
             "tier.local.copy",
             "tier.seal.max.age",
+            "replication.path",
             "schema.validation",
             "schema.key.validation",
             "confluent.key.schema.validation",

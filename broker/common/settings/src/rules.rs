@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::own_settings::TIER_URL;
+use super::own_settings::{CLUSTER_LISTENER, REPLICATION_STORE_URL, TIER_URL};
 use super::registry::{nearest, topic_setting};
 use super::setting::{Key, Setting, Typed};
 use super::settings::Settings;
@@ -39,6 +39,7 @@ pub fn check_topic(
     let was_tiered = before.is_some_and(|before| settings.topic(before).wants_store);
     tiering(&values, was_tiered)?;
     table(&values)?;
+    replication_path(&values, before)?;
     if was_tiered {
         disabling(&values)?;
     }
@@ -102,6 +103,24 @@ fn compaction(values: &Values<'_>) -> Result<(), Refused> {
             topic::MIN_COMPACTION_LAG_MS.name,
             topic::MAX_COMPACTION_LAG_MS.name
         ));
+    }
+    Ok(())
+}
+
+/// Only a change is refused, so that a restored topic can be configured without the bucket. A
+/// standalone broker replicates nothing, and accepts the configs of a cluster's topics.
+fn replication_path(
+    values: &Values<'_>,
+    before: Option<&BTreeMap<String, String>>,
+) -> Result<(), Refused> {
+    let path = &topic::REPLICATION_PATH;
+    let is_changed = values.overrides.get(path.name) != before.and_then(|it| it.get(path.name));
+    let lacks_store = values.settings.get(&REPLICATION_STORE_URL).is_none()
+        && values.settings.get(&CLUSTER_LISTENER).is_some();
+    if is_changed && lacks_store && values.get(path) == "store" {
+        return refuse(
+            "replication.path=store needs a bucket: set replication.store.url on all brokers",
+        );
     }
     Ok(())
 }

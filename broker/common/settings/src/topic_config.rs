@@ -75,6 +75,8 @@ pub struct TopicConfig {
     pub compression_type: CompressionType,
     /// Replicas without which `acks=all` is refused.
     pub min_insync_replicas: usize,
+    /// `replication.path` is `store`.
+    pub replicates_through_store: bool,
     /// A replica that lacks acknowledged records may lead if there is no other.
     pub unclean_leader_election: bool,
     /// Sealed segments are uploaded and readable from the object store. Needs a store and the
@@ -144,6 +146,7 @@ impl TopicConfig {
             timestamp_before_max: bound(values.get(&topic::MESSAGE_TIMESTAMP_BEFORE_MAX_MS)),
             timestamp_after_max: bound(values.get(&topic::MESSAGE_TIMESTAMP_AFTER_MAX_MS)),
             compression_type: compression_type(&values.get(&topic::COMPRESSION_TYPE)),
+            replicates_through_store: values.get(&topic::REPLICATION_PATH) == "store",
             min_insync_replicas: usize::try_from(values.get(&topic::MIN_INSYNC_REPLICAS))
                 .unwrap_or(1),
             unclean_leader_election: values.get(&topic::UNCLEAN_LEADER_ELECTION_ENABLE),

@@ -37,6 +37,8 @@ pub(super) const COMPRESSION_TYPES: &[&str] =
 /// Values of `message.timestamp.type`.
 pub(super) const TIMESTAMP_TYPES: &[&str] = &["CreateTime", "LogAppendTime"];
 
+pub(super) const REPLICATION_PATHS: Validator = Validator::OneOf(&["direct", "store"]);
+
 const GZIP_LEVEL: Validator = Validator::Rule("-1, or 1 to 9", |value| match value.as_int() {
     Some(-1 | 1..=9) => Ok(()),
     _ => Err("Value must be -1 or between 1 and 9".to_owned()),
@@ -394,6 +396,15 @@ settings! {
             validator: Validator::AtLeast(1_000),
             synonyms: &["tier.seal.max.age"],
             stored_data: "sealed segments stay. The active one is sealed when it has reached its new age.",
+        };
+    REPLICATION_PATH: String = Topic "replication.path",
+        "How records reach followers in other zones (`broker.rack`). With `store` they go through \
+         the bucket of replication.store.url, which avoids the price of traffic between zones. \
+         Producers then wait some hundred milliseconds, and acks=1 acts as acks=all. It needs level 7." {
+            default: Fallback::Text("direct"),
+            validator: REPLICATION_PATHS,
+            synonyms: &["default.replication.path"],
+            stored_data: UNCHANGED,
         };
     SCHEMA_VALIDATION: String = Topic "schema.validation",
         "How the broker checks the values of produced records against the schema registry. With `id`, \

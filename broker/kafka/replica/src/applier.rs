@@ -208,6 +208,8 @@ impl Applier {
     fn config(&self, topic: &Topic) -> TopicConfig {
         let mut config = self.settings.topic(&topic.configs);
         config.tiered &= self.has_compacted_tier || !config.cleanup_compact;
+        config.replicates_through_store &=
+            self.metadata.topology().level >= strandline_metadata::level::SEVENTH;
         config
     }
 

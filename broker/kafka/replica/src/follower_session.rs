@@ -25,6 +25,8 @@ pub(super) struct FollowerSession {
     pub(super) partition: Arc<Partition>,
     /// Locked during compression: another follower's thread then waits instead of doing the same.
     pub(super) compressor: Arc<Mutex<PushCompressor>>,
+    /// Its records travel in sections. Only the task that sends the stream uses this.
+    pub(super) is_carried: AtomicBool,
     stream: Weak<FollowerStream>,
     this: Weak<Self>,
     /// The next offset to send.
@@ -68,6 +70,7 @@ impl FollowerSession {
             replica,
             compressor: partition.compressor(),
             partition,
+            is_carried: AtomicBool::new(false),
             stream: Arc::downgrade(stream),
             this: Weak::clone(this),
             next: AtomicI64::new(NOT_READY),

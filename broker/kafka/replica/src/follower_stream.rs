@@ -9,6 +9,10 @@
 //! Sessions take turns, and file reads run concurrently with them, so a partition that is catching
 //! up delays no other. The stream's window limits the data in flight; a follower that does not read
 //! stalls only its own stream.
+//!
+//! With `replication.path=store`, the records of a session go to the [`Outlet`] instead (ADR 0047).
+//! Answers and high watermarks overtake them, which is safe: a follower ignores the records of an
+//! ended session, and shows only records that it has.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -16,6 +20,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_carrier::{Outgoing, Outlet};
 use strandline_log::compaction::batch_from;
 use strandline_log::{LocalRead, ReadError, ReadPlan};
 use strandline_protocol::codec::Records;
@@ -71,17 +76,22 @@ pub(super) struct FollowerStream {
     is_stale: AtomicBool,
     /// What is used of [`COMPRESSED_WINDOW_BYTES`].
     compressed_in_flight: AtomicI64,
+    /// `None` without `replication.store.url`.
+    outlet: Option<Outlet>,
 }
 
 impl FollowerStream {
     /// Serves a follower until its stream ends.
     pub(super) async fn serve(replication: Arc<Replication>, incoming: Incoming) {
         let Incoming { peer, stream: Stream { sender, receiver }, .. } = incoming;
+        let ready = Queue::default();
+        let follower = i32::try_from(peer.node).unwrap_or(-1);
         let this = Arc::new(Self {
+            outlet: replication.carriers().map(|carriers| carriers.outlet(follower, ready.waker())),
             replication,
             peer,
             sessions: Mutex::default(),
-            ready: Queue::default(),
+            ready,
             answers: Mutex::default(),
             is_stale: AtomicBool::new(false),
             compressed_in_flight: AtomicI64::new(0),
@@ -112,7 +122,14 @@ impl FollowerStream {
             match Frame::decode(frame)? {
                 Frame::FollowRequest(request) => self.begin(request),
                 Frame::Acknowledgement(acknowledged) => self.acknowledged(&acknowledged),
-                Frame::FollowAnswer(_) | Frame::Push(_) => {
+                Frame::SectionReceipt(receipt) => {
+                    self.outlet.iter().for_each(|outlet| outlet.receive(&receipt));
+                    self.ready.wake();
+                }
+                Frame::FollowAnswer(_)
+                | Frame::Push(_)
+                | Frame::SectionPointer(_)
+                | Frame::InlineSection(_) => {
                     return Err(LinkError::Frame(
                         "a leader received a frame that is meant for a follower".to_owned(),
                     ));
@@ -258,6 +275,13 @@ impl FollowerStream {
             }
             panics::point("records to followers");
             let partitions = self.gather(&mut reads);
+            while let Some(outgoing) = self.outlet.as_ref().and_then(Outlet::next_outgoing) {
+                let frame = match outgoing {
+                    Outgoing::Pointer(pointer) => Frame::SectionPointer(pointer),
+                    Outgoing::Inline(section) => Frame::InlineSection(section),
+                };
+                sender.send_segments(frame.encode().into_segments()).await?;
+            }
             let is_compressed = partitions.iter().any(|pushed| pushed.original_bytes > 0);
             if !partitions.is_empty() {
                 sender
@@ -305,6 +329,11 @@ impl FollowerStream {
             && self.compressed_in_flight.load(Ordering::Relaxed) < COMPRESSED_WINDOW_BYTES
             && let Some(session) = self.ready.pop().or_else(|| reads.next_waiting())
         {
+            if self.reroute(&session) {
+                // Its records on the former route have to be sent first.
+                self.ready.push(session);
+                break;
+            }
             let mut max_bytes = PUSH_BYTES - bytes;
             if let Some(limits) = self.replication.limits(&session) {
                 let now = self.replication.now();
@@ -331,10 +360,34 @@ impl FollowerStream {
             bytes += records.as_ref().map_or(0, Records::len);
             partitions.extend(self.pushed(&session, records));
         }
+        if bytes >= PUSH_BYTES && partitions.is_empty() {
+            // All went to the outlet, and more sessions may wait.
+            self.ready.wake();
+        }
         partitions
     }
 
-    /// The records as they are sent. If they cannot be read, the follower must start a new session.
+    /// Chooses between the outlet and the stream for a session. Returns whether that has changed.
+    fn reroute(&self, session: &FollowerSession) -> bool {
+        let Some(outlet) = &self.outlet else { return false };
+        // With the bucket's delay, a follower might never reach the high watermark and rejoin, and
+        // producers would wait for a leadership transfer.
+        let is_urgent = session.is_catching_up() || !session.partition.takes_appends();
+        let is_carried = !is_urgent && self.prefers_store(session);
+        let was_carried = session.is_carried.swap(is_carried, Ordering::Relaxed);
+        if was_carried && !is_carried {
+            outlet.flush();
+        }
+        was_carried != is_carried
+    }
+
+    fn prefers_store(&self, session: &FollowerSession) -> bool {
+        session.partition.topic().config().replicates_through_store
+            && self.replication.is_in_other_zone(session.replica)
+    }
+
+    /// The records as they are sent; `None` if they went to the outlet. If they cannot be read, the
+    /// follower must start a new session.
     fn pushed(
         &self,
         session: &Arc<FollowerSession>,
@@ -358,21 +411,33 @@ impl FollowerStream {
             limits.charge(records.len(), self.replication.now());
         }
         session.sent(last.end_offset());
+        let is_carried = session.is_carried.load(Ordering::Relaxed);
+        if is_carried {
+            // Consumers of the follower would otherwise wait for the bucket twice.
+            self.high_watermark_moved();
+        } else {
+            session.new_high_watermark();
+        }
         let high_watermark = session.partition.high_watermark();
-        session.new_high_watermark();
         let frames = self.replication.compression_for(session.replica).and_then(|saving| {
             let memory = self.replication.memory();
             session.compressor.lock().compress(&records, saving, high_watermark, memory)
         });
         let compressed = frames.zip(i32::try_from(records.len()).ok());
         let (records, original_bytes) = compressed.unwrap_or((records, 0));
+        let pushed =
+            PushedPartition { session: session.id.number, high_watermark, records, original_bytes };
+        match &self.outlet {
+            Some(outlet) if is_carried => {
+                let frame = Frame::Push(Push { partitions: vec![pushed] });
+                outlet.push(&Records::from(frame.encode().into_segments()));
+                return None;
+            }
+            Some(outlet) if self.prefers_store(session) => outlet.bypassed(pushed.records.len()),
+            _ => {}
+        }
         self.compressed_in_flight.fetch_add(original_bytes.into(), Ordering::Relaxed);
-        Some(PushedPartition {
-            session: session.id.number,
-            high_watermark,
-            records,
-            original_bytes,
-        })
+        Some(pushed)
     }
 
     fn end(&self, session: &FollowerSession) {

@@ -3,6 +3,7 @@
 //! ```text
 //!  begin ──> FollowRequest ──> FollowAnswer ──> truncate ──> first Acknowledgement
 //!  Push ──> verify, append ──> journal: durable ──> Acknowledgement
+//!  SectionPointer ──> read from the bucket ──> SectionReceipt, and each Push in it as above
 //! ```
 //!
 //! While the journal is busy, the stream is not read, and its window applies backpressure to the
@@ -10,12 +11,15 @@
 //! its partitions are retried.
 
 use std::collections::{HashMap, VecDeque};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
+use strandline_carrier::{Inbox, Inlet, SectionError, SectionReceipt};
 use strandline_log::Checkpoint;
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::batch_headers;
@@ -64,6 +68,13 @@ pub(super) struct LeaderStream {
 }
 
 type Sessions = Mutex<HashMap<i32, Arc<Partition>>>;
+
+/// What the leader is to hear about the frames of one stream.
+#[derive(Default)]
+struct Replies {
+    decompressed_bytes: AtomicI64,
+    receipts: Mutex<Vec<SectionReceipt>>,
+}
 
 impl LeaderStream {
     pub(super) fn new(leader: i32, connection: u8) -> Self {
@@ -150,10 +161,10 @@ impl LeaderStream {
         stream: Stream,
     ) -> Result<(), LinkError> {
         let sessions = Arc::new(Sessions::default());
-        let decompressed = AtomicI64::new(0);
+        let replies = Replies::default();
         let ended = tokio::select! {
-            ended = self.receive(replication, stream.receiver, &sessions, &decompressed) => ended,
-            ended = self.send(replication, stream.sender, &sessions, &decompressed) => ended,
+            ended = self.receive(replication, stream.receiver, &sessions, &replies) => ended,
+            ended = self.send(replication, stream.sender, &sessions, &replies) => ended,
         };
         for (session, partition) in sessions.lock().drain() {
             partition.end_session(session);
@@ -166,9 +177,15 @@ impl LeaderStream {
         replication: &Replication,
         mut sender: Sender,
         sessions: &Sessions,
-        decompressed: &AtomicI64,
+        replies: &Replies,
     ) -> Result<(), LinkError> {
         loop {
+            let receipts = std::mem::take(&mut *replies.receipts.lock());
+            for receipt in receipts {
+                sender
+                    .send_segments(Frame::SectionReceipt(receipt).encode().into_segments())
+                    .await?;
+            }
             // First: what is asked for below is in line with it.
             let metadata_index = replication.partitions().applied_index();
             let metadata_index = i64::try_from(metadata_index).unwrap_or(i64::MAX);
@@ -179,7 +196,7 @@ impl LeaderStream {
                 continue;
             }
             let partitions = Vec::from(self.acknowledged.take());
-            let decompressed_bytes = decompressed.swap(0, Ordering::Relaxed);
+            let decompressed_bytes = replies.decompressed_bytes.swap(0, Ordering::Relaxed);
             if !partitions.is_empty() || decompressed_bytes > 0 {
                 let acknowledged =
                     Frame::Acknowledgement(Acknowledgement { partitions, decompressed_bytes });
@@ -246,12 +263,23 @@ impl LeaderStream {
     async fn receive(
         self: &Arc<Self>,
         replication: &Replication,
-        mut receiver: Receiver,
+        receiver: Receiver,
         sessions: &Arc<Sessions>,
-        decompressed: &AtomicI64,
+        replies: &Replies,
     ) -> Result<(), LinkError> {
         let mut unreported = 0;
-        while let Some(frame) = receiver.receive().await? {
+        let mut inlet = Inlet::new(self.leader, replication.carriers().cloned());
+        // This keeps a partly received frame while a section from the bucket is handled.
+        let mut frames = pin!(stream::unfold(receiver, |mut receiver| async move {
+            Some((receiver.receive().await.transpose()?, receiver))
+        }));
+        loop {
+            self.deliver(replication, &mut inlet.inbox, sessions, replies).await?;
+            let frame = tokio::select! {
+                frame = frames.next() => frame.transpose()?,
+                () = inlet.next_fetch() => continue,
+            };
+            let Some(frame) = frame else { return Ok(()) };
             replication.count_zones(self.leader, frame.len());
             match Frame::decode(frame)? {
                 Frame::FollowAnswer(answer) => {
@@ -263,15 +291,43 @@ impl LeaderStream {
                         self.append(replication, pushed, sessions).await;
                     }
                     if unreported >= REPORTED_BYTES {
-                        decompressed.fetch_add(std::mem::take(&mut unreported), Ordering::Relaxed);
+                        replies
+                            .decompressed_bytes
+                            .fetch_add(std::mem::take(&mut unreported), Ordering::Relaxed);
                         self.acknowledged.wake();
                     }
                 }
-                Frame::FollowRequest(_) | Frame::Acknowledgement(_) => {
+                Frame::SectionPointer(pointer) => inlet.fetch(pointer),
+                Frame::InlineSection(section) => {
+                    inlet.inbox.receive(&section).map_err(malformed)?
+                }
+                Frame::FollowRequest(_) | Frame::Acknowledgement(_) | Frame::SectionReceipt(_) => {
                     return Err(LinkError::Frame(
                         "a follower received a frame that is meant for a leader".to_owned(),
                     ));
                 }
+            }
+        }
+    }
+
+    /// Confirms the sections that are next in order, and appends their records.
+    async fn deliver(
+        &self,
+        replication: &Replication,
+        inbox: &mut Inbox,
+        sessions: &Sessions,
+        replies: &Replies,
+    ) -> Result<(), LinkError> {
+        for receipt in inbox.take_receipts() {
+            replies.receipts.lock().push(receipt);
+            self.acknowledged.wake();
+        }
+        while let Some(frame) = inbox.next_frame().map_err(malformed)? {
+            let Frame::Push(push) = Frame::decode(frame)? else {
+                return Err(malformed(SectionError::Malformed));
+            };
+            for pushed in push.partitions {
+                self.append(replication, pushed, sessions).await;
             }
         }
         Ok(())
@@ -410,6 +466,10 @@ impl LeaderStream {
             self.begin_session_after(partition.topic_partition(), pause);
         }
     }
+}
+
+fn malformed(error: SectionError) -> LinkError {
+    LinkError::Frame(error.to_string())
 }
 
 /// The batches one by one, if all are intact.

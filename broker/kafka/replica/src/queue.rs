@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -9,12 +10,12 @@ use tokio::sync::Notify;
 /// A queue whose senders keep it short: each thing is in it once at most.
 pub(super) struct Queue<T> {
     items: Mutex<VecDeque<T>>,
-    notify: Notify,
+    notify: Arc<Notify>,
 }
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
-        Self { items: Mutex::default(), notify: Notify::new() }
+        Self { items: Mutex::default(), notify: Arc::default() }
     }
 }
 
@@ -41,6 +42,11 @@ impl<T> Queue<T> {
     /// Wakes the task without an item.
     pub(super) fn wake(&self) {
         self.notify.notify_one();
+    }
+
+    /// Lets others [`wake`](Self::wake) the task.
+    pub(super) fn waker(&self) -> Arc<Notify> {
+        Arc::clone(&self.notify)
     }
 
     /// Waits for a [`push`](Self::push) or [`wake`](Self::wake) since the last wait. Cancel safe.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use strandline_carrier::Carriers;
 use strandline_metadata::records::DisputeLeader;
 use strandline_metadata::{Metadata, ProposeError, level};
 use strandline_metrics::ZoneTraffic;
@@ -45,7 +46,7 @@ const PROPOSALS_MAX: usize = 1_000;
 /// Number of checks for lagging followers per `replica.lag.time.max.ms`.
 const TICKS: u32 = 6;
 
-/// Where replication counts what it uses.
+/// What replication uses, and where it counts that.
 #[derive(Debug)]
 pub struct ReplicationUsage {
     /// The disks of all brokers.
@@ -54,6 +55,8 @@ pub struct ReplicationUsage {
     pub zones: ZoneTraffic,
     /// For compressed records that some follower has not received yet.
     pub memory: Arc<Pool>,
+    /// `None` without `replication.store.url`.
+    pub carriers: Option<Arc<Carriers>>,
 }
 
 /// Replication of this broker with all others.
@@ -69,6 +72,7 @@ pub struct Replication {
     throttles: Throttles,
     zones: ZoneTraffic,
     memory: Arc<Pool>,
+    carriers: Option<Arc<Carriers>>,
     compresses_between_zones: bool,
     compresses_within_zone: bool,
     /// Number of connections to each leader.
@@ -87,7 +91,7 @@ impl Replication {
         partitions: Arc<Partitions>,
         metadata: Metadata,
         clock: Arc<dyn Clock>,
-        ReplicationUsage { loads, zones, memory }: ReplicationUsage,
+        ReplicationUsage { loads, zones, memory, carriers }: ReplicationUsage,
         supervisor: Supervisor,
     ) -> Arc<Self> {
         let connections = u8::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
@@ -103,6 +107,7 @@ impl Replication {
             throttles: Throttles::default(),
             zones,
             memory,
+            carriers,
             compresses_between_zones: compression != "none",
             compresses_within_zone: compression == "all",
             connections,
@@ -170,7 +175,7 @@ impl Replication {
         }
     }
 
-    fn is_in_other_zone(&self, broker: i32) -> bool {
+    pub(super) fn is_in_other_zone(&self, broker: i32) -> bool {
         let topology = self.metadata.topology();
         topology.rack(broker).zip(topology.rack(self.node_id)).is_some_and(|(its, own)| its != own)
     }
@@ -184,6 +189,11 @@ impl Replication {
         } else {
             self.compresses_within_zone.then_some(Saving::Cpu)
         }
+    }
+
+    /// `None` without `replication.store.url`.
+    pub fn carriers(&self) -> Option<&Arc<Carriers>> {
+        self.carriers.as_ref()
     }
 
     pub(super) fn memory(&self) -> &Arc<Pool> {

@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 use strandline_metadata::{Limit, TopicRule, Topology};
 use strandline_settings::broker_settings::{DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS};
 use strandline_settings::registry::topic_setting;
-use strandline_settings::topic_settings::{CLEANUP_POLICY, REMOTE_STORAGE_ENABLE, RETENTION_MS};
+use strandline_settings::topic_settings::{
+    CLEANUP_POLICY, REMOTE_STORAGE_ENABLE, REPLICATION_PATH, RETENTION_MS,
+};
 use strandline_settings::{Settings, describe, rules};
 
 use self::rule::Rule;
@@ -52,7 +54,12 @@ impl TopicPolicy {
         let retention =
             retention.map(|ms| (ms, describe_limit(topology, tenant, Limit::RetentionMs)));
         let plan = topology.plan_of(tenant);
-        let rules = plan.as_ref().map(|plan| plan.policy.clone()).unwrap_or_default();
+        let mut rules = plan.as_ref().map(|plan| plan.policy.clone()).unwrap_or_default();
+        // Requests that wait for a bucket hold memory for much longer, so a plan has to allow that.
+        if plan.is_some() && !tenant.is_empty() {
+            let forbidden = TopicRule { is_forbidden: true, ..TopicRule::default() };
+            rules.entry(REPLICATION_PATH.name.to_owned()).or_insert(forbidden);
+        }
         let plan = plan_name(topology, tenant).unwrap_or_default();
         Self::new(settings, (&plan, rules), retention, topology.brokers.len())
     }

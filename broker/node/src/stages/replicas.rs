@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use strandline_backup::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
 use strandline_broker::server::BoundListener;
-use strandline_health::ReplicaHealth;
+use strandline_carrier::Carriers;
+use strandline_health::{ReplicaHealth, ReplicationStoreHealth};
 use strandline_log::LogError;
 use strandline_metering::Counters;
 use strandline_replica::compaction::Compactor;
@@ -59,15 +60,7 @@ impl Replicas {
             all(),
             joined.link.clone(),
         );
-        let replication = joined.link.clone().map(|link| {
-            let (settings, clock) = (Arc::clone(settings), Arc::clone(clock));
-            let usage = ReplicationUsage {
-                loads: loads.clone(),
-                zones: metrics.zones.clone(),
-                memory: Arc::clone(process.memory.pool(PoolName::Replication)),
-            };
-            Replication::start(settings, link, all(), metadata(), clock, usage, supervisor.clone())
-        });
+        let replication = start_replication(process, joined, all(), loads.clone()).await?;
         // Before any partition needs them.
         let usage_counters = (!process.is_read_only)
             .then(|| Counters::open(settings.data_dir().join("usage"), metadata()));
@@ -171,6 +164,49 @@ impl Replicas {
         };
         ReadOnlyReplica::start(options, &process.supervisor).await;
     }
+}
+
+/// Returns `None` for a standalone broker.
+async fn start_replication(
+    process: &Process,
+    joined: &Joined,
+    partitions: Arc<Partitions>,
+    loads: BrokerLoads,
+) -> Result<Option<Arc<Replication>>, StartError> {
+    let Process { settings, clock, metrics, supervisor, node_id, .. } = process;
+    let Some(link) = joined.link.clone() else { return Ok(None) };
+    let metadata = joined.metadata.clone();
+    let cluster = metadata.topology().cluster_id;
+    let memory = Arc::clone(process.memory.pool(PoolName::Replication));
+    let carriers = Carriers::start(
+        settings,
+        cluster,
+        *node_id,
+        Arc::clone(&memory),
+        Arc::clone(clock),
+        supervisor,
+    )
+    .await?;
+    if let Some(carriers) = &carriers {
+        metrics.add_source(Box::new(Arc::clone(carriers)));
+    }
+    joined.health.add(Arc::new(ReplicationStoreHealth {
+        metadata: metadata.clone(),
+        partitions: Arc::clone(&partitions),
+        carriers: carriers.clone(),
+    }));
+    let usage = ReplicationUsage { loads, zones: metrics.zones.clone(), memory, carriers };
+    let settings = Arc::clone(settings);
+    let clock = Arc::clone(clock);
+    Ok(Some(Replication::start(
+        settings,
+        link,
+        partitions,
+        metadata,
+        clock,
+        usage,
+        supervisor.clone(),
+    )))
 }
 
 /// Creates and leads the partitions that the metadata gives this broker.

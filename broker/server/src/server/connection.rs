@@ -45,8 +45,9 @@ use crate::api::dispatch::{self, PendingReply, Reply, StartedRequest};
 use crate::api::request::{Incoming, RequestError};
 use crate::api::{Broker, RequestContext};
 
-/// Produce requests of one connection that wait for durability.
-const IN_FLIGHT_MAX: usize = 64;
+/// Produce requests of one connection that wait for durability. With `replication.path=store` each
+/// waits for about a third of a second, so this also limits their rate.
+const IN_FLIGHT_MAX: usize = 256;
 
 /// Responses are written together up to this size.
 const COALESCE_BYTES: usize = 1 << 20;

@@ -103,6 +103,7 @@ pub const HARMLESS: &[&str] = &[
     "preallocate",
     "remote.copy.lag.bytes",
     "remote.copy.lag.ms",
+    "replication.path",
     "schema.key.validation",
     "schema.validation",
     "segment.bytes",

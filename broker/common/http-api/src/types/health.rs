@@ -41,6 +41,8 @@ choices! {
         Clock = "clock",
         /// The configuration of the bucket is unsafe.
         Bucket = "bucket",
+        /// Topics with `replication.path=store` are replicated directly, which costs money.
+        ReplicationStore = "replication_store",
         /// A link cannot copy.
         Link = "link",
         /// An Iceberg table is blocked or behind, or is off and holds back compaction.

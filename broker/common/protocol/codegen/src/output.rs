@@ -13,10 +13,11 @@ use crate::model::Message;
 use crate::registry;
 
 /// Schemas of lasting records, and the file that their code goes to.
-const RECORDS: [(&str, &str); 7] = [
+const RECORDS: [(&str, &str); 8] = [
     ("broker/capabilities/backup/schema", "broker/capabilities/backup/src/records/generated.rs"),
     ("broker/capabilities/repair/schema", "broker/capabilities/repair/src/records/generated.rs"),
     ("broker/log/schema", "broker/log/src/format/generated.rs"),
+    ("broker/kafka/carrier/schema", "broker/kafka/carrier/src/records/generated.rs"),
     ("broker/kafka/replica/schema", "broker/kafka/replica/src/records/generated.rs"),
     ("metadata/schema", "metadata/src/records/generated.rs"),
     ("tiering/schema", "tiering/src/format/generated.rs"),

@@ -313,6 +313,9 @@ impl Partition {
         if self.is_behind_store() {
             return Err(ErrorCode::KafkaStorageError);
         }
+        // Followers are half a second behind then, and a crash would lose that much.
+        let is_delayed = acks == Acks::Leader && self.topic.config().replicates_through_store;
+        let acks = if is_delayed { Acks::All } else { acks };
         let lacks_replicas = self.lacks_replicas.load(Ordering::Relaxed);
         if acks == Acks::All && (lacks_replicas || !self.with_leader(Leader::has_min_isr)) {
             return Err(ErrorCode::NotEnoughReplicas);
@@ -467,6 +470,7 @@ impl Partition {
         let state = self.state.lock();
         if self.appends_stopped_epoch.swap(ALL_EPOCHS, Ordering::AcqRel) != ALL_EPOCHS {
             self.log.follow();
+            state.reroute_followers();
         }
         let end = self.log.log_end_offset();
         let leader = state.replica.leader();
@@ -479,6 +483,7 @@ impl Partition {
         let leader = state.replica.leader()?;
         self.appends_stopped_epoch.fetch_max(leader.leader_epoch(), Ordering::AcqRel);
         self.log.follow();
+        state.reroute_followers();
         Some(leader.leader_epoch())
     }
 
@@ -750,6 +755,11 @@ fn end_role(state: &mut State) {
 }
 
 impl State {
+    /// Makes the streams check their routes, so that a new leader does not wait for a bucket.
+    fn reroute_followers(&self) {
+        self.followers.iter().filter_map(Weak::upgrade).for_each(|follower| follower.queue());
+    }
+
     fn acknowledge(&self, acknowledged: Option<Acknowledgement>) {
         if let Some(Acknowledgement { session, end }) = acknowledged
             && let Some(leader_stream) = &self.leader_stream

@@ -2,6 +2,7 @@
 
 mod generated;
 
+use strandline_carrier::{InlineSection, SectionPointer, SectionReceipt};
 use strandline_transport::numbered_records;
 
 pub(super) use self::generated::*;
@@ -13,6 +14,9 @@ numbered_records! {
         FollowAnswer,
         Push,
         Acknowledgement,
+        SectionPointer,
+        InlineSection,
+        SectionReceipt,
     }
 }
 

@@ -29,7 +29,11 @@ pub(super) async fn inject(cx: &Session, request: InjectStoreFault) -> Result<()
         };
         return try_join_all(brokers.into_iter().map(on)).await.map(drop);
     }
-    let tier = cx.serving()?.replicas.tier.as_ref().ok_or_else(|| cx.no_store())?;
-    tier.inject_fault(delay.map_or(InjectedFault::Unavailable, InjectedFault::Slow), duration);
+    let replicas = &cx.serving()?.replicas;
+    let fault = delay.map_or(InjectedFault::Unavailable, InjectedFault::Slow);
+    replicas.tier.as_ref().ok_or_else(|| cx.no_store())?.inject_fault(fault, duration);
+    if let Some(carriers) = replicas.replication.as_ref().and_then(|it| it.carriers()) {
+        carriers.inject_fault(fault, duration);
+    }
     Ok(())
 }

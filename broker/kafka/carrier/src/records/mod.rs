@@ -1,0 +1,5 @@
+//! The frames about sections, generated from `schema/`.
+
+mod generated;
+
+pub use self::generated::*;
