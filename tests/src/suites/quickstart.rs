@@ -79,12 +79,17 @@ fn dev(dir: &Path, command: Cmd, readme: &[String]) -> Result<usize> {
     for suggestion in readme.iter().filter(|line| line.contains(PROGRAM)).chain(&suggestions) {
         try_out(dir, suggestion).with_context(|| format!("suggestion `{suggestion}`"))?;
     }
+    // The README's commands read from the object store too.
+    let before = read_from_store()?;
     tutorial::follow_commands(dir.join("tutorial")).context(tutorial::PAGE)?;
-    let read = metric_sum(&get_ok(ADMIN, "/metrics")?, "strandline_tier_read_bytes_total", &[]);
-    ensure!(read > 0.0, "the tutorial's file was not read from the object store");
+    ensure!(read_from_store()? > before, "the tutorial's file was not read from the object store");
     process.signal(rustix::process::Signal::INT)?;
     process.wait_end(Duration::from_secs(30))?;
     Ok(suggestions.len())
+}
+
+fn read_from_store() -> Result<f64> {
+    Ok(metric_sum(&get_ok(ADMIN, "/metrics")?, "strandline_tier_read_bytes_total", &[]))
 }
 
 /// Runs a suggestion: one that reads goes on for ever and must show the record of the one before it.
