@@ -19,7 +19,7 @@ use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_replica::tier::StoreLocator;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::{TIER_CREATE_BUCKET, TIER_URL};
+use strandline_settings::own_settings::{REPLICATION_STORE_URL, TIER_CREATE_BUCKET, TIER_URL};
 use strandline_tiering::store::Locator as _;
 use strandline_tiering::transfer::{Copied, Transfer, open_existing, open_new};
 use strandline_tiering::{StoreLocation, Tier, TierError};
@@ -62,6 +62,7 @@ pub struct TierMove {
     points: Arc<RestorePoints>,
     locator: StoreLocator,
     create_bucket: bool,
+    replication_store: Option<StoreLocation>,
     clock: Arc<dyn Clock>,
     /// Allows one move at a time.
     working: Arc<tokio::sync::Mutex<()>>,
@@ -80,7 +81,9 @@ impl TierMove {
         let locator =
             StoreLocator::new(metadata.clone(), settings.get(&TIER_URL).unwrap_or_default());
         let create_bucket = settings.get(&TIER_CREATE_BUCKET);
-        Self { metadata, tier, points, locator, create_bucket, clock, working: Default::default() }
+        let replication_store = settings.get(&REPLICATION_STORE_URL).and_then(|it| it.parse().ok());
+        let working = Arc::default();
+        Self { metadata, tier, points, locator, create_bucket, replication_store, clock, working }
     }
 
     /// The same with another handle for its steps, such as the fenced one of an operation.
@@ -137,6 +140,11 @@ impl TierMove {
         let _one = self.working.lock().await;
         let (location, state) = (parse(url)?, self.state().await);
         let url = location.to_string();
+        if self.replication_store.as_ref().is_some_and(|it| it.shares_store_with(&location)) {
+            return Err(TierMoveError::Invalid(format!(
+                "{url} is in the store of replication.store.url: the tier needs another bucket"
+            )));
+        }
         let needs_level_4 = matches!(&location, StoreLocation::Bucket(bucket) if !bucket.is_s3());
         let topology = self.metadata.topology();
         if !topology.supports_backup()
