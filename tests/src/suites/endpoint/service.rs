@@ -21,8 +21,10 @@ use crate::suites::tenants::eventually;
 const DOMAIN: &str = "example.test";
 pub(super) const PASSWORD: &str = "sesame";
 
-/// What the installation's own page sets, and small files.
+/// What the installation's own page sets, and small files. A JVM that starts on a busy machine can need
+/// more than the default of ten seconds for TLS and SCRAM.
 const SETTINGS: &str = r#"
+"authentication.timeout.ms" = 60000
 "default.replication.factor" = 3
 "min.insync.replicas" = 2
 "group.initial.rebalance.delay.ms" = 0
