@@ -132,9 +132,10 @@ settings! {
             per_listener: true,
         };
     SSL_CLIENT_AUTH: String = BrokerStatic "ssl.client.auth",
-        "Whether clients need a certificate of an authority in ssl.truststore.location: none, \
-         requested (optional) or required. Listeners with SASL apply this setting only if it is \
-         set for them: listener.name.NAME.ssl.client.auth." {
+        "Whether clients need a certificate: none, requested (optional) or required. It must be \
+         issued by an authority in ssl.truststore.location, listed in \
+         ssl.pinned.certificates.location, or registered for a user. Listeners with SASL apply \
+         this setting only if it is set for them: listener.name.NAME.ssl.client.auth." {
             default: Fallback::Text("none"),
             validator: Validator::OneOf(&["none", "requested", "required"]),
             per_listener: true,
