@@ -26,7 +26,7 @@ use crate::store::classify::classify;
 use crate::store::copy::delete;
 use crate::store::{StoreLocation, open_versions};
 use crate::tier::Tier;
-use crate::unfinished::staged_files;
+use crate::unfinished::UnfinishedUpload;
 
 /// Number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 16;
@@ -79,8 +79,8 @@ pub struct Purge<'a> {
     versions: Option<Arc<dyn Versions>>,
     /// Of a store in a file system.
     dir: Option<PathBuf>,
-    /// The files of unfinished tail uploads that were in `dir` at the beginning.
-    staged: Vec<PathBuf>,
+    /// The unfinished tail uploads that were in `dir` at the beginning.
+    staged: Vec<UnfinishedUpload>,
     /// Tails and their old versions that have none of the records.
     clean: HashSet<(Path, Option<String>)>,
     /// Tails that were created later have none of the records.
@@ -107,8 +107,7 @@ impl<'a> Purge<'a> {
         let backup = tier.backup();
         let (dir, staged) = match location {
             StoreLocation::Directory(dir) => {
-                let folder = dir.join(backup.prefix().as_ref());
-                (Some(dir.clone()), on_files(folder, |folder| staged_files(folder, 2)).await?)
+                (Some(dir.clone()), UnfinishedUpload::in_directory(dir, &backup.prefix()).await?)
             }
             _ => (None, Vec::new()),
         };
@@ -289,25 +288,24 @@ impl<'a> Purge<'a> {
                 let folder = dir.join(prefix.as_ref());
                 found += on_files(folder, |of| std::fs::remove_dir_all(of).map(|()| 1)).await?;
             }
-            for file in std::mem::take(&mut self.staged) {
-                found += on_files(file, |file| std::fs::remove_file(file).map(|()| 1)).await?;
-            }
         }
-        let Some(versions) = &self.versions else {
-            return Ok(found);
-        };
-        let cluster = format!("{}/", self.keys.cluster());
-        for upload in versions.uploads().await? {
-            let folder = upload.key.strip_prefix(&cluster).and_then(|rest| rest.split_once('/'));
+        let mut uploads = std::mem::take(&mut self.staged);
+        if let Some(versions) = &self.versions {
+            let cluster = self.keys.cluster();
             // Only the copy of a move uploads tails and tables in parts, and none is running.
-            if folder.is_some_and(|(folder, name)| {
-                name.ends_with(".tail")
+            let may_have_records = |upload: &UnfinishedUpload| {
+                let folder = upload.key.prefix_match(&cluster).and_then(|mut parts| parts.next());
+                let folder: &str = folder.as_ref().map_or("", AsRef::as_ref);
+                upload.key.extension() == Some("tail")
                     || folder == "tables"
                     || folder.parse().is_ok_and(|id| topics.contains(&id))
-            }) {
-                versions.abort(&upload).await?;
-                found += 1;
-            }
+            };
+            let listed = UnfinishedUpload::in_bucket(versions, &cluster).await?;
+            uploads.extend(listed.into_iter().filter(may_have_records));
+        }
+        for upload in uploads {
+            upload.abort().await?;
+            found += 1;
         }
         Ok(found)
     }

@@ -31,17 +31,31 @@ impl UnfinishedUpload {
     /// See [`PurgeError`].
     pub async fn list(bucket: &CurrentBucket, prefix: &Path) -> Result<Vec<Self>, PurgeError> {
         if let StoreLocation::Directory(dir) = bucket.location()? {
-            let files = on_files(dir.join(prefix.as_ref()), |it| staged_files(it, 2)).await?;
-            let upload = |file: PathBuf| {
-                let key = file.strip_prefix(&dir).ok()?.to_str()?.split_once('#')?.0.into();
-                Some(Self { key, place: Place::File(file) })
-            };
-            return Ok(files.into_iter().filter_map(upload).collect());
+            return Self::in_directory(&dir, prefix).await;
         }
         let Some(versions) = bucket.versions().await? else { return Ok(Vec::new()) };
+        Self::in_bucket(&versions, prefix).await
+    }
+
+    pub(crate) async fn in_directory(
+        dir: &FilePath,
+        prefix: &Path,
+    ) -> Result<Vec<Self>, PurgeError> {
+        let files = on_files(dir.join(prefix.as_ref()), |it| staged_files(it, 2)).await?;
+        let upload = |file: PathBuf| {
+            let key = file.strip_prefix(dir).ok()?.to_str()?.split_once('#')?.0.into();
+            Some(Self { key, place: Place::File(file) })
+        };
+        Ok(files.into_iter().filter_map(upload).collect())
+    }
+
+    pub(crate) async fn in_bucket(
+        versions: &Arc<dyn Versions>,
+        prefix: &Path,
+    ) -> Result<Vec<Self>, PurgeError> {
         let all = versions.uploads().await?.into_iter().map(|upload| Self {
             key: upload.key.as_str().into(),
-            place: Place::Bucket(Arc::clone(&versions), upload),
+            place: Place::Bucket(Arc::clone(versions), upload),
         });
         Ok(all.filter(|upload| upload.key.prefix_matches(prefix)).collect())
     }
@@ -60,7 +74,7 @@ impl UnfinishedUpload {
 
 /// The unfinished tails and segments in a directory store, which writes `NAME#NUMBER` and then
 /// renames it.
-pub(crate) fn staged_files(folder: &FilePath, depth: usize) -> io::Result<Vec<PathBuf>> {
+fn staged_files(folder: &FilePath, depth: usize) -> io::Result<Vec<PathBuf>> {
     let mut staged = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
