@@ -1,6 +1,7 @@
 //! The part of every broker: it marks and compacts its logs, and says how far they are clean.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -65,21 +66,34 @@ impl Forgetter {
         forgetter
     }
 
-    /// Lets `change` work on the state, and saves what it has changed.
-    pub(crate) async fn with_state<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        let path = self.parts.settings.data_dir().join("journal").join("forget.json");
+    fn state_path(&self) -> PathBuf {
+        self.parts.settings.data_dir().join("journal").join("forget.json")
+    }
+
+    pub(crate) async fn read_state<T>(&self, read: impl FnOnce(&State) -> T) -> T {
         let mut cached = self.state.lock().await;
-        let mut state: State = match cached.take() {
-            Some(state) => state,
-            None => state_file::read(&path).await,
-        };
+        let state = self.take_state(&mut cached).await;
+        read(cached.insert(state))
+    }
+
+    /// Lets `change` work on the state, and saves what it has changed.
+    pub(crate) async fn change_state(&self, change: impl FnOnce(&mut State)) {
+        let mut cached = self.state.lock().await;
+        // If the caller is cancelled during the write, the next one reads the file again.
+        let mut state = self.take_state(&mut cached).await;
         let before = state.clone();
-        let result = change(&mut state);
+        change(&mut state);
         if state != before {
-            state_file::write(&path, state.clone()).await;
+            state_file::write(&self.state_path(), state.clone()).await;
         }
         *cached = Some(state);
-        result
+    }
+
+    async fn take_state(&self, cached: &mut Option<State>) -> State {
+        match cached.take() {
+            Some(state) => state,
+            None => state_file::read(&self.state_path()).await,
+        }
     }
 
     /// Marks the ends of the logs of `topics` that this broker leads, and returns them. `time_ms`
@@ -115,7 +129,7 @@ impl Forgetter {
                 ));
             }
         };
-        self.with_state(add).await;
+        self.change_state(add).await;
         Ok(ends)
     }
 

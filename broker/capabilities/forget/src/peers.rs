@@ -67,7 +67,7 @@ impl Forgetter {
                 let ends = self.mark(&[topic_id], *time_ms, true).await?;
                 answer.ends.extend(ends.into_iter().map(|(tp, end)| (tp.partition, end)));
                 let marks =
-                    self.with_state(|state| state.marks.get(&topic_id.to_string()).cloned());
+                    self.read_state(|state| state.marks.get(&topic_id.to_string()).cloned());
                 answer.marks = marks.await.unwrap_or_default();
             }
             Step::Compact { goal, seals } => answer.lags = self.compact(topic_id, goal, *seals),

@@ -86,11 +86,12 @@ impl Schedule {
         let progress = self.progress(&topics);
         let changed_ms = (progress != self.seen).then_some(now_ms);
         self.seen = progress;
-        let pending_ms = forgetter.with_state(|state| {
-            state.pending_ms = state.pending_ms.or(changed_ms);
-            state.pending_ms
-        });
-        let age = pending_ms.await.map(|since| Duration::from_millis(now_ms.abs_diff(since)));
+        let mut pending_ms = forgetter.read_state(|state| state.pending_ms).await;
+        if pending_ms.is_none() && changed_ms.is_some() {
+            pending_ms = changed_ms;
+            forgetter.change_state(|state| state.pending_ms = changed_ms).await;
+        }
+        let age = pending_ms.map(|since| Duration::from_millis(now_ms.abs_diff(since)));
         if age.is_some_and(|age| age >= forgetter.parts.passes.delay) {
             forgetter.parts.passes.purge(ids).await?;
             tracing::info!(
@@ -99,7 +100,7 @@ impl Schedule {
             );
             // What was compacted meanwhile may be left, and its delay has already begun.
             let pending_ms = (self.progress(&topics) != self.seen).then_some(now_ms);
-            forgetter.with_state(|state| state.pending_ms = pending_ms).await;
+            forgetter.change_state(|state| state.pending_ms = pending_ms).await;
         }
         Ok(())
     }
@@ -132,7 +133,7 @@ impl Schedule {
             return Ok(());
         }
         let parts = &self.forgetter.parts;
-        let overdue = |state: &mut State| {
+        let overdue = |state: &State| {
             self.seen.iter().find_map(|(tp, progress)| {
                 let replica = parts.partitions.get(tp).filter(|it| it.leader_epoch().is_some())?;
                 let config = replica.topic().config();
@@ -146,7 +147,7 @@ impl Schedule {
                 (marks.passed_at(clean_end)? < due_ms).then(|| replica.topic().label().into_owned())
             })
         };
-        self.forgetter.with_state(overdue).await.map_or(Ok(()), |topic| {
+        self.forgetter.read_state(overdue).await.map_or(Ok(()), |topic| {
             Err(format!(
                 "{topic} was not compacted within its max.compaction.lag.ms; `strandline topic \
                  forget {topic}` says why"
