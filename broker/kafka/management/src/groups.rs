@@ -15,6 +15,7 @@ use strandline_protocol::messages::{
 use strandline_protocol::subscription::CONSUMER;
 
 use crate::answer::check;
+use crate::coordinator::at_coordinator;
 
 /// The protocol by which a group is coordinated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -260,6 +261,10 @@ async fn classic(coordinator: &Connection, group: &str) -> Result<Description> {
 
 /// Deletes a group without members.
 pub async fn delete(client: &Client, group: &str) -> Result<()> {
+    at_coordinator(|| delete_once(client, group)).await
+}
+
+async fn delete_once(client: &Client, group: &str) -> Result<()> {
     let request = DeleteGroupsRequest { groups_names: vec![group.into()] };
     let answer = client.coordinator(group).await?.request(&request).await?;
     let result =

@@ -11,6 +11,7 @@ pub mod answer;
 pub mod availability;
 pub mod condition;
 pub mod configs;
+mod coordinator;
 pub mod csv;
 pub mod departure;
 pub mod encoding;

@@ -22,6 +22,7 @@ use strandline_protocol::messages::{
 };
 
 use crate::answer::check;
+use crate::coordinator::at_coordinator;
 use crate::groups;
 use crate::timestamp::timestamp;
 
@@ -169,6 +170,18 @@ async fn is_share(client: &Client, group: &str) -> Result<bool> {
     Ok(groups::share(&coordinator, group).await?.is_some())
 }
 
+/// The committed offsets of a group, or the start offsets of a share group.
+async fn positions(client: &Client, group: &str) -> Result<Offsets> {
+    if !is_share(client, group).await? {
+        return committed(client, group).await;
+    }
+    Ok(share_offsets(client, group)
+        .await?
+        .into_iter()
+        .map(|(at, (start, _))| (at, start))
+        .collect())
+}
+
 /// What a reset would do. It changes nothing.
 pub async fn plan_reset(
     client: &Client,
@@ -176,12 +189,7 @@ pub async fn plan_reset(
     topic: &str,
     to: Target,
 ) -> Result<Vec<Change>> {
-    let before = match is_share(client, group).await? {
-        true => {
-            share_offsets(client, group).await?.into_iter().map(|(at, of)| (at, of.0)).collect()
-        }
-        false => committed(client, group).await?,
-    };
+    let before = at_coordinator(|| positions(client, group)).await?;
     let (mut plan, partitions) = (Vec::new(), client.partitions(topic).await?);
     let by_time = match to {
         Target::Time(time) => {
@@ -204,6 +212,15 @@ pub async fn plan_reset(
 
 /// Sets exactly these offsets, by partition, for a group without members.
 pub async fn reset(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    offsets: &[(i32, i64)],
+) -> Result<()> {
+    at_coordinator(|| reset_once(client, group, topic, offsets)).await
+}
+
+async fn reset_once(
     client: &Client,
     group: &str,
     topic: &str,

@@ -9,6 +9,9 @@ use strandline_client::{Client, ClientError, Fetched, Isolation};
 
 use crate::topics::EARLIEST_LOCAL;
 
+/// Maximum size of a decompressed batch.
+pub const BATCH_BYTES_MAX: usize = 256 << 20;
+
 /// The pause after an empty response, which a broker may send at once.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 

@@ -11,12 +11,9 @@ use anyhow::{Context as _, Result};
 use strandline_client::{Client, Isolation, LATEST, OffsetQuery};
 use tokio::time::Instant;
 
-use crate::reading::{RETRY_PAUSE, Reading};
+use crate::reading::{BATCH_BYTES_MAX, RETRY_PAUSE, Reading};
 
 const FETCH_BYTES: i32 = 1 << 20;
-
-/// Maximum size of a decompressed batch.
-const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// How long a search waits for records that exist.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);

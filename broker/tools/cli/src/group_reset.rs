@@ -1,7 +1,6 @@
 //! `strandline group reset`.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
@@ -17,15 +16,12 @@ use super::group::note_nearest;
 use super::output::{changed, line, note, table};
 use super::text_file;
 
-const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
-const MOVE_PAUSE: Duration = Duration::from_millis(100);
-
 /// By topic and partition.
 type Wanted = BTreeMap<String, BTreeMap<i32, i64>>;
 
 pub(super) async fn run(client: &Client, arguments: &Reset, format: DataFormat) -> Result<()> {
-    let (group, plans) =
-        (&arguments.group, at_coordinator(async || plan(client, arguments).await).await?);
+    let group = &arguments.group;
+    let plans = plan(client, arguments).await?;
     let changes = plans.iter().flat_map(|(topic, plan)| plan.iter().map(move |it| (topic, it)));
     if arguments.export {
         ensure!(format == DataFormat::Text, "--export prints CSV, so it cannot print JSON");
@@ -53,8 +49,7 @@ pub(super) async fn run(client: &Client, arguments: &Reset, format: DataFormat) 
     let mut done = Vec::new();
     for (topic, plan) in plans.iter().filter(|_| arguments.execute) {
         let after: Vec<_> = plan.iter().map(|change| (change.partition, change.after)).collect();
-        let reset =
-            at_coordinator(async || offsets::reset(client, group, topic, &after).await).await;
+        let reset = offsets::reset(client, group, topic, &after).await;
         if reset.is_err() && !done.is_empty() {
             note(format!("only the offsets in {} have been set", done.join(", ")));
         }
@@ -65,21 +60,6 @@ pub(super) async fn run(client: &Client, arguments: &Reset, format: DataFormat) 
         false => "nothing was changed; add --execute to apply the change".to_owned(),
     };
     Ok(changed(if arguments.export { DataFormat::Json } else { format }, text)?)
-}
-
-/// Repeats a request while the group moves to another coordinator, as it does when a broker starts.
-async fn at_coordinator<T>(request: impl AsyncFn() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + MOVE_TIMEOUT;
-    loop {
-        let answer = Box::pin(request()).await;
-        let code = answer.as_ref().err().and_then(error_code);
-        let is_moving =
-            matches!(code, Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorLoadInProgress));
-        if !is_moving || Instant::now() > deadline {
-            return answer;
-        }
-        tokio::time::sleep(MOVE_PAUSE).await;
-    }
 }
 
 /// Older brokers describe an unknown group as dead. Other errors are left to the reset itself.

@@ -6,6 +6,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin::encoding::number_or_uuid;
 use strandline_admin::json_record::{JsonRecord, Uncommitted};
+use strandline_admin::reading::BATCH_BYTES_MAX;
 use strandline_client::Fetched;
 use strandline_protocol::record_batch::RecordView;
 use tokio_util::sync::CancellationToken;
@@ -15,9 +16,6 @@ use crate::output::note;
 use crate::progress::Progress;
 use crate::record_format::RecordFormat;
 use crate::selector::Selector;
-
-/// Maximum size of a decompressed batch.
-const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// What is printed of a record.
 #[derive(Debug, Clone)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_admin::configs::topic_value;
-use strandline_admin::reading::Reading;
+use strandline_admin::reading::{BATCH_BYTES_MAX, Reading};
 use strandline_admin::record_filter::{Criteria, RecordFilter};
 use strandline_client::{EARLIEST, Isolation, LATEST};
 use strandline_protocol::clock::{Clock as _, SystemClock};
@@ -21,9 +21,6 @@ use crate::selector::{SchemaSource, Selector};
 use crate::slow_read;
 
 const FETCH_BYTES_MAX: i32 = 4 << 20;
-
-/// The most that one batch may take when it is decompressed.
-const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// `key` is matched as by `consume --key`.
 pub(super) async fn delete_key(source: SchemaSource, key: &str) -> Result<()> {

@@ -5,14 +5,12 @@ use std::ops::Range;
 
 use anyhow::Result;
 use bytes::BytesMut;
+use strandline_admin::reading::BATCH_BYTES_MAX;
 use strandline_protocol::record_batch::{
     DecodedRecords, RecordBatch, RecordBatchBuilder, RecordView, TimestampType, patch_base_offset,
 };
 
 use crate::selector::{Decoded, Selector};
-
-/// Maximum size of a decompressed batch.
-const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// The wanted records of a batch that are not replayed yet.
 pub(super) struct Selection {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
 use strandline_admin::offsets::range;
-use strandline_admin::reading::Reading;
+use strandline_admin::reading::{BATCH_BYTES_MAX, Reading};
 use strandline_client::{ClientProperties, Isolation};
 use strandline_registry::client::Client;
 use strandline_registry::copy::{Action, Dump, Report, Source, TopicDump, URL_PROPERTY};
@@ -18,7 +18,6 @@ use crate::slow_read;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 const FETCH_BYTES_MAX: i32 = 4 << 20;
-const BATCH_BYTES_MAX: usize = 256 << 20;
 
 pub(super) async fn run(
     client: &Client,
