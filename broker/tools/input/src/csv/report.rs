@@ -75,23 +75,8 @@ pub(super) fn header_doubts(
              {rival}, pass --header-line {rival}"
         ));
     }
-    if options.detects_header() && resembles_record(first, under) {
-        let skip =
-            if line > 1 { format!(", and --skip-lines {}", line - 1) } else { String::new() };
-        let advice = format!("if it is one, pass --columns NAME,... or --no-header{skip}");
-        ensure!(
-            renamed.is_none(),
-            "line {line} has repeated cells and looks like a record; {advice}, and otherwise --header-line {line}"
-        );
-        sink.warn(format!(
-            "line {line} is taken as the header, but it looks like a record; {advice}"
-        ));
-    } else if options.detects_header()
-        && under.iter().any(|row| (filled(first) + 1..=first.len()).contains(&filled(row)))
-    {
-        sink.warn(format!(
-            "the header in line {line} has no name for some columns; see --header-line and --columns"
-        ));
+    if options.detects_header() {
+        record_doubts(table, first, under, renamed.is_some(), sink)?;
     } else if !options.has_header() && !options.no_header {
         let mut names = options.columns.iter().zip(first.trimmed());
         if names.all(|(name, cell)| name.eq_ignore_ascii_case(cell)) || names_values(first, under) {
@@ -108,6 +93,41 @@ pub(super) fn header_doubts(
         sink.warn(
             "the input is slow, and has only one column so far; if these lines are a title, pass --header-line".to_owned(),
         );
+    }
+    Ok(())
+}
+
+/// Warns unless something shows that `first`, which was taken as the header, is not a record.
+fn record_doubts(
+    table: &Table<'_>,
+    first: &Row,
+    under: &[Row],
+    has_repeated_names: bool,
+    sink: &mut dyn Sink,
+) -> Result<()> {
+    let line = first.line;
+    let skip = if line > 1 { format!(", and --skip-lines {}", line - 1) } else { String::new() };
+    let advice = format!("if it is one, pass --columns NAME,... or --no-header{skip}");
+    if resembles_record(first, under) {
+        ensure!(
+            !has_repeated_names,
+            "line {line} has repeated cells and looks like a record; {advice}, and otherwise --header-line {line}"
+        );
+        sink.warn(format!(
+            "line {line} is taken as the header, but it looks like a record; {advice}"
+        ));
+        return Ok(());
+    }
+    if !names_values(first, under) && !table.has_expected_names() {
+        sink.warn(format!(
+            "line {line} is taken as the header, but nothing tells it from a record; {advice}, and \
+             otherwise --header-line {line}"
+        ));
+    }
+    if under.iter().any(|row| (filled(first) + 1..=first.len()).contains(&filled(row))) {
+        sink.warn(format!(
+            "the header in line {line} has no name for some columns; see --header-line and --columns"
+        ));
     }
     Ok(())
 }

@@ -64,6 +64,13 @@ impl<'a> Table<'a> {
         })
     }
 
+    /// Whether the user has named one of the columns in a flag, or the schema has them all.
+    pub(super) fn has_expected_names(&self) -> bool {
+        self.key_column.or(self.timestamp_column).is_some()
+            || !self.options.ignored.is_empty()
+            || self.columns.all[..self.columns.width].iter().all(|column| column.kind.is_some())
+    }
+
     /// `sink` gets only the warnings.
     pub(super) fn record(&mut self, row: &Row, sink: &mut dyn Sink) -> Result<Record<'static>> {
         self.check(row, sink)?;

@@ -120,9 +120,13 @@ impl File {
         let width = random.random_range(2..6);
         let mut columns: Vec<_> =
             (0..width).map(|at| (format!("c{at}"), *kinds.choose(random).unwrap())).collect();
-        // In a table of text alone, nothing tells a header from a title or a record.
-        let numeric = random.random_range(0..width);
-        columns[numeric].1 = CellType::Number;
+        // One column is never empty, because rows of empty cells are left out.
+        let filled = random.random_range(0..width);
+        columns[filled].1 = CellType::Number;
+        let is_all_text = random.random_bool(0.3);
+        if is_all_text {
+            columns.iter_mut().for_each(|(_, kind)| *kind = CellType::Text);
+        }
         let has_header = program.is_excel() || random.random_bool(0.7);
         let preamble =
             if has_header && random.random() { *PREAMBLES.choose(random).unwrap() } else { &[] };
@@ -136,9 +140,14 @@ impl File {
             let mut cells = Vec::new();
             let mut members = Vec::new();
             for (at, (name, kind)) in columns.iter().enumerate() {
-                let is_null = at != numeric && *kind != CellType::Text && random.random_bool(0.1);
+                let is_null = at != filled && *kind != CellType::Text && random.random_bool(0.1);
                 let (cell, typed) = if is_null {
                     (String::new(), "null".to_owned())
+                } else if is_all_text {
+                    let start = if at == filled { "x" } else { "" };
+                    let text =
+                        start.to_owned() + &program.cell(*kind, random).0.replace('7', "rice");
+                    (text.clone(), json!(text).to_string())
                 } else {
                     program.cell(*kind, random)
                 };

@@ -129,7 +129,7 @@ fn rows_that_may_be_records_are_not_left_out() {
         ("tea,t\nrice,t", 1, "--columns"),
         ("a,b;c\nx,y;z", 1, "--delimiter ','"),
         ("a;b\nx;1,5\ny;2,5", 2, ""),
-        ("# a,b\nx,y\nz,w", 2, ""),
+        ("# a,b\nx,y\nz,w", 2, "--no-header"),
         (",a\nx,NA\ny,1", 2, ""),
     ] {
         assert_eq!(values(input, &csv()).len(), count, "{input}");
@@ -142,6 +142,27 @@ fn rows_that_may_be_records_are_not_left_out() {
         ("1,1\n2,3", "--no-header"),
     ] {
         assert!(matches!(refusal(input, &csv()), (0, said) if said.contains(flag)), "{input}");
+    }
+}
+
+#[test]
+fn a_first_row_of_text_gets_a_warning_unless_it_is_known_to_be_the_header() {
+    for input in ["Ann,Oslo\nBob,Rome", "Ann\nBob", "Ann,Oslo", "Ann,NA\nBob,7"] {
+        assert_eq!(values(input, &csv()).len(), input.lines().count() - 1, "{input}");
+        let said = warnings(input, &csv());
+        assert!(
+            said.contains("--no-header") && said.contains("--header-line 1"),
+            "{input}: {said}"
+        );
+    }
+    assert!(warnings("a,Oslo\nb,Rome", &with(typed(CellType::Text))).contains("--no-header"));
+    for format in [
+        with(CsvOptions { header_line: Some(1), ..CsvOptions::default() }),
+        with(typed(CellType::Text)),
+        Format::Csv(Fields { key: Some("a".into()), ..Fields::default() }, CsvOptions::default()),
+    ] {
+        assert_eq!(values("a,b\nAnn,Oslo", &format), [r#"{"a":"Ann","b":"Oslo"}"#]);
+        assert_eq!(warnings("a,b\nAnn,Oslo", &format), "");
     }
 }
 
