@@ -22,6 +22,7 @@ pub mod diagnostics;
 mod discovery;
 mod discovery_reconciler;
 mod http;
+mod ignored_denials;
 mod last_write;
 mod listener_tls;
 mod metrics;

@@ -23,6 +23,7 @@ use tokio::sync::watch;
 use super::{Process, reachable};
 use crate::discovery::{Discovery, own_address};
 use crate::discovery_reconciler::DiscoveryReconciler;
+use crate::ignored_denials::IgnoredDenials;
 use crate::last_write::last_write_ms;
 use crate::metrics::{JournalMetrics, LinkMetrics};
 use crate::own_health::OwnHealth;
@@ -92,6 +93,7 @@ impl Joined {
             supervisor: supervisor.clone(),
             link: link.clone(),
         });
+        health.add(Arc::new(IgnoredDenials::new(settings, metadata.clone())));
         health.add(Arc::new(OwnHealth::new(Arc::clone(process), Arc::clone(&access.audit))));
         let sizes = JournalMetrics::new(Arc::clone(&journal), &process.memory, settings.data_dir());
         metrics.add_source(Box::new(sizes));

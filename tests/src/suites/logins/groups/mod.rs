@@ -5,7 +5,7 @@ mod member;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::cluster::Cluster;
 use strandline_harness::tools;
@@ -18,6 +18,7 @@ use super::{CommandLine, PASSWORD, SASL, runtime};
 use crate::suite::Run;
 
 const PAGE: &str = "/console/topics";
+const CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
 const HOUR: u64 = 3_600;
 
 /// The operator and each tenant have all of them.
@@ -44,6 +45,10 @@ pub(crate) fn rights_of_groups(run: &mut Run) -> Result<()> {
             former_level(&dir, &provider).await,
         );
         if tools::mixed_program()?.is_none() {
+            run.check(
+                "a broker that ignores denials for groups says so",
+                without_claim(&dir, &provider).await,
+            );
             run.check("groups on three brokers", in_a_cluster(&dir, &provider).await);
             run.check(
                 "groups after a restore, and in a new tenant of the same name",
@@ -61,7 +66,7 @@ fn settings(provider: &Provider) -> Vec<(&str, &str)> {
         ("sasl.oauthbearer.expected.issuer", &provider.issuer),
         ("sasl.oauthbearer.expected.audience", AUDIENCE),
         ("sasl.oauthbearer.clock.skew.seconds", "3600"),
-        ("sasl.oauthbearer.groups.claim.name", "groups"),
+        (CLAIM, "groups"),
         ("console.oidc.client.id", CLIENT_ID),
         ("console.oidc.client.secret", SECRET),
         ("authorizer.class.name", "acl"),
@@ -84,6 +89,29 @@ async fn former_level(dir: &Path, provider: &Provider) -> Result<()> {
     broker.stop()
 }
 
+async fn without_claim(dir: &Path, provider: &Provider) -> Result<()> {
+    let settings = settings(provider).into_iter().filter(|(name, _)| *name != CLAIM);
+    let options = BrokerOptions::new(dir.join("without-claim"));
+    let mut broker = settings.fold(options, |all, (name, value)| all.set(name, value)).start()?;
+    let site = Site {
+        dir,
+        provider,
+        bootstrap: broker.bootstrap().to_owned(),
+        admin: broker.admin().to_owned(),
+    };
+    site.create_tenant("acme")?;
+    site.run(
+        "admin",
+        &["acl allow Group:staff read --topic t-news", "acl deny bob all --topic t-news"],
+    )?;
+    site.run("acme/admin", &["acl deny Group:guests all --topic t-wages"])?;
+    eventually(async || site.reports_claim("acme/admin", &["findings"]).await).await?;
+    eventually(async || site.reports_claim("admin", &["notices"]).await).await?;
+    site.run("admin", &["acl deny Group:guests all --topic t-wages"])?;
+    eventually(async || site.reports_claim("admin", &["findings", "notices"]).await).await?;
+    broker.stop()
+}
+
 async fn in_a_cluster(dir: &Path, provider: &Provider) -> Result<()> {
     let mut cluster = Cluster::start(&dir.join("cluster"), &settings(provider))?;
     let mut sites = Vec::new();
@@ -101,6 +129,7 @@ async fn in_a_cluster(dir: &Path, provider: &Provider) -> Result<()> {
         let explained = guest.get("/v1/groups/billing/explanation", &[])?;
         ensure!(explained.status == 200 && !explained.body.contains(WAGES), "{explained:?}");
     }
+    sites[0].reports_claim("admin", &[]).await?;
     sites[0].run("admin", &["tier snapshot"])?;
     cluster.stop()
 }
@@ -179,6 +208,16 @@ impl Site<'_> {
                 "acl deny Group:guests all --topic acme/t-wages",
             ],
         )
+    }
+
+    /// Checks which lists of a user's health report name the setting for groups.
+    async fn reports_claim(&self, user: &str, expected: &[&str]) -> Result<()> {
+        let answer = Member::log_in(self, user, &[]).await?.get("/v1/health", &[])?;
+        let health: Value = serde_json::from_str(&answer.body)?;
+        let mut found = vec!["findings", "notices"];
+        found.retain(|list| health[*list].to_string().contains(CLAIM));
+        ensure!(answer.status == 200 && found == expected, "{answer:?}");
+        Ok(())
     }
 
     async fn check_rights(&self) -> Result<()> {
