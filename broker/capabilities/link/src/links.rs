@@ -19,7 +19,7 @@ use strandline_tenancy::Tenancy;
 
 use crate::definition::{BOOTSTRAP, Definition};
 use crate::failback::Step;
-use crate::groups::CopiedConfigs;
+use crate::groups::{CopiedConfigs, FollowedOffsets};
 use crate::opening::OpenError;
 use crate::problems::Problems;
 use crate::session::Session;
@@ -65,6 +65,7 @@ pub(crate) struct Inner {
     pub(crate) states: States,
     /// Held while group offsets are compared and committed, so that an older one never wins.
     pub(crate) committing: tokio::sync::Mutex<()>,
+    pub(crate) followed_offsets: Mutex<FollowedOffsets>,
     /// By link.
     pub(crate) group_configs: Mutex<BTreeMap<String, CopiedConfigs>>,
 }
@@ -254,7 +255,7 @@ impl Inner {
             problems,
             states,
             committing,
-
+            followed_offsets: Mutex::default(),
             group_configs: Mutex::default(),
         }
     }

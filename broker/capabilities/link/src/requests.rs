@@ -145,7 +145,7 @@ impl Session {
             return Ok(());
         }
         let groups = self.source_groups().await?;
-        report.differences.extend(self.offsets_ahead(&groups, topics).await?);
+        self.check_rewinds(&groups, topics, report).await?;
         // During an upgrade, the cutover may be driven by a broker that does not copy these.
         self.copy_group_configs(&groups, topics).await?;
         let inventory = self.inventory(&self.source_names(topics)).await;

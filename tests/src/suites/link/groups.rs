@@ -1,6 +1,6 @@
 //! Sets and reads the offsets of groups in the first partition of a topic.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use strandline_client::{Client, ClientOptions};
 use strandline_harness::wait::wait_until;
 use strandline_protocol::messages::alter_share_group_offsets_request::{
@@ -11,8 +11,8 @@ use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_protocol::messages::{
-    AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, OffsetCommitRequest,
-    OffsetFetchRequest,
+    AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, DescribeShareGroupOffsetsRequest,
+    OffsetCommitRequest, OffsetFetchRequest, ShareGroupHeartbeatRequest,
 };
 use tokio::runtime::{Builder, Runtime};
 
@@ -87,6 +87,36 @@ impl Groups {
         let request = AlterShareGroupOffsetsRequest { group_id: group.into(), topics };
         let set = async { self.client.coordinator(group).await?.request(&request).await };
         Ok(self.runtime.block_on(set).map(drop)?)
+    }
+
+    /// A member joins a group, and leaves it without reading anything.
+    pub(super) fn visit(&self, group: &str, topic: &str, is_share: bool) -> Result<()> {
+        let coordinator = self.runtime.block_on(self.client.coordinator(group))?;
+        for member_epoch in [0, -1] {
+            let code = if is_share {
+                let request = ShareGroupHeartbeatRequest {
+                    group_id: group.into(),
+                    member_id: "visitor".into(),
+                    member_epoch,
+                    subscribed_topic_names: Some(vec![topic.into()]),
+                    ..Default::default()
+                };
+                self.runtime.block_on(coordinator.request(&request))?.error_code
+            } else {
+                let request = ConsumerGroupHeartbeatRequest {
+                    group_id: group.into(),
+                    member_id: "visitor".into(),
+                    member_epoch,
+                    rebalance_timeout_ms: 60_000,
+                    subscribed_topic_names: Some(vec![topic.into()]),
+                    topic_partitions: Some(Vec::new()),
+                    ..Default::default()
+                };
+                self.runtime.block_on(coordinator.request(&request))?.error_code
+            };
+            ensure!(code == 0, "the heartbeat with epoch {member_epoch} gets error {code}");
+        }
+        Ok(())
     }
 
     /// The start offset of a share group that reads one partition.

@@ -43,6 +43,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("other groups that are left behind are warnings", both.leave_groups());
     run.check("a group that falls behind during a cutover stops it", both.fall_behind());
     run.check("a group that was moved back in the source stops a cutover", both.rewind());
+    run.check("so does a share group, and a group that has had members here", both.rewind_others());
     run.check("a misspelt group stops a cutover and an import", both.misspell());
     run.check("no topic is stranded silently", both.strand());
     run.check("configs of groups are copied, followed and verified", both.copy_configs());
@@ -112,10 +113,7 @@ impl Both {
         let groups = ["billing", "packers"];
         lists(&self.link("orders", "")?, "groups", "not_copied", &groups)?;
         lists(&self.json("link verify orders")?, "groups", "not_copied", &groups)?;
-        let finished = self.admin.command("link cutover orders --output json")?.finish()?;
-        let result: Value = serde_json::from_str(&finished.stdout)?;
-        let refused = [0, 1].map(|at| &result["refused"][at]["name"]);
-        ensure!(!finished.is_success() && json!(refused) == json!(groups), "{result}");
+        self.refuses("orders", &groups)?;
         ensure!(self.admin.count("copying")? == 1, "the refused cutover has begun");
         self.link("orders", "--groups *")?;
         lists(&self.link("orders", "")?, "groups", "copied", &groups)?;
@@ -176,7 +174,52 @@ impl Both {
         Groups::of(self.source.bootstrap())?.commit("billing", "rewound", 2)?;
         self.admin.fails("link cutover rewound", "at 2 in the source")?;
         here.commit_with_epoch("billing", "rewound", 50, 0)?;
-        self.cut_over("rewound", "billing").context("the group has consumed here")
+        self.admin
+            .fails("link cutover rewound", "at 2 in the source")
+            .context("2 to 7 are unread")?;
+        Groups::of(self.source.bootstrap())?.commit("billing", "rewound", 8)?;
+        self.cut_over("rewound", "than in the source: billing")
+            .context("the group has consumed here")
+    }
+
+    fn rewind_others(&mut self) -> Result<()> {
+        let there = Groups::of(self.source.bootstrap())?;
+        let here = Groups::of(self.target.bootstrap())?;
+        let move_all = |offset| {
+            there.commit("joined", "again", offset)?;
+            there.set_share("share-idle", "again", offset)?;
+            there.set_share("share-joined", "again", offset)
+        };
+        self.create("again", 100)?;
+        move_all(8)?;
+        self.link("again", "--groups joined,share-*")?;
+        wait_until("the offsets are copied", TIMEOUT, || {
+            Ok(self.admin.differences("again")?.is_empty())
+        })?;
+        here.visit("joined", "again", false)?;
+        here.visit("share-joined", "again", true)?;
+        move_all(2)?;
+        self.refuses("again", &["joined", "share-idle", "share-joined"])?;
+
+        // A restarted broker no longer knows which offsets it has copied.
+        self.target.stop()?;
+        self.target.start_again()?;
+        self.admin = Admin(self.target.admin().to_owned());
+        self.admin.wait_for_copies(&["again"])?;
+        self.refuses("again", &["share-idle"])?;
+        ask(self.target.bootstrap(), "group reset share-idle --topic again --to 2 --execute")?;
+        self.cut_over("again", "than in the source: joined, share-joined.")
+    }
+
+    /// The cutover must be refused because of exactly these groups.
+    fn refuses(&self, topic: &str, groups: &[&str]) -> Result<()> {
+        let finished =
+            self.admin.command(&format!("link cutover {topic} --output json"))?.finish()?;
+        let result: Value = serde_json::from_str(&finished.stdout)?;
+        let refused = result["refused"].as_array().into_iter().flatten();
+        let refused: Vec<_> = refused.map(|it| &it["name"]).collect();
+        ensure!(!finished.is_success() && json!(refused) == json!(groups), "{result}");
+        Ok(())
     }
 
     fn misspell(&self) -> Result<()> {

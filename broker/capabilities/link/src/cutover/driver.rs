@@ -173,7 +173,7 @@ impl Session {
         report.differences.extend(self.group_config_differences(&groups, &topics).await?);
         let refused = self.copy_groups(&groups, &topics).await?;
         report.differences.extend(group_differences(&groups, &refused));
-        report.differences.extend(self.offsets_ahead(&groups, &topics).await?);
+        self.check_rewinds(&groups, &topics, &mut report).await?;
         let pairs: Vec<Pair> = sampled.into_iter().chain(full).collect();
         if self.definition.groups.is_empty()
             || !unmatched(&self.definition.groups, &groups).is_empty()

@@ -24,7 +24,6 @@ use crate::ends;
 use crate::links::Inner;
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::states::Linked;
-use crate::verify::{Difference, DifferenceKind};
 
 /// The last version with topic names.
 const COMMIT_VERSION: i16 = 9;
@@ -94,58 +93,18 @@ impl Session {
         // Members of the group write metadata of their own.
         own.offset > offset.offset
             || (own.offset == offset.offset
-                && (*own.metadata == *offset.metadata || self.has_run_here(&key)))
+                && (*own.metadata == *offset.metadata || self.has_run_here(group)))
     }
 
-    fn has_run_here(&self, key: &str) -> bool {
+    /// Whether a group has had members in this cluster.
+    pub(super) fn has_run_here(&self, group: &SourceGroup) -> bool {
         let tables = self.inner.options.metadata.tables();
-        tables.group(key).is_some() || tables.modern_group(key).is_some()
-    }
-
-    /// A difference for each offset in a linked topic that is ahead of the source's, although nothing
-    /// shows that its group has consumed here. It was then probably moved back in the source.
-    pub(crate) async fn offsets_ahead(
-        &self,
-        groups: &[SourceGroup],
-        topics: &[Linked],
-    ) -> Result<Vec<Difference>> {
-        let names = self.source_names(topics).into_iter();
-        let topics: BTreeMap<&str, &Linked> = names.zip(topics).collect();
-        let own = |group: &SourceGroup, name: &str, partition| {
-            let key = Namespace.group_key(&self.inner.tenant, &group.id);
-            let linked = topics.get(name).filter(|it| !it.is_open() && !self.has_run_here(&key))?;
-            let tables = self.inner.options.metadata.tables();
-            let own = tables.committed_offset(&key, &linked.topic.id, partition)?;
-            // The link commits no leader epoch, so one comes from a consumer that assigns itself
-            // partitions without joining its group.
-            (own.leader_epoch < 0).then_some(own.offset)
-        };
-        let mut ahead = BTreeMap::new();
-        for group in groups.iter().filter(|group| !group.is_share) {
-            for (name, Offset { partition, offset, .. }) in &group.offsets {
-                let own = own(group, name, *partition).filter(|own| own > offset);
-                ahead.extend(own.map(|own| ((group.id.clone(), name.clone(), *partition), own)));
-            }
-        }
-        // The link may have copied newer offsets since the source was asked.
-        let groups = if ahead.is_empty() { Vec::new() } else { self.source_groups().await? };
-        let mut found = Vec::new();
-        for SourceGroup { id, offsets, .. } in groups.iter().filter(|group| !group.is_share) {
-            for (name, Offset { partition, offset, .. }) in offsets {
-                let own = ahead.get(&(id.clone(), name.clone(), *partition));
-                if let Some(own) = own.filter(|own| *own > offset) {
-                    let detail = format!(
-                        "group {id} is at offset {own}, and at {offset} in the source, so it would \
-                         skip records: move it with `strandline group reset`. If it has consumed \
-                         them here, cut over with --accept groups"
-                    );
-                    let difference =
-                        Difference::new(DifferenceKind::Groups, topics[&**name].name(), detail);
-                    found.push(difference.at(*partition).of(id));
-                }
-            }
-        }
-        Ok(found)
+        let key = Namespace.group_key(&self.inner.tenant, &group.id);
+        // Setting its offsets creates a share group with epoch 1. Each join and leave raises that.
+        tables.group(&key).is_some()
+            || tables.modern_group(&key).is_some_and(|own| {
+                !group.is_share || own.record.epoch > 1 || !own.members.is_empty()
+            })
     }
 
     /// Commits the offsets that groups lack in `topics`. Returns those that were refused, as they are
@@ -156,6 +115,7 @@ impl Session {
         topics: &[Linked],
     ) -> Result<Vec<Behind>> {
         let _one = self.inner.committing.lock().await;
+        self.remember_offsets(groups, topics);
         let mut behind = self.compare_groups(groups, topics);
         behind.retain(|group| !group.offsets.is_empty());
         if behind.iter().any(|group| group.is_share) {

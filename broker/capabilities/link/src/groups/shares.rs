@@ -36,17 +36,25 @@ impl Session {
         let ends: BTreeMap<_, _> = names.iter().copied().zip(ends).collect();
         let mut codes = Vec::new();
         // The lags must be newer than the ends, or records written in between would be skipped.
-        for described in coordinator.request(&request).await?.groups {
+        let second = coordinator.request(&request).await?;
+        let later_ends: BTreeMap<_, _> = names.iter().copied().zip(leaders.ends().await).collect();
+        for described in second.groups {
             codes.push(described.error_code);
             for topic in described.topics {
-                let ends = ends.get(&*topic.topic_name).and_then(Option::as_ref);
+                let ends = [&ends, &later_ends]
+                    .map(|all| all.get(&*topic.topic_name).and_then(Option::as_ref));
                 for found in topic.partitions {
                     codes.push(found.error_code);
                     let partition = found.partition_index;
-                    let end = usize::try_from(partition).ok().and_then(|at| ends?.get(at).copied());
-                    let progress = progress(found.start_offset, found.lag, end);
-                    group.progress.insert((topic.topic_name.clone(), partition), progress);
-                    let offset = if found.lag == 0 { progress } else { found.start_offset };
+                    let [least, most] = ends.map(|ends| {
+                        let end =
+                            usize::try_from(partition).ok().and_then(|at| ends?.get(at).copied());
+                        progress(found.start_offset, found.lag, end)
+                    });
+                    group
+                        .progress
+                        .insert((topic.topic_name.clone(), partition), least..=most.max(least));
+                    let offset = if found.lag == 0 { least } else { found.start_offset };
                     let offset = Offset { partition, offset, metadata: StrBytes::default() };
                     group.offsets.push((topic.topic_name.clone(), offset));
                 }
@@ -59,7 +67,10 @@ impl Session {
     pub(crate) fn repeats_records(&self, group: &SourceGroup) -> bool {
         group.offsets.iter().any(|(topic, it)| {
             let start = self.offset_here(group, topic, it.partition).unwrap_or(0).max(it.offset);
-            group.progress.get(&(topic.clone(), it.partition)).is_some_and(|done| *done > start)
+            group
+                .progress
+                .get(&(topic.clone(), it.partition))
+                .is_some_and(|done| *done.start() > start)
         })
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the offsets of groups in the source.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
@@ -36,8 +37,8 @@ pub(crate) struct SourceGroup {
     /// Why the source does not show its offsets.
     pub(crate) hidden: Option<String>,
     /// By topic and partition, the offset at which a share group would be if it had acknowledged
-    /// its records in order.
-    pub(super) progress: BTreeMap<(StrBytes, i32), i64>,
+    /// its records in order. While records are written, only its bounds are known.
+    pub(super) progress: BTreeMap<(StrBytes, i32), RangeInclusive<i64>>,
 }
 
 impl SourceGroup {

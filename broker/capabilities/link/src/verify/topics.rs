@@ -119,7 +119,7 @@ impl Session {
         let behind = self.compare_groups(&groups, &topics);
         report.groups += behind.len();
         report.differences.extend(group_differences(&groups, &behind));
-        report.differences.extend(self.offsets_ahead(&groups, &topics).await?);
+        self.check_rewinds(&groups, &topics, report).await?;
         report.differences.extend(self.group_config_differences(&groups, &topics).await?);
         for linked in &topics {
             report.warnings.extend(linked.notes(|kind| kind == LinkNoteKind::Skipped));
