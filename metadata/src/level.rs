@@ -1,6 +1,7 @@
 //! `strandline.level`: which records a cluster may write.
 
 use crate::command::Command;
+use crate::controller::LEADER_ZONES;
 use crate::image::MoveReason;
 use crate::image::table_state::{TABLE_MODE, is_table_mode};
 use crate::resource_type::LINK;
@@ -54,6 +55,10 @@ pub fn check(level: i32) -> Result<(), UnsupportedLevel> {
 /// The level that a cluster must have for a command: brokers of an older version do not know it. A new command needs a
 /// place here, and so does a new value in an existing one.
 pub(crate) fn of_command(command: &Command) -> i32 {
+    if sets_config(command, names_leader_zones) { SEVENTH } else { of_other(command) }
+}
+
+fn of_other(command: &Command) -> i32 {
     match command {
         _ if sets_config(command, chooses_replication_path) => SEVENTH,
         _ if sets_config(command, protects) => SIXTH,
@@ -159,6 +164,11 @@ fn chooses_replication_path(name: &str, value: &str) -> bool {
 
 fn makes_table(name: &str, value: &str) -> bool {
     name == TABLE_MODE && is_table_mode(value)
+}
+
+/// The balancer of an older broker would move the leaders out of their zones.
+fn names_leader_zones(name: &str, value: &str) -> bool {
+    name.strip_prefix("default.").unwrap_or(name) == LEADER_ZONES && !value.is_empty()
 }
 
 fn sets_config(command: &Command, is_meant: impl Fn(&str, &str) -> bool) -> bool {

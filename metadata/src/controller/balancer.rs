@@ -5,10 +5,13 @@
 //!
 //! 1. Restored topics get their former number of replicas back.
 //! 2. Brokers that are drained or were removed lose their replicas to others.
-//! 3. Replicas that share a rack move to other racks, as after the outage of a zone.
+//! 3. Replicas that share a rack move to other racks, as after the outage of a zone. Each of a
+//!    topic's `leader.zones` gets a replica, as far as there are enough.
 //! 4. Brokers get equal numbers of replicas: a new one gets its share.
 //! 5. Disks get equally full.
 //! 6. Brokers are the preferred leaders of equally many partitions. No data moves for that.
+//!
+//! Replicas are always kept in the order of `leader.zones`, which takes precedence over rule 6.
 //!
 //! Each move reduces an imbalance without increasing that of an earlier rule, so balancing
 //! terminates. No move puts replicas from two racks into one, unless a broker must be vacated and
@@ -19,6 +22,7 @@ use std::sync::Arc;
 
 use strandline_protocol::TopicPartition;
 
+use super::LeaderZones;
 use super::racks::crowding;
 use crate::image::{MoveReason, NO_BROKER, PartitionRegistration, Topology};
 use crate::level;
@@ -33,6 +37,22 @@ const DISK_FULL: u64 = 900;
 /// Partitions that get missing replicas at once, in addition to other moves. It is higher than the
 /// usual limit, because these partitions have too few copies until then.
 const GROWING_MAX: usize = 64;
+
+/// Partitions whose replicas are put in the order of their zones at once, in addition to other
+/// moves. No data is copied for that.
+const REORDERED_MAX: usize = 64;
+
+/// The settings of the balancer.
+#[derive(Debug, Clone, Copy)]
+pub struct BalancerOptions<'a> {
+    /// The number of moves that may be under way.
+    pub at_once: usize,
+    /// Without it, replicas are only added to restored topics, moved off brokers that are drained
+    /// or were removed, and put in the order of their zones.
+    pub rebalance: bool,
+    /// For topics without `leader.zones`.
+    pub default_zones: &'a [String],
+}
 
 /// Disk usage of the brokers, and sizes of the partitions.
 #[derive(Debug, Clone, Default)]
@@ -77,16 +97,16 @@ impl From<Move> for ReassignPartition {
     }
 }
 
-/// The next moves, so that at most `at_once` are under way. Without `rebalance`, replicas are only
-/// added to restored topics, and moved off brokers that are drained or were removed.
-pub fn balance(topology: &Topology, load: &Load, at_once: usize, rebalance: bool) -> Vec<Move> {
+/// The next moves.
+pub fn balance(topology: &Topology, load: &Load, options: BalancerOptions<'_>) -> Vec<Move> {
     if !topology.supports_reassignment() {
         return Vec::new();
     }
-    let mut plan = Plan::new(topology, load, at_once);
+    let mut plan = Plan::new(topology, load, options);
     plan.restore_replicas();
     plan.evacuate_brokers();
-    if rebalance && plan.is_stable {
+    plan.order_by_zones();
+    if options.rebalance && plan.is_stable {
         plan.spread_racks();
         plan.balance_replicas();
         plan.balance_disks();
@@ -104,7 +124,7 @@ struct BrokerLoad {
 }
 
 #[derive(Debug)]
-struct Partition {
+struct Partition<'a> {
     id: TopicPartition,
     epoch: i32,
     /// Its replicas after the move that is under way.
@@ -116,13 +136,21 @@ struct Partition {
     is_whole: bool,
     /// The number of replicas that it should have.
     wanted: usize,
+    zones: LeaderZones<'a>,
+}
+
+/// How badly replicas are spread over racks. Availability counts before the zones of leaders.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RackCost {
+    crowding: usize,
+    gaps: Vec<bool>,
 }
 
 struct Plan<'a> {
     topology: &'a Topology,
     /// Brokers that can take replicas.
     shares: BTreeMap<i32, BrokerLoad>,
-    partitions: Vec<Partition>,
+    partitions: Vec<Partition<'a>>,
     /// Moves that may begin.
     free: usize,
     /// Partitions that are getting missing replicas.
@@ -154,7 +182,7 @@ impl Disk {
 }
 
 impl<'a> Plan<'a> {
-    fn new(topology: &'a Topology, load: &Load, at_once: usize) -> Self {
+    fn new(topology: &'a Topology, load: &Load, options: BalancerOptions<'a>) -> Self {
         let takes = topology.live_brokers().map(|broker| broker.broker_id);
         let takes = takes.filter(|id| !topology.is_draining(*id));
         let share = |id| {
@@ -165,7 +193,7 @@ impl<'a> Plan<'a> {
             topology,
             shares: takes.map(share).collect(),
             partitions: Vec::with_capacity(topology.partition_count()),
-            free: at_once,
+            free: options.at_once,
             growing: 0,
             is_stable: topology
                 .brokers
@@ -175,9 +203,11 @@ impl<'a> Plan<'a> {
         };
         for topic in topology.topics() {
             let wanted = topology.pending_replication_factor(&topic.id).unwrap_or(0);
+            let zones = LeaderZones::new(topology, &topic.configs, options.default_zones);
             for (number, partition) in (0..).zip(&topic.partitions) {
                 let id = TopicPartition { topic_id: topic.id, partition: number };
-                plan.add(id, partition, load.partitions.get(&id).copied().unwrap_or(0), wanted);
+                let bytes = load.partitions.get(&id).copied().unwrap_or(0);
+                plan.add(id, partition, bytes, wanted, zones.clone());
             }
         }
         plan
@@ -189,6 +219,7 @@ impl<'a> Plan<'a> {
         partition: &PartitionRegistration,
         bytes: u64,
         wanted: usize,
+        zones: LeaderZones<'a>,
     ) {
         let change = partition.reassignment.as_deref();
         let replicas = change.map_or(&partition.replicas, |change| &change.target);
@@ -213,6 +244,7 @@ impl<'a> Plan<'a> {
             can_move: (change.is_none() || is_stuck) && partition.leader != NO_BROKER,
             is_whole: partition.isr.len() == partition.replicas.len(),
             wanted,
+            zones,
         });
     }
 
@@ -222,8 +254,19 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Adds a move to the plan, and its effect to the loads.
+    /// Adds a move that counts against the limits.
     fn add_move(&mut self, index: usize, replicas: Vec<i32>, reason: MoveReason) {
+        if replicas.len() > self.partitions[index].replicas.len() {
+            self.growing += 1;
+        } else {
+            self.free -= 1;
+        }
+        self.record_move(index, replicas, reason);
+    }
+
+    /// Adds a move to the plan, with its replicas in the order of their zones, and its effect to the loads.
+    fn record_move(&mut self, index: usize, mut replicas: Vec<i32>, reason: MoveReason) {
+        replicas.sort_by_key(|id| self.precedence(&self.partitions[index], *id));
         let partition = &mut self.partitions[index];
         partition.can_move = false;
         let (former, bytes) = (Arc::clone(&partition.replicas), partition.bytes);
@@ -233,11 +276,6 @@ impl<'a> Plan<'a> {
             replicas: replicas.clone(),
             reason,
         });
-        if replicas.len() > former.len() {
-            self.growing += 1;
-        } else {
-            self.free -= 1;
-        }
         self.count(&former[..1], |share| share.leaders -= 1);
         self.count(&replicas[..1], |share| share.leaders += 1);
         let only_in = |a: &[i32], b: &[i32]| {
@@ -264,6 +302,27 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// The key by which replicas are sorted. Without zones, it is the same for all brokers.
+    fn precedence(&self, partition: &Partition<'_>, broker: i32) -> usize {
+        match !partition.zones.is_empty() && self.must_leave(broker).is_some() {
+            true => usize::MAX,
+            false => partition.zones.rank(self.topology, broker),
+        }
+    }
+
+    fn order_by_zones(&mut self) {
+        let is_due = |index: &usize| {
+            let partition = &self.partitions[*index];
+            partition.can_move
+                && !partition.replicas.is_sorted_by_key(|id| self.precedence(partition, *id))
+                && partition.replicas.iter().all(|id| self.topology.brokers.contains_key(id))
+        };
+        let due: Vec<_> = (0..self.partitions.len()).filter(is_due).take(REORDERED_MAX).collect();
+        for index in due {
+            self.record_move(index, self.partitions[index].replicas.to_vec(), MoveReason::Leaders);
+        }
+    }
+
     fn restore_replicas(&mut self) {
         // Brokers of level 3 do not know the newer reason.
         let reason = match level::allows(self.topology.level, level::FOURTH) {
@@ -279,7 +338,7 @@ impl<'a> Plan<'a> {
             }
             let mut replicas = partition.replicas.to_vec();
             while replicas.len() < partition.wanted
-                && let Some(broker) = self.replacement(&replicas, replicas.len(), partition.bytes)
+                && let Some(broker) = self.replacement(partition, &replicas, replicas.len())
             {
                 replicas.push(broker);
             }
@@ -299,7 +358,7 @@ impl<'a> Plan<'a> {
             let mut replicas = partition.replicas.to_vec();
             for at in 0..replicas.len() {
                 if self.must_leave(replicas[at]).is_some()
-                    && let Some(broker) = self.replacement(&replicas, at, partition.bytes)
+                    && let Some(broker) = self.replacement(partition, &replicas, at)
                 {
                     replicas[at] = broker;
                 }
@@ -315,16 +374,18 @@ impl<'a> Plan<'a> {
 
     fn spread_racks(&mut self) {
         for index in 0..self.partitions.len() {
-            let Partition { replicas, bytes, can_move, is_whole, .. } = &self.partitions[index];
-            let before = crowding(self.topology, replicas.iter());
-            if before == 0 || !can_move || !is_whole || self.free == 0 {
+            let partition @ Partition { replicas, can_move, is_whole, .. } =
+                &self.partitions[index];
+            let before = self.rack_cost(partition, replicas.iter());
+            let is_ideal = before.crowding == 0 && !before.gaps.contains(&true);
+            if is_ideal || !can_move || !is_whole || self.free == 0 {
                 continue;
             }
             // From the end, so that the preferred leader stays.
             let way = (0..replicas.len()).rev().find_map(|at| {
-                let (from, to) = (replicas[at], self.replacement(replicas, at, *bytes)?);
+                let (from, to) = (replicas[at], self.replacement(partition, replicas, at)?);
                 let after = replicas.iter().map(|id| if *id == from { &to } else { id });
-                (crowding(self.topology, after) < before).then_some((from, to))
+                (self.rack_cost(partition, after) < before).then_some((from, to))
             });
             if let Some(way) = way {
                 self.move_replica(index, way, MoveReason::Replicas);
@@ -332,16 +393,27 @@ impl<'a> Plan<'a> {
         }
     }
 
+    fn rack_cost<'b>(
+        &self,
+        partition: &Partition<'_>,
+        replicas: impl Iterator<Item = &'b i32> + Clone,
+    ) -> RackCost {
+        RackCost {
+            crowding: crowding(self.topology, replicas.clone()),
+            gaps: partition.zones.gaps(self.topology, replicas),
+        }
+    }
+
     /// The best broker for the replica at position `at`, which may be a new one at the end.
-    fn replacement(&self, replicas: &[i32], at: usize, bytes: u64) -> Option<i32> {
+    fn replacement(&self, partition: &Partition<'_>, replicas: &[i32], at: usize) -> Option<i32> {
         let free = self
             .shares
             .iter()
-            .filter(|(id, share)| !replicas.contains(id) && share.disk.has_room(bytes));
+            .filter(|(id, share)| !replicas.contains(id) && share.disk.has_room(partition.bytes));
         let cost = |(id, share): &(&i32, &BrokerLoad)| {
             let others = replicas.iter().enumerate().filter(|(place, _)| *place != at);
-            let crowding = crowding(self.topology, others.map(|(_, id)| id).chain([*id]));
-            (crowding, share.replicas, share.disk.fullness())
+            let racks = self.rack_cost(partition, others.map(|(_, id)| id).chain([*id]));
+            (racks, share.replicas, share.disk.fullness())
         };
         free.min_by_key(cost).map(|(id, _)| *id)
     }
@@ -363,7 +435,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Partitions whose replica can go from one broker to another.
-    fn movable(&self, from: i32, to: i32) -> impl Iterator<Item = (usize, &Partition)> {
+    fn movable(&self, from: i32, to: i32) -> impl Iterator<Item = (usize, &Partition<'a>)> {
         let room = self.shares[&to].disk;
         self.partitions.iter().enumerate().filter(move |(_, partition)| {
             partition.can_move
@@ -371,13 +443,13 @@ impl<'a> Plan<'a> {
                 && partition.replicas.contains(&from)
                 && !partition.replicas.contains(&to)
                 && room.has_room(partition.bytes)
-                && self.keeps_racks(&partition.replicas, from, to)
+                && self.keeps_racks(partition, from, to)
         })
     }
 
-    fn keeps_racks(&self, replicas: &[i32], from: i32, to: i32) -> bool {
-        let after = replicas.iter().map(|id| if *id == from { &to } else { id });
-        crowding(self.topology, after) <= crowding(self.topology, replicas.iter())
+    fn keeps_racks(&self, partition: &Partition<'_>, from: i32, to: i32) -> bool {
+        let after = partition.replicas.iter().map(|id| if *id == from { &to } else { id });
+        self.rack_cost(partition, after) <= self.rack_cost(partition, partition.replicas.iter())
     }
 
     /// Moves a replica to another broker, at the same position of the list.
@@ -427,7 +499,7 @@ impl<'a> Plan<'a> {
                 return;
             }
             let small_bytes = small.map_or(0, |(bytes, _)| bytes);
-            let fits = |(_, partition): &(usize, &Partition)| {
+            let fits = |(_, partition): &(usize, &Partition<'_>)| {
                 let gain = partition.bytes.saturating_sub(small_bytes);
                 gain <= even && gain > even / 4
             };
@@ -445,11 +517,12 @@ impl<'a> Plan<'a> {
     fn balance_leaders(&mut self) {
         while self.free > 0 {
             let next = self.imbalances(|share| share.leaders).into_iter().find_map(|(from, to)| {
-                let can_lead = |partition: &&Partition| {
+                let can_lead = |partition: &&Partition<'_>| {
                     partition.can_move
                         && partition.is_whole
                         && partition.replicas[0] == from
                         && partition.replicas.contains(&to)
+                        && self.precedence(partition, to) == self.precedence(partition, from)
                 };
                 let index = self.partitions.iter().position(|p| can_lead(&p))?;
                 Some((index, to))

@@ -9,7 +9,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::racks::{crowded_partitions, crowding};
-use super::{Disk, Load, Move, balance};
+use super::{BalancerOptions, Disk, LeaderZones, Load, Move, balance};
 use crate::image::{MoveReason, NO_BROKER, PartitionRegistration, Topology};
 use crate::records::*;
 use crate::simulated::SimulatedMetadata;
@@ -17,6 +17,8 @@ use crate::simulated::SimulatedMetadata;
 const TOPIC: Uuid = Uuid([7; 16]);
 const DISK_BYTES: u64 = 1_000_000;
 const CONCURRENT_MOVES: usize = 3;
+const OPTIONS: BalancerOptions<'_> =
+    BalancerOptions { at_once: CONCURRENT_MOVES, rebalance: true, default_zones: &[] };
 
 fn incarnation(broker: i32) -> Uuid {
     Uuid([u8::try_from(broker).unwrap(); 16])
@@ -76,6 +78,21 @@ impl World {
         self.apply(1, command.into());
     }
 
+    fn prefer(&mut self, zones: &str) {
+        self.metadata.image.topology.level = crate::level::SEVENTH;
+        let command = SetConfigs {
+            resource_type: crate::resource_type::TOPIC,
+            resource_name: "t".into(),
+            changes: vec![ConfigChange { name: "leader.zones".into(), value: Some(zones.into()) }],
+            ..Default::default()
+        };
+        self.apply(1, command.into());
+    }
+
+    fn leaders(&self) -> Vec<i32> {
+        self.partitions().iter().map(|partition| partition.leader).collect()
+    }
+
     fn partitions(&self) -> Vec<PartitionRegistration> {
         self.metadata.topology().topic(&TOPIC).unwrap().partitions.clone()
     }
@@ -129,8 +146,10 @@ impl World {
         let mut count = 0;
         loop {
             let before = self.metadata.topology();
-            let moves = balance(&before, &self.load(), CONCURRENT_MOVES, true);
-            assert!(moves.len() <= CONCURRENT_MOVES, "{moves:?}");
+            let moves = balance(&before, &self.load(), OPTIONS);
+            let has_zones = !before.topic(&TOPIC).unwrap().configs.is_empty();
+            let limited = moves.iter().filter(|it| !has_zones || it.reason != MoveReason::Leaders);
+            assert!(limited.count() <= CONCURRENT_MOVES, "{moves:?}");
             if moves.is_empty() {
                 return count;
             }
@@ -196,8 +215,7 @@ fn a_new_broker_gets_its_share_and_a_drained_one_loses_it() {
 #[test]
 fn moves_to_a_broker_that_is_down_do_not_hold_up_others() {
     let mut world = World::new(&[0; 4], &vec![(vec![1, 2, 3], 10); 9]);
-    let next =
-        |world: &World| balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true);
+    let next = |world: &World| balance(&world.metadata.topology(), &world.load(), OPTIONS);
     world.drain(3);
     for planned in next(&world) {
         world.apply(1, ReassignPartition::from(planned).into());
@@ -229,13 +247,10 @@ fn disks_get_equally_full() {
 fn nothing_moves_while_a_broker_is_unavailable_or_an_operator_moves_partitions() {
     let partitions = vec![(vec![1], 10); 9];
     let mut world = World::new(&[0, 0, 0], &partitions);
-    assert_eq!(
-        balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true).len(),
-        CONCURRENT_MOVES
-    );
+    assert_eq!(balance(&world.metadata.topology(), &world.load(), OPTIONS).len(), CONCURRENT_MOVES);
     let fence = FenceBroker { broker_id: 3, incarnation: incarnation(3), lost: Vec::new() };
     world.apply(1, fence.into());
-    assert_eq!(balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true), vec![]);
+    assert_eq!(balance(&world.metadata.topology(), &world.load(), OPTIONS), vec![]);
     // Its replicas are replaced when it is removed.
     world.apply(1, RemoveBroker { broker_id: 3, is_automatic: false }.into());
     let partition = ReassignPartition {
@@ -245,14 +260,15 @@ fn nothing_moves_while_a_broker_is_unavailable_or_an_operator_moves_partitions()
         ..Default::default()
     };
     world.apply(1, partition.into());
-    assert_eq!(balance(&world.metadata.topology(), &world.load(), CONCURRENT_MOVES, true), vec![]);
+    assert_eq!(balance(&world.metadata.topology(), &world.load(), OPTIONS), vec![]);
 }
 
 #[test]
 fn a_move_whose_target_was_removed_gets_another_one() {
     let mut world = World::new(&[0, 0, 0], &[(vec![1], 10)]);
     world.drain(1);
-    let next = |world: &World| balance(&world.metadata.topology(), &world.load(), 1, false);
+    let options = BalancerOptions { at_once: 1, rebalance: false, ..OPTIONS };
+    let next = |world: &World| balance(&world.metadata.topology(), &world.load(), options);
     let first = next(&world).remove(0);
     let target = first.replicas[0];
     world.apply(1, ReassignPartition::from(first).into());
@@ -263,6 +279,51 @@ fn a_move_whose_target_was_removed_gets_another_one() {
     world.apply(1, RemoveBroker { broker_id: target, is_automatic: false }.into());
     let again = next(&world).remove(0);
     assert_eq!((&*again.replicas, again.reason), (&[5 - target][..], MoveReason::Removed));
+}
+
+#[test]
+fn leaders_go_to_the_first_zone_and_fail_over_in_order() {
+    let mut world = World::new(&[1, 2, 3], &vec![(vec![1, 2, 3], 10); 6]);
+    world.prefer("rack-3,rack-2");
+    assert_eq!(world.balance(), 6);
+    for broker_id in [3, 2] {
+        assert_eq!(world.leaders(), [broker_id; 6]);
+        let fence =
+            FenceBroker { broker_id, incarnation: incarnation(broker_id), lost: Vec::new() };
+        world.apply(1, fence.into());
+        assert_eq!(world.balance(), 0);
+    }
+    assert_eq!(world.leaders(), [1; 6]);
+}
+
+#[test]
+fn a_drained_broker_does_not_lead_although_its_zone_is_preferred() {
+    let mut world = World::new(&[1, 2, 3], &[(vec![1, 2, 3], 10)]);
+    world.prefer("rack-1,rack-3");
+    for (drain, leader) in [(Some("true"), 3), (None, 1)] {
+        world.configure(1, "broker.drain", drain);
+        world.balance();
+        assert_eq!(world.leaders(), [leader]);
+    }
+}
+
+#[test]
+fn the_default_zones_need_level_7_and_copy_nothing_without_the_balancer() {
+    let mut world = World::new(&[1, 2, 3], &[(vec![1, 2], 10), (vec![1, 3], 10)]);
+    let default = ["rack-3".to_owned()];
+    let options = BalancerOptions { rebalance: false, default_zones: &default, ..OPTIONS };
+    let targets = |world: &World| -> Vec<Vec<i32>> {
+        let moves = balance(&world.metadata.topology(), &world.load(), options);
+        moves.into_iter().map(|planned| planned.replicas).collect()
+    };
+    for (level, expected) in
+        [(crate::level::SIXTH, vec![]), (crate::level::SEVENTH, vec![vec![3, 1]])]
+    {
+        world.metadata.image.topology.level = level;
+        assert_eq!(targets(&world), expected);
+    }
+    world.prefer("");
+    assert!(targets(&world).is_empty());
 }
 
 /// Racks of the brokers, and partitions with replicas and bytes.
@@ -280,6 +341,21 @@ fn cluster() -> impl Strategy<Value = Cluster> {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: strandline_seeds::amount(15, 300), failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn it_ends_with_every_leader_in_the_best_zone((racks, partitions) in cluster()) {
+        let mut world = World::new(&racks, &partitions);
+        world.prefer("rack-2,rack-1");
+        let zones = LeaderZones::parse("rack-2,rack-1");
+        for drain in [None, Some("true"), None] {
+            world.configure(1, "broker.drain", drain);
+            world.balance();
+            for leader in world.leaders() {
+                let is_missed = zones.are_missed_by(&world.metadata.topology(), &[leader]);
+                prop_assert!(!is_missed, "{:?}", world.partitions());
+            }
+        }
+    }
 
     #[test]
     fn it_comes_to_an_end(
@@ -312,7 +388,8 @@ fn a_held_broker_gets_partitions_and_groups_only_after_its_release() {
         world.metadata.image.topology.level = level;
         let gets_work = |world: &World| {
             let topology = world.metadata.topology();
-            let placed = super::assign_replicas(&topology, 0, 4, 1, 0).unwrap();
+            let placed =
+                super::assign_replicas(&topology, &LeaderZones::default(), 0, 4, 1, 0).unwrap();
             [placed.contains(&vec![2]), topology.shards.iter().any(|it| it.broker_id == 2)]
         };
         world.configure(2, "broker.held", Some("true"));

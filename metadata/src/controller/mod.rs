@@ -7,6 +7,7 @@ mod balancer;
 mod balancer_test;
 mod clocks;
 mod following;
+mod leader_zones;
 mod leadership;
 mod liveness;
 mod placement;
@@ -19,15 +20,19 @@ mod schema_changes;
 mod schema_merge;
 mod voters;
 
-pub use balancer::{Disk, Load, Move, balance};
+pub use balancer::{BalancerOptions, Disk, Load, Move, balance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks};
 pub use following::{follow, restore_access};
+pub(crate) use leader_zones::LEADER_ZONES;
+pub use leader_zones::LeaderZones;
 pub(crate) use leadership::{
     appoint, appoint_unclean, assign_shards, depose, disqualify, elect, has_leader, leave_isr,
     lose_records, set_isr, set_min_isr, suspect_records,
 };
 pub(crate) use liveness::{Liveness, Suspicion};
-pub use placement::{PlacementError, assign_replicas, place_on_live, place_partitions};
+pub use placement::{
+    PlacementError, assign_replicas, place_in_zones, place_on_live, place_partitions,
+};
 pub use racks::crowded_partitions;
 pub(crate) use reassignment::{reassign, settle};
 pub(crate) use replacement::next_replacement;

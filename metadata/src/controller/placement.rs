@@ -1,5 +1,8 @@
 //! Places the replicas of new partitions.
 
+use std::collections::BTreeMap;
+
+use super::LeaderZones;
 use super::racks::crowding;
 use crate::image::Topology;
 use crate::records::PartitionAssignment;
@@ -26,12 +29,13 @@ pub enum PlacementError {
 ///
 /// `salt` decides where the round begins; pass something that differs between topics. Replicas are in as many racks as
 /// possible. Brokers that are drained or do not answer get only replicas for which there are no others: they copy them
-/// when they come back.
+/// when they come back. Leaders are in the first of `zones` that has a live broker.
 ///
 /// # Errors
 /// When there are fewer brokers than replicas wanted.
 pub fn assign_replicas(
     topology: &Topology,
+    zones: &LeaderZones<'_>,
     first: usize,
     count: usize,
     replication_factor: usize,
@@ -53,10 +57,15 @@ pub fn assign_replicas(
     let last: Vec<i32> = last.collect();
     let missing = replication_factor.saturating_sub(brokers.len());
     let followers = replication_factor - missing - 1;
-    let start = (salt % brokers.len() as u64) as usize;
+    let rank = |id: &i32| zones.rank(topology, *id);
+    brokers.sort_by_key(rank);
+    let leaders = brokers.partition_point(|id| rank(id) == rank(&brokers[0]));
+    let start = (salt % leaders as u64) as usize;
+    // The shifts spread followers evenly only if all brokers lead. Otherwise they are counted.
+    let mut counts = BTreeMap::<i32, usize>::new();
     let assignment = |partition: usize| {
-        let round = partition / brokers.len();
-        let leader = (start + partition) % brokers.len();
+        let round = partition / leaders;
+        let leader = (start + partition) % leaders;
         // Shifts of 1 to n - 1, another one for each follower.
         let shift = |follower: usize| 1 + (round + follower) % (brokers.len() - 1);
         let others = (0..brokers.len() - 1).map(shift);
@@ -65,8 +74,18 @@ pub fn assign_replicas(
         let mut replicas = vec![brokers[leader]];
         for _ in 0..followers {
             let free = others.iter().filter(|id| !replicas.contains(id));
-            let next = free.min_by_key(|id| crowding(topology, replicas.iter().chain([*id])));
+            let next = free.min_by_key(|id| {
+                (
+                    crowding(topology, replicas.iter().chain([*id])),
+                    rank(id),
+                    counts.get(*id).copied(),
+                )
+            });
             replicas.extend(next.copied());
+        }
+        if leaders < brokers.len() {
+            replicas.sort_by_key(rank);
+            replicas.iter().for_each(|id| *counts.entry(*id).or_default() += 1);
         }
         replicas.extend(last.iter().cycle().skip(partition % all).take(missing));
         replicas
@@ -78,8 +97,9 @@ pub fn assign_replicas(
 ///
 /// # Errors
 /// As [`assign_replicas`].
-pub fn place_partitions(
+pub fn place_in_zones(
     topology: &Topology,
+    zones: &LeaderZones<'_>,
     first: usize,
     count: usize,
     replication_factor: usize,
@@ -88,8 +108,22 @@ pub fn place_partitions(
     let salt = seed.iter().fold(0_u64, |hash, byte| {
         hash.wrapping_mul(0x0100_0000_01b3).wrapping_add(u64::from(*byte))
     });
-    let placed = assign_replicas(topology, first, count, replication_factor, salt)?;
+    let placed = assign_replicas(topology, zones, first, count, replication_factor, salt)?;
     Ok(placed.into_iter().map(|replicas| PartitionAssignment { replicas }).collect())
+}
+
+/// As [`place_in_zones`], but leaves the zones of leaders to the balancer.
+///
+/// # Errors
+/// As [`assign_replicas`].
+pub fn place_partitions(
+    topology: &Topology,
+    first: usize,
+    count: usize,
+    replication_factor: usize,
+    seed: &[u8],
+) -> Result<Vec<PartitionAssignment>, PlacementError> {
+    place_in_zones(topology, &LeaderZones::default(), first, count, replication_factor, seed)
 }
 
 /// As [`place_partitions`], with fewer replicas where there are fewer live brokers.
@@ -109,7 +143,6 @@ pub fn place_on_live(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
     use std::sync::Arc;
 
     use super::*;
@@ -125,7 +158,15 @@ mod tests {
         for brokers in 1..=7 {
             for factor in 1..=brokers as usize {
                 let count = 7 * 60;
-                let placed = assign_replicas(&topology(brokers), 0, count, factor, 3).unwrap();
+                let placed = assign_replicas(
+                    &topology(brokers),
+                    &LeaderZones::default(),
+                    0,
+                    count,
+                    factor,
+                    3,
+                )
+                .unwrap();
                 let mut leaders: BTreeMap<i32, usize> = BTreeMap::new();
                 for replicas in &placed {
                     let mut distinct = replicas.clone();
@@ -147,18 +188,35 @@ mod tests {
         for (id, broker) in &mut all.brokers {
             Arc::make_mut(broker).rack = Some(["a", "b"][usize::from(*id > 4)].into());
         }
-        for replicas in assign_replicas(&all, 0, 30, 2, 0).unwrap() {
+        for replicas in assign_replicas(&all, &LeaderZones::default(), 0, 30, 2, 0).unwrap() {
             assert_ne!(replicas[0] > 4, replicas[1] > 4, "{replicas:?}");
         }
     }
 
     #[test]
+    fn replicas_are_in_the_order_of_the_zones_and_even_within_each() {
+        let mut all = topology(6);
+        for (broker, zone) in all.brokers.values_mut().zip(["a", "a", "b", "b", "c", "c"]) {
+            Arc::make_mut(broker).rack = Some(zone.into());
+        }
+        let zones = LeaderZones::parse("gone, c,b");
+        assert_eq!(zones.unknown(&all), ["gone"]);
+        for factor in 1..=3 {
+            let placed = assign_replicas(&all, &zones, 0, 12, factor, 5).unwrap();
+            for (at, brokers) in [[5, 6], [3, 4], [1, 2]].into_iter().enumerate().take(factor) {
+                let counts = brokers.map(|id| placed.iter().filter(|it| it[at] == id).count());
+                assert_eq!(counts, [6, 6], "{placed:?}");
+            }
+        }
+    }
+
+    #[test]
     fn more_replicas_than_brokers_are_refused() {
-        let error = assign_replicas(&topology(2), 0, 1, 3, 0).unwrap_err();
+        let error = assign_replicas(&topology(2), &LeaderZones::default(), 0, 1, 3, 0).unwrap_err();
         assert_eq!(error, PlacementError::NotEnoughBrokers { wanted: 3, brokers: 2 });
         let mut partly = topology(3);
         Arc::make_mut(partly.brokers.get_mut(&2).unwrap()).is_fenced = true;
-        for replicas in assign_replicas(&partly, 0, 4, 3, 0).unwrap() {
+        for replicas in assign_replicas(&partly, &LeaderZones::default(), 0, 4, 3, 0).unwrap() {
             assert_eq!((replicas.len(), replicas[2]), (3, 2), "the dead one comes last");
         }
     }

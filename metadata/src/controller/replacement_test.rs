@@ -61,7 +61,11 @@ impl World {
 
     /// Lets the balancer recreate the replicas of partition 0, and the new ones catch up.
     fn rebuild(&mut self) {
-        for planned in balance(&self.0.topology(), &Load::default(), 10, false) {
+        for planned in balance(
+            &self.0.topology(),
+            &Load::default(),
+            super::BalancerOptions { at_once: 10, rebalance: false, default_zones: &[] },
+        ) {
             self.apply(ReassignPartition::from(planned)).unwrap();
         }
         let topology = self.0.topology();

@@ -31,7 +31,7 @@ pub enum MoveReason {
     Replicas = 3,
     /// The disk of a broker was fuller than others.
     Disk = 4,
-    /// A broker was the preferred leader of more partitions than others.
+    /// A broker was the preferred leader of more partitions than others, or outside `leader.zones`.
     Leaders = 5,
     /// A restored topic had fewer replicas than before its restore.
     Restored = 6,
@@ -87,7 +87,7 @@ impl MoveReason {
             Self::Removed => "the broker was removed",
             Self::Replicas => "too many replicas on one broker",
             Self::Disk => "too much data on one broker",
-            Self::Leaders => "too many leaders on one broker",
+            Self::Leaders => "another broker should lead",
             Self::Restored => "the topic was restored with fewer replicas",
         }
     }

@@ -4,16 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_admin::availability::below_min_isr;
 use strandline_admin_api::types::{HealthFinding, HealthKind};
-use strandline_metadata::controller::crowded_partitions;
+use strandline_metadata::controller::{LeaderZones, crowded_partitions};
 use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
 use strandline_metrics::topic_label;
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
+use strandline_settings::own_settings::DEFAULT_LEADER_ZONES;
 
 /// Partitions that a finding names. A report keeps this many for each tenant.
 pub(crate) const NAMES_MAX: usize = 10;
 
 const START_BROKERS: &str = "Start the brokers that are down, and wait until they have caught up.";
+const WAIT_FOR_BALANCER: &str = "The balancer moves them once all brokers are running, if \
+    balancer.enable is set and the other disks have room; see: strandline cluster moves";
 const WAIT_FOR_REPLICAS: &str = "All brokers are running. Wait until they have caught up. If they do not, \
     check their disks, and that both UDP ports of cluster.listener are open.";
 
@@ -69,17 +72,56 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
     let crowded = HealthKind::UnderReplicated.finding(
         "have several replicas in one rack, although other racks have none",
         "The loss of that rack can stop their writes.",
-        "The balancer moves them once all brokers are running, if balancer.enable is set and the other \
-         disks have room; see: strandline cluster moves",
+        WAIT_FOR_BALANCER,
     );
     let others = [
         (refusing.about("min_isr"), below_min_isr(topology, settings)),
         (degraded, behind),
         (crowded.about("racks"), crowded_partitions(topology)),
     ];
-    let all = offline.chain(others);
+    let all = offline.chain(others).chain(outside_zones(topology, settings));
     all.filter_map(|(finding, partitions)| about_partitions(finding, topology, &partitions))
         .collect()
+}
+
+/// Notices about `leader.zones` that cannot be followed.
+fn outside_zones(
+    topology: &Topology,
+    settings: &Settings,
+) -> [(HealthFinding, Vec<TopicPartition>); 2] {
+    let default = settings.get(&DEFAULT_LEADER_ZONES);
+    let mut names = BTreeSet::new();
+    let mut without_broker = Vec::new();
+    let mut without_replica = Vec::new();
+    for topic in topology.topics() {
+        let zones = LeaderZones::new(topology, &topic.configs, &default);
+        let unknown = zones.unknown(topology);
+        for (partition, registration) in (0..).zip(&topic.partitions) {
+            let tp = TopicPartition { topic_id: topic.id, partition };
+            if !unknown.is_empty() {
+                without_broker.push(tp);
+            } else if zones.are_missed_by(topology, &registration.replicas) {
+                without_replica.push(tp);
+            }
+        }
+        names.extend(unknown);
+    }
+    let affects = "Their leaders may be in another zone than their producers.";
+    let names = Vec::from_iter(names).join(", ");
+    let unknown = HealthKind::UnderReplicated.finding(
+        format!("prefer leaders in a zone that has no broker: {names}"),
+        affects,
+        "Correct leader.zones or default.leader.zones, or start a broker with that broker.rack.",
+    );
+    let missed = HealthKind::UnderReplicated.finding(
+        "have no replica in the zone that they prefer for leaders",
+        affects,
+        WAIT_FOR_BALANCER,
+    );
+    [
+        (unknown.about("unknown_zone").into_notice(), without_broker),
+        (missed.about("leader_zones").into_notice(), without_replica),
+    ]
 }
 
 /// What a partition without a leader waits for, how it gets one, and how it does at a loss.

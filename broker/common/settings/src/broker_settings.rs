@@ -312,7 +312,7 @@ settings! {
         };
     LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: u64 = BrokerStatic "leader.imbalance.check.interval.seconds",
         "How often a broker checks for partitions that it leads although another broker is the \
-         preferred leader." {
+         preferred leader. That broker takes over if it stays in sync for a fifth of this time." {
             default: Fallback::Text("300"),
             unit: Unit::Seconds,
             validator: Validator::AtLeast(1),

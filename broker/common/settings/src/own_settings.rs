@@ -138,6 +138,12 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(1_024),
         };
+    DEFAULT_LEADER_ZONES: Vec<String> = BrokerDynamic "default.leader.zones",
+        "The zones for the leaders of topics that do not set leader.zones. Give all brokers the \
+         same value." {
+            default: Fallback::Text(""),
+            validator: super::topic_settings::ZONES,
+        };
     BROKER_DRAIN: bool = BrokerDynamic "broker.drain",
         "Whether the replicas of this broker move to others, for example before it is removed. \
          `strandline cluster drain` sets it." {

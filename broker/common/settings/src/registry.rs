@@ -256,6 +256,7 @@ mod tests {
             TOPIC.iter().filter(|s| !kafka.iter().any(|(n, _)| *n == s.name)).collect();
         let own: Vec<_> = own.iter().map(|s| s.name).collect();
         let expected = [
+            "leader.zones",
             "link.name",
             "deletion.protection",
             "tier.local.copy",

@@ -61,6 +61,11 @@ const THROTTLED_REPLICAS: Validator =
         _ => Err("must be a list".to_owned()),
     });
 
+pub(super) const ZONES: Validator = Validator::Rule("at most 8 zones", |value| match value {
+    Value::List(zones) if zones.len() <= 8 => Ok(()),
+    _ => Err("at most 8 zones are expected".to_owned()),
+});
+
 settings! {
     TOPIC;
 
@@ -159,6 +164,14 @@ settings! {
             default: Fallback::Text(""),
             validator: THROTTLED_REPLICAS,
             stored_data: UNCHANGED,
+        };
+    LEADER_ZONES: Vec<String> = Topic "leader.zones",
+        "The zones (broker.rack) in which the leaders should be, the most preferred first. If none \
+         of them has an in-sync replica, any other zone leads. Empty for no preference." {
+            default: Fallback::Text(""),
+            validator: ZONES,
+            synonyms: &["default.leader.zones"],
+            stored_data: "with balancer.enable, replicas move to the listed zones that have none.",
         };
     LOCAL_RETENTION_BYTES: i64 = Topic "local.retention.bytes",
         "Bytes per partition of a tiered topic that are kept on the local disk after upload. -2 \

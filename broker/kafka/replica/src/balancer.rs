@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_metadata::Metadata;
-use strandline_metadata::controller::{Load, Move, balance};
+use strandline_metadata::controller::{BalancerOptions, Load, Move, balance};
 use strandline_metadata::records::{ReassignPartition, SetConfigs};
 use strandline_protocol::Uuid;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::{BALANCER_ENABLE, BALANCER_MOVES_MAX};
+use strandline_settings::own_settings::{
+    BALANCER_ENABLE, BALANCER_MOVES_MAX, DEFAULT_LEADER_ZONES,
+};
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 use tokio::time::Instant;
 
@@ -97,7 +99,12 @@ impl Balancer {
 
     fn plan(&self, load: &Load) -> Vec<Move> {
         let at_once = usize::try_from(self.settings.get(&BALANCER_MOVES_MAX)).unwrap_or(1);
-        balance(&self.metadata.topology(), load, at_once, self.settings.get(&BALANCER_ENABLE))
+        let options = BalancerOptions {
+            at_once,
+            rebalance: self.settings.get(&BALANCER_ENABLE),
+            default_zones: &self.settings.get(&DEFAULT_LEADER_ZONES),
+        };
+        balance(&self.metadata.topology(), load, options)
     }
 
     async fn load(&self) -> Load {

@@ -5,10 +5,12 @@
 //! |---|---|
 //! | controlled shutdown of this broker | the next in-sync replica |
 //! | reassignment away from the leader, or a requested preferred election | the one that the metadata names |
-//! | the preferred replica is in sync again, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
+//! | the preferred replica has been in sync for a while, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
 //! | this broker's disk is full | the next in-sync replica with space: see `full_disk` |
 //! | no follower reaches this broker | the one that was last in sync: see `unreachable_leader` |
 
+use std::collections::HashSet;
+use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +33,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 pub(super) const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How often a preferred replica must be seen in sync before it leads again.
+const STABILITY_CHECKS: u32 = 60;
 
 /// Concurrent transfers share entries of the metadata log.
 pub(super) const CONCURRENT_TRANSFERS: usize = 100;
@@ -84,9 +89,11 @@ impl Replication {
     /// Kafka's automatic leader rebalance.
     pub(super) async fn elect_preferred_leaders(self: Arc<Self>, job: Job) {
         let interval = self.settings().get(&LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS);
+        let interval = Duration::from_secs(interval);
         loop {
-            tokio::time::sleep(Duration::from_secs(interval)).await;
-            let mut pending = self.pending_preferred_elections();
+            tokio::time::sleep(interval).await;
+            // A broker that keeps failing would interrupt the producers each time that it leads.
+            let mut pending = lasting(interval / 5, || self.pending_preferred_elections()).await;
             if !pending.is_empty() {
                 let loads = self.loads().read().await;
                 pending.retain(|(_, id)| loads.get(id).is_some_and(|load| !load.is_full));
@@ -107,7 +114,7 @@ impl Replication {
     }
 
     /// The partitions that this broker leads while their preferred replica is in sync, each with that replica.
-    fn pending_preferred_elections(&self) -> Vec<(TopicPartition, i32)> {
+    fn pending_preferred_elections(&self) -> HashSet<(TopicPartition, i32)> {
         let topology = self.metadata().topology();
         let pending = self.transferable(&topology).filter_map(|(tp, partition)| {
             let preferred = partition.replicas[0];
@@ -164,5 +171,34 @@ impl Replication {
         }
         self.partitions().applied(self.metadata().topology().index).await;
         true
+    }
+}
+
+/// The items that `read` keeps returning for the whole `time`.
+async fn lasting<T: Eq + Hash>(time: Duration, read: impl Fn() -> HashSet<T>) -> HashSet<T> {
+    let mut items = read();
+    for _ in 0..STABILITY_CHECKS {
+        if items.is_empty() {
+            break;
+        }
+        tokio::time::sleep(time / STABILITY_CHECKS).await;
+        let current = read();
+        items.retain(|item| current.contains(item));
+    }
+    items
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_replica_that_drops_out_briefly_has_to_wait_for_the_next_check() {
+        let start = tokio::time::Instant::now();
+        let in_sync = || match start.elapsed().as_secs() {
+            40..43 => HashSet::from(["steady", "late"]),
+            _ => HashSet::from(["steady", "flapping"]),
+        };
+        assert_eq!(lasting(Duration::from_secs(60), in_sync).await, HashSet::from(["steady"]));
     }
 }

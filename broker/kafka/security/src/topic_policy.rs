@@ -71,6 +71,13 @@ impl TopicPolicy {
         retention: Option<(u64, String)>,
         brokers: usize,
     ) -> Self {
+        // Zones choose brokers too, also in a plan that is older than that config.
+        if stored.get(REPLICA_ASSIGNMENT).is_some_and(|rule| rule.is_forbidden) {
+            let forbidden = TopicRule { is_forbidden: true, ..TopicRule::default() };
+            stored
+                .entry(strandline_settings::topic_settings::LEADER_ZONES.name.to_owned())
+                .or_insert(forbidden);
+        }
         if retention.is_some() {
             stored.entry(RETENTION_MS.name.to_owned()).or_default();
             stored.entry(CLEANUP_POLICY.name.to_owned()).or_default();

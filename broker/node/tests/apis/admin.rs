@@ -315,7 +315,7 @@ async fn settings_are_described_in_every_version() {
     assert_eq!(node.ask(4, &some).await.results[0].configs.len(), 1);
     some.resources[0].configuration_keys = Some(Vec::new());
     let all = node.ask(4, &some).await.results.remove(0);
-    assert_eq!(all.configs.len(), 60, "no names stand for all");
+    assert_eq!(all.configs.len(), 62, "no names stand for all");
 
     let cases = [
         (2, "missing", 3),

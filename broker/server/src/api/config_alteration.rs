@@ -245,6 +245,7 @@ impl Target<'_> {
             rules::check_topic(self.settings, Some(&before), &after)
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
         }
+        super::leader_zones::check(self.topology, &before, &after)?;
         Ok((before, after))
     }
 

@@ -115,7 +115,15 @@ fn plan(
     })?;
     let factor = topic.partitions.first().map_or(1, |partition| partition.replication_factor());
     let partitions: Vec<PartitionAssignment> = match &asked.assignments {
-        None => place(topology, current, added, factor, topic.name.as_bytes())?,
+        None => place(
+            topology,
+            settings,
+            &topic.configs,
+            current,
+            added,
+            factor,
+            topic.name.as_bytes(),
+        )?,
         Some(lists) => {
             if lists.len() != added {
                 let text = format!(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use strandline_metadata::controller::place_partitions;
+use strandline_metadata::controller::{LeaderZones, place_in_zones};
 use strandline_metadata::records::{ConfigValue, CreateTopic, PartitionAssignment, config_values};
 use strandline_metadata::{Command, Topology};
 use strandline_protocol::ErrorCode;
@@ -20,6 +20,7 @@ use strandline_resources::random_id;
 use strandline_security::pin_retention;
 use strandline_security::{Namespace, Operation, Resource, Tenant, TopicPolicy, check_topic_name};
 use strandline_settings::broker_settings::{DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS};
+use strandline_settings::own_settings::DEFAULT_LEADER_ZONES;
 use strandline_settings::{Settings, describe, rules};
 
 use super::api_error::{ApiError, proposed_for, wait_until_applied, with_timeout};
@@ -158,7 +159,7 @@ fn plan(
     let policy = TopicPolicy::of(topology, settings, tenant.name());
     let configs = overrides(settings, &policy, topic)?;
     let partitions = if topic.assignments.is_empty() {
-        automatic_assignment(topology, settings, &policy, topic, *budget)?
+        automatic_assignment(topology, settings, &policy, topic, &configs, *budget)?
     } else {
         policy.check_replica_assignment()?;
         let partitions = manual_assignment(topology, topic)?;
@@ -167,6 +168,7 @@ fn plan(
             .check_replication_factor(partitions.first().map_or(0, |first| first.replicas.len()))?;
         partitions
     };
+    super::leader_zones::check(topology, &BTreeMap::new(), &configs)?;
     *budget = budget.checked_sub(partitions.len()).ok_or_else(too_many)?;
     Ok(CreateTopic {
         tenant: StrBytes::from(tenant.name()),
@@ -207,6 +209,7 @@ fn automatic_assignment(
     settings: &Settings,
     policy: &TopicPolicy,
     topic: &CreatableTopic,
+    configs: &BTreeMap<String, String>,
     budget: usize,
 ) -> Result<Vec<PartitionAssignment>, ApiError> {
     let factor = match topic.replication_factor {
@@ -235,18 +238,22 @@ fn automatic_assignment(
     let factor = usize::try_from(factor).unwrap_or(usize::MAX);
     policy.check_partitions(count)?;
     policy.check_replication_factor(factor)?;
-    place(topology, 0, count, factor, topic.name.as_bytes())
+    place(topology, settings, configs, 0, count, factor, topic.name.as_bytes())
 }
 
-/// Replicas for partitions `first` to `first + count - 1`.
+/// Replicas for partitions `first` to `first + count - 1` of a topic with these `configs`.
 pub(super) fn place(
     topology: &Topology,
+    settings: &Settings,
+    configs: &BTreeMap<String, String>,
     first: usize,
     count: usize,
     factor: usize,
     seed: &[u8],
 ) -> Result<Vec<PartitionAssignment>, ApiError> {
-    let placed = place_partitions(topology, first, count, factor, seed);
+    let default = settings.get(&DEFAULT_LEADER_ZONES);
+    let zones = LeaderZones::new(topology, configs, &default);
+    let placed = place_in_zones(topology, &zones, first, count, factor, seed);
     placed.map_err(|_| {
         let text = format!(
             "Unable to replicate the partition {factor} time(s): The target replication factor of \

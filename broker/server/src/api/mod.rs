@@ -70,6 +70,7 @@ pub mod init_producer_id;
 pub mod join_group;
 mod leader_change;
 mod leader_hints;
+mod leader_zones;
 pub mod leave_group;
 pub mod list_config_resources;
 pub mod list_groups;

@@ -89,6 +89,7 @@ pub const HARMLESS: &[&str] = &[
     "follower.replication.throttled.replicas",
     "index.interval.bytes",
     "leader.replication.throttled.replicas",
+    "leader.zones",
     "link.name",
     "local.retention.bytes",
     "local.retention.ms",

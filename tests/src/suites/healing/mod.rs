@@ -4,6 +4,7 @@ mod advice;
 mod backup;
 mod damage;
 mod disks;
+mod leader_zones;
 mod site;
 mod upkeep;
 
@@ -50,6 +51,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("recovery point without a leader", backup::recovery_point_without_a_leader),
     ("recovery point after a restart", backup::recovery_point_after_a_restart),
     ("crowded zone", advice::crowded_zone),
+    ("leaders in their zones", leader_zones::run),
     ("traffic between zones", advice::zone_traffic),
     ("replication is compressed", advice::compressed_replication),
     ("groups after a recovery", advice::groups_after_a_recovery),

@@ -33,7 +33,7 @@ choices! {
         Drill = "drill",
         /// A broker is down, or does not respond.
         BrokerDown = "broker_down",
-        /// Partitions have replicas that are not in sync, or that share a rack.
+        /// Partitions have replicas that are not in sync, that share a rack, or none in `leader.zones`.
         UnderReplicated = "under_replicated",
         /// A dead broker has yet to be replaced, or a new node has yet to become a broker.
         Replacement = "replacement",

@@ -74,6 +74,8 @@ impl Rule {
         // Tools send back the configs that they were told.
         let (violated, advice) = if value == default {
             return Ok(());
+        } else if self.is_forbidden && default.is_empty() {
+            (of_plan("forbidden".to_owned()), "do not set it".to_owned())
         } else if self.is_forbidden {
             (of_plan("forbidden".to_owned()), format!("leave it at {default}"))
         } else if let Some((ms, limit)) = self.exceeded_retention(&value) {

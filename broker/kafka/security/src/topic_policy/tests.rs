@@ -28,6 +28,21 @@ fn policy(rules: &str, retention: Option<u64>) -> TopicPolicy {
 }
 
 #[test]
+fn a_plan_that_forbids_assignments_forbids_zones_unless_it_has_a_rule_for_them() {
+    for (rules, zones, is_allowed) in [
+        ("", "a", true),
+        ("replica.assignment.forbidden=true", "a", false),
+        ("replica.assignment.forbidden=true", "", true),
+        ("replica.assignment.forbidden=true leader.zones.allowed=|a|b", "b,a", true),
+        ("replica.assignment.forbidden=true leader.zones.allowed=|a|b", "", true),
+    ] {
+        let admitted =
+            policy(rules, None).admit_configs(&mut configs(&format!("leader.zones={zones}")));
+        assert_eq!(admitted.is_ok(), is_allowed, "{rules}: {admitted:?}");
+    }
+}
+
+#[test]
 fn violations_name_the_config_the_rule_and_the_plan() {
     let policy = policy(
         "segment.ms.min=600000 retention.bytes.max=1000 cleanup.policy.allowed=delete \

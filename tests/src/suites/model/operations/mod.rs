@@ -34,6 +34,7 @@ mod health;
 mod inherit_tails;
 mod inspect;
 mod kill;
+mod leader_zones;
 mod limit;
 mod link;
 mod load;
@@ -102,6 +103,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     lost_password::OPERATION,
     link::OPERATION,
     reassign::OPERATION,
+    leader_zones::OPERATION,
     replace_broker::OPERATION,
     cutover::OPERATION,
     move_tier::OPERATION,
