@@ -7,6 +7,7 @@ mod node_files;
 mod reset;
 mod session;
 mod store;
+mod zones;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use strandline_dev::{Minio, OwnObjects, Stop};
 use strandline_resources::random_id;
-use strandline_settings::broker_settings::{ADVERTISED_LISTENERS, DATA_DIR, LISTENERS};
+use strandline_settings::broker_settings::{
+    ADVERTISED_LISTENERS, BROKER_RACK, DATA_DIR, LISTENERS,
+};
 use strandline_settings::own_settings::{
     ADMIN_LISTENER, JOURNAL_PREALLOC, TIER_READ_ONLY, TIER_URL,
 };
@@ -116,6 +119,9 @@ impl<'a> Run<'a> {
         let data = settings.data_dir();
         let is_usual_cluster = arguments.nodes.is_some() && given.is_none();
         let data = cluster_beside(&data).filter(|_| is_usual_cluster).unwrap_or(data);
+        let has_rack = is_given(&settings, BROKER_RACK.setting());
+        ensure!(!arguments.zones || !has_rack, "--zones cannot be used with broker.rack");
+        ensure!(!arguments.zones || arguments.nodes > Some(1), "--zones needs several brokers");
         if arguments.nodes.is_some() {
             node_files::check(&settings)?;
         }
@@ -228,13 +234,20 @@ impl<'a> Run<'a> {
         let new_store = self.new_store.as_ref();
         if let Some(count) = arguments.nodes {
             let settings = self.settings()?;
-            let running = Box::pin(cluster::run(&mut self.session, &settings, data, count, stop));
+            let running = Box::pin(cluster::run(
+                &mut self.session,
+                &settings,
+                data,
+                count,
+                self.minio.as_ref(),
+                stop,
+            ));
             return runtime.block_on(NewStore::watch(new_store, running));
         }
         let (settings, pid) = match arguments.node {
             Some(node) => (node_files::load(data, node)?, format!(" pid={}", std::process::id())),
             None if data.join("node-1.toml").exists() => bail!(
-                "{} belongs to a cluster: start all its brokers with --nodes, or one with --node",
+                "{} belongs to a cluster: start all its brokers with --nodes or --zones, or one with --node",
                 data.display()
             ),
             None => (self.settings()?, String::new()),

@@ -22,6 +22,7 @@ use strandline_tiering::store::preflight::create_bucket_if_missing;
 
 const USER: &str = "strandline";
 const BUCKET: &str = "strandline";
+const REPLICATION_PREFIX: &str = "s3://strandline-replication/dev";
 
 const NOT_INSTALLED: &str = "--minio needs the program `minio` on the PATH. Install it with \
     `conda install -c conda-forge minio-server` or `pixi global install minio-server`. To use an S3 \
@@ -169,7 +170,26 @@ impl Minio {
 
     /// The value for `tier.url`.
     pub fn url(&self) -> String {
-        format!("s3://{BUCKET}/tier?endpoint=http://127.0.0.1:{}&region=us-east-1", self.ports[0])
+        self.url_of(&format!("s3://{BUCKET}/tier"))
+    }
+
+    fn url_of(&self, prefix: &str) -> String {
+        format!("{prefix}?endpoint=http://127.0.0.1:{}&region=us-east-1", self.ports[0])
+    }
+
+    /// Creates the second bucket unless it exists, and returns the value for `replication.store.url`.
+    ///
+    /// # Errors
+    /// If the server fails.
+    pub async fn create_replication_bucket(&self) -> Result<String> {
+        let url = self.url_of(REPLICATION_PREFIX);
+        create_bucket_if_missing(&url.parse()?, &StoreOptions::default()).await?;
+        Ok(url)
+    }
+
+    /// Whether `url` is from [`Self::create_replication_bucket`], perhaps with an earlier port.
+    pub fn is_replication_url(url: &str) -> bool {
+        url.starts_with(REPLICATION_PREFIX)
     }
 
     /// The variable by which MinIO's client `mc` knows this server as `dev`.

@@ -4,6 +4,7 @@ mod lifecycle;
 mod manual;
 mod offload;
 mod second_day;
+mod zones;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 type Check = fn(&Laptop) -> Result<()>;
 
-const CHECKS: [(&str, Check); 18] = [
+const CHECKS: [(&str, Check); 19] = [
     ("the command with MinIO, in a row and in parallel", manual::with_minio),
     ("the fixtures", manual::fixtures),
     ("the program of an archive", manual::archive),
@@ -52,6 +53,7 @@ const CHECKS: [(&str, Check); 18] = [
         "a file is applied before the ready line, and a reset leaves nothing",
         second_day::apply_and_reset,
     ),
+    ("three zones, on a directory and on MinIO", zones::run),
     ("faults of the store", offload::faults),
     ("the demo", offload::demo),
     ("internal topics and units", offload::kafka_clients),

@@ -56,7 +56,12 @@ pub(crate) struct Dev {
     /// Start a cluster of this many brokers, each in its own process. Their settings are saved in
     /// the data directory
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99), conflicts_with_all = ["advertise", "node"])]
+    #[arg(default_value_if("zones", "true", "3"))]
     pub(crate) nodes: Option<u32>,
+    /// Start three brokers in the zones a, b and c, with a second store for topics with
+    /// replication.path=store: DATA/replication, or a bucket of --minio
+    #[arg(long, conflicts_with_all = ["advertise", "node"])]
+    pub(crate) zones: bool,
     /// Start only this broker of a cluster that was created with --nodes, for example after it was
     /// killed
     #[arg(long, value_name = "ID", conflicts_with_all = ["listen", "advertise", "tier", "set", "ephemeral", "reset", "minio", "demo", "free_ports", "exec"])]

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use strandline_dev::Stop;
+use strandline_dev::{Minio, Stop};
 use strandline_node::cluster::{certificates_dir, init};
 use strandline_settings::{APPLY_VARIABLE, Settings};
 use strandline_transport::Authority;
@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::node_files::{self, load, node_file};
 use super::session::{Ready, Session};
+use super::zones;
 use crate::output::note;
 use crate::serve::Ended;
 
@@ -32,6 +33,7 @@ pub(super) async fn run(
     common: &Settings,
     data: &Path,
     count: u32,
+    minio: Option<&Minio>,
     stop: &mut Stop,
 ) -> Result<Ended> {
     let (shown, set) = (data.display(), &session.arguments.set);
@@ -47,6 +49,12 @@ pub(super) async fn run(
     // The settings are read again, maybe from another directory.
     let data = &data.canonicalize()?;
     (1..=count).try_for_each(|node| node_files::write(set, common, data, (node, count)))?;
+    if let Some(minio) = minio {
+        zones::follow_minio(data, count, minio).await?;
+    }
+    if session.arguments.zones {
+        zones::add(data, count, minio).await?;
+    }
     let first = load(data, 1)?;
     if !certificates_dir(&first).exists() {
         init(&first, Vec::new()).await?;

@@ -5,6 +5,7 @@
 //! | `node-N.toml` | settings of broker N |
 //! | `node-N/` | its data |
 //! | `tier/` | the object store of all |
+//! | `replication/` | their second store, with `--zones` |
 //!
 //! Each start writes its options over the saved ones. Environment variables are not saved, except
 //! for those that determine the settings in [`own`].
@@ -23,7 +24,9 @@ use strandline_settings::own_settings::{
     TIER_URL,
 };
 use strandline_settings::registry::broker_setting;
-use strandline_settings::{Loader, Machine, Place, Profile, Setting, Settings, split_host_port};
+use strandline_settings::{
+    Loader, Machine, Place, Profile, Setting, Settings, own_settings, split_host_port,
+};
 
 use super::is_given;
 use super::store::TIER;
@@ -113,16 +116,16 @@ pub(super) fn overridden_variables(set: &[String]) -> impl Iterator<Item = Strin
 }
 
 /// The file of one broker.
-struct NodeFile(toml::Table);
+pub(super) struct NodeFile(toml::Table);
 
 impl NodeFile {
-    fn read(data: &Path, node: u32) -> Result<Self> {
+    pub(super) fn read(data: &Path, node: u32) -> Result<Self> {
         let path = node_file(data, node);
         let saved = if path.exists() { crate::text_file::read(&path)? } else { String::new() };
         saved.parse().map(Self).with_context(|| format!("cannot read {}", path.display()))
     }
 
-    fn save(&self, data: &Path, node: u32) -> Result<()> {
+    pub(super) fn save(&self, data: &Path, node: u32) -> Result<()> {
         let path = node_file(data, node);
         crate::text_file::write_whole(&path, &(heading(node) + &self.0.to_string()))
             .with_context(|| format!("cannot write {}", path.display()))
@@ -130,7 +133,7 @@ impl NodeFile {
 
     /// The new places of the directories that were inside `data` before that was renamed.
     fn moved(&self, data: &Path, node: u32) -> Vec<(&'static Setting, PathBuf)> {
-        let path = |setting: &Setting| self.0.get(setting.name)?.as_str().map(Path::new);
+        let path = |setting: &Setting| self.get(setting).map(Path::new);
         let own = path(DATA_DIR.setting()).filter(|dir| dir.ends_with(format!("node-{node}")));
         let (Some(former), Ok(data)) = (own.and_then(Path::parent), data.canonicalize()) else {
             return Vec::new();
@@ -138,18 +141,22 @@ impl NodeFile {
         let inside = |setting: &'static Setting| {
             Some((setting, data.join(path(setting)?.strip_prefix(former).ok()?)))
         };
-        [DATA_DIR.setting(), TIER_URL.setting()]
+        [DATA_DIR.setting(), TIER_URL.setting(), own_settings::REPLICATION_STORE_URL.setting()]
             .into_iter()
             .filter(|_| former != data)
             .filter_map(inside)
             .collect()
     }
 
-    fn has(&self, setting: &Setting) -> bool {
+    pub(super) fn get(&self, setting: &Setting) -> Option<&str> {
+        self.0.get(setting.name)?.as_str()
+    }
+
+    pub(super) fn has(&self, setting: &Setting) -> bool {
         setting.names().any(|name| self.0.contains_key(name))
     }
 
-    fn set(&mut self, setting: &Setting, value: impl ToString) {
+    pub(super) fn set(&mut self, setting: &Setting, value: impl ToString) {
         self.0.retain(|name, _| !setting.names().any(|own| own == name));
         self.0.insert(setting.name.to_owned(), toml::Value::String(value.to_string()));
     }

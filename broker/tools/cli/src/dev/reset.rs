@@ -39,6 +39,7 @@ const FILES: &[&str] = &[
     "chunk-cache/foyer-storage-direct-fs-*",
     "tier/owner",
     "tier/ID/**",
+    "replication/carriers/ID/**",
     "journal/forget.json",
     "journal/purge.json",
     "usage",
