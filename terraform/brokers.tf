@@ -46,7 +46,7 @@ locals {
     "admin.listener"             = "0.0.0.0:9644"
     "schema.registry.listener"   = "0.0.0.0:8081"
     "replica.selector.class"     = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-  }, var.settings)
+  }, local.replication_settings, var.settings)
 }
 
 resource "aws_instance" "broker" {
@@ -90,7 +90,7 @@ resource "aws_instance" "broker" {
   }
 
   # The policy must exist before the first broker searches the bucket for the cluster.
-  depends_on = [aws_iam_role_policy.broker]
+  depends_on = [aws_iam_role_policy.broker, aws_iam_role_policy.replication]
 
   lifecycle {
     ignore_changes = [ami, user_data, instance_type, subnet_id, root_block_device]

@@ -18,6 +18,11 @@ output "bucket" {
   value       = aws_s3_bucket.history.bucket
 }
 
+output "replication_store_url" {
+  description = "The value of replication.store.url, with replication_bucket."
+  value       = one(values(local.replication_settings))
+}
+
 output "security_group" {
   description = "Security group of the brokers."
   value       = aws_security_group.broker.id

@@ -56,6 +56,12 @@ variable "settings" {
   default     = {}
 }
 
+variable "replication_bucket" {
+  description = "Whether to create the second bucket, for topics with replication.path=store. The subnets need a gateway endpoint for S3. Running brokers keep their settings: see docs/operations/zones.md."
+  type        = bool
+  default     = false
+}
+
 variable "client_security_groups" {
   description = "Security groups whose members may connect as clients and use the schema registry, keyed by a name of your choice."
   type        = map(string)

@@ -77,6 +77,24 @@ run "settings_reach_the_file_as_they_are" {
   }
 }
 
+run "no_second_bucket_by_default" {
+  assert {
+    condition     = output.replication_store_url == null
+    error_message = "there is a bucket that nobody has asked for"
+  }
+}
+
+run "new_brokers_get_the_second_bucket" {
+  variables {
+    brokers            = { a4 = "subnet-a", b4 = "subnet-b", c4 = "subnet-c" }
+    replication_bucket = true
+  }
+  assert {
+    condition     = strcontains(aws_instance.broker["a4"].user_data, "\"replication.store.url\" = \"s3://${aws_s3_bucket.replication[0].bucket}/replication?")
+    error_message = "the brokers do not know the second bucket"
+  }
+}
+
 run "two_brokers_are_refused" {
   command = plan
   variables {

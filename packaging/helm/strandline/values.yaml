@@ -16,6 +16,8 @@ bucket:
   scheme: s3
   # Required. Anyone who can read the bucket can join the cluster.
   name: ""
+  # A second bucket, for topics with replication.path=store. It shares the other values here.
+  replicationName: ""
   # NAMESPACE/NAME of the release by default. Each cluster needs its own.
   prefix: ""
   # Only for s3.

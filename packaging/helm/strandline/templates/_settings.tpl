@@ -10,7 +10,7 @@
 {{- end }}
 {{- end }}
 
-{{/* Takes the root context and a directory in the bucket. */}}
+{{/* Takes the root context, the name of a bucket and a directory in it. */}}
 {{- define "strandline.bucketUrl" -}}
 {{- $ := index . 0 -}}
 {{- $bucket := $.Values.bucket -}}
@@ -19,7 +19,7 @@
 {{- with $bucket.endpoint }}{{ $query = append $query (printf "endpoint=%s" .) }}{{ end -}}
 {{- with $bucket.region }}{{ $query = append $query (printf "region=%s" .) }}{{ end -}}
 {{- with $bucket.account }}{{ $query = append $query (printf "account=%s" .) }}{{ end -}}
-{{ $bucket.scheme | default "s3" }}://{{ $bucket.name }}/{{ $prefix }}/{{ index . 1 }}{{ with $query }}?{{ join "&" . }}{{ end }}
+{{ $bucket.scheme | default "s3" }}://{{ index . 1 }}/{{ $prefix }}/{{ index . 2 }}{{ with $query }}?{{ join "&" . }}{{ end }}
 {{- end }}
 
 {{/* The port of the schema registry and the table catalog. */}}
@@ -48,9 +48,10 @@ restarts nothing.
   "listener.name.tools.sasl.enabled.mechanisms" "PLAIN"
   "admin.listener" "0.0.0.0:9644"
   "cluster.listener" ":9192"
-  "cluster.join" (include "strandline.bucketUrl" (list . "cluster"))
-  "tier.url" (include "strandline.bucketUrl" (list . "tier"))
+  "cluster.join" (include "strandline.bucketUrl" (list . .Values.bucket.name "cluster"))
+  "tier.url" (include "strandline.bucketUrl" (list . .Values.bucket.name "tier"))
 -}}
+{{- with .Values.bucket.replicationName }}{{ $_ := set $fixed "replication.store.url" (include "strandline.bucketUrl" (list $ . "replication")) }}{{ end -}}
 {{- $config := include "strandline.flatten" (list "" .Values.config) | fromYaml -}}
 {{- $perPod := list "advertised.listeners" "broker.id" "broker.rack" "cluster.advertised.listener" "cluster.slot" "data.dir" "log.dir" "log.dirs" "node.id" -}}
 {{- range $name := concat (keys $fixed | sortAlpha) $perPod -}}

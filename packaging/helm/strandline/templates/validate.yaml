@@ -10,6 +10,10 @@
 {{- fail "bucket.region is only for bucket.scheme=s3" -}}
 {{- else if not .Values.bucket.name -}}
 {{- fail "bucket.name is required: brokers find each other in a bucket, and keep their history there" -}}
+{{- else if eq .Values.bucket.name (.Values.bucket.replicationName | default "") -}}
+{{- fail "bucket.replicationName must be another bucket than bucket.name" -}}
+{{- else if and .Values.bucket.replicationName (not .Values.racks.label) -}}
+{{- fail "bucket.replicationName needs racks.label: only replication between zones uses it" -}}
 {{- else if eq (int .Values.brokers) 2 -}}
 {{- fail "brokers must be 1, or at least 3: two brokers survive no failure" -}}
 {{- else if gt (len (include "strandline.name" .)) 45 -}}

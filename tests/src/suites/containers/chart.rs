@@ -23,7 +23,7 @@ pub(super) const DIR: &str = "packaging/helm/strandline";
 pub(super) const REQUIRED: &str = "image.repository=example/strandline,bucket.name=history";
 
 /// Values, and a part of what they render. The first ones need no custom resources.
-pub(super) const VARIANTS: [(&str, &str); 15] = [
+pub(super) const VARIANTS: [(&str, &str); 16] = [
     ("config.log.retention.ms=604800000,config.super.users=User:x", "= \"User:admin;User:x\""),
     ("brokers=1,racks.label=,networkPolicy.enabled=false", "automountServiceAccountToken: false"),
     ("external.type=NodePort,auth.enabled=true,racks.strict=true", "EXTERNAL:SASL_PLAINTEXT"),
@@ -55,6 +55,7 @@ pub(super) const VARIANTS: [(&str, &str); 15] = [
         "--wait=120s",
     ),
     ("monitoring.enabled=true", "strandline_brokers{job=\"default/strandline\",state=\"fenced\"}"),
+    ("bucket.replicationName=carry", "s3://carry/default/strandline/replication"),
     ("bucket.scheme=az,bucket.account=acme", "az://history/default/strandline/tier?account=acme"),
     (
         "external.type=LoadBalancer,auth.enabled=true,external.proxyNetworks[0]=10.0.0.0/8,\
@@ -71,10 +72,11 @@ pub(super) const VARIANTS: [(&str, &str); 15] = [
     ),
 ];
 
-const MISTAKES: [(&str, &str); 10] = [
+const MISTAKES: [(&str, &str); 11] = [
     ("bucket.name=", "bucket.name is required"),
     ("image.repository=", "image.repository is required"),
     ("bucket.scheme=az", "bucket.account"),
+    ("bucket.replicationName=history", "another bucket"),
     ("brokers=2", "at least 3"),
     ("replicas=5", "replicas"),
     ("external.type=Ingress", "LoadBalancer"),
