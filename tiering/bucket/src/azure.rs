@@ -6,9 +6,10 @@ use object_store::azure::{AzureAuthorizer, AzureCredentialProvider};
 use object_store::client::HttpClient;
 use serde::Deserialize;
 
+use crate::replication_bucket::check_azure;
 use crate::rest::{self, Response, encoded_path, unix_millis};
 use crate::versions::{class, folder};
-use crate::{BucketError, Page, Position, Upload, Version, Versions};
+use crate::{BucketError, Finding, Page, Position, Upload, Version, Versions};
 
 const READ: &str = "containers/blobs/read";
 
@@ -104,6 +105,14 @@ impl AzureContainer {
         self.send("containers/write", Method::PUT, &self.url, &query)
             .await?
             .done_or(StatusCode::CONFLICT)
+    }
+
+    /// Checks a container for `replication.store.url`, in which a blob has just been deleted.
+    ///
+    /// # Errors
+    /// If the store refuses or fails.
+    pub async fn check_for_replication(&self) -> Result<Vec<Finding>, BucketError> {
+        Ok(check_azure(&self.list("", Position::default()).await?.versions))
     }
 
     async fn send(

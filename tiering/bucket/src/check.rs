@@ -38,6 +38,10 @@ impl Finding {
         Self { severity: Severity::Note, code, message: message.into() }
     }
 
+    pub(crate) fn not_checked(error: &BucketError) -> Self {
+        Self::problem("not-checked", format!("the check is incomplete: {error}"))
+    }
+
     pub(crate) fn expires_objects(rule: &str) -> Self {
         let message = format!(
             "the lifecycle rule {rule:?} deletes objects that topics still need: remove it, and \
@@ -194,10 +198,7 @@ impl Configuration {
             match error {
                 BucketError::Denied { action } => denied.push(*action),
                 BucketError::Unsupported { .. } => {}
-                error => found.push(Finding::problem(
-                    "not-checked",
-                    format!("the check is incomplete: {error}"),
-                )),
+                error => found.push(Finding::not_checked(error)),
             }
         }
         if !denied.is_empty() {

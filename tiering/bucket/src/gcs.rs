@@ -9,6 +9,7 @@ use object_store::gcp::GcpCredentialProvider;
 use serde::Deserialize;
 
 use crate::cloud_rules::check_google_rules;
+use crate::replication_bucket::check_google;
 use crate::rest::{self, Response, encoded, unix_millis};
 use crate::versions::{class, folder};
 use crate::{BucketError, Finding, Page, Position, Upload, Version, Versions};
@@ -108,6 +109,17 @@ impl GcsBucket {
             }
             bucket => Ok(check_google_rules(&bucket?, &self.prefix)),
         }
+    }
+
+    /// Checks the configuration of a bucket for `replication.store.url`.
+    ///
+    /// # Errors
+    /// If the store refuses or fails.
+    pub async fn check_for_replication(&self) -> Result<Vec<Finding>, BucketError> {
+        let path = format!("storage/v1/b/{}", self.bucket);
+        let bucket: serde_json::Value =
+            self.send("storage.buckets.get", Method::GET, &path, &[]).await?.json()?;
+        Ok(check_google(&bucket))
     }
 
     async fn send(

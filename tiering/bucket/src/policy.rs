@@ -46,8 +46,7 @@ impl BrokerPolicy<'_> {
     #[must_use]
     pub fn document(&self) -> Value {
         let region = self.aws_region.unwrap_or_default();
-        let partition = PARTITIONS.iter().find(|(start, _)| region.starts_with(start));
-        let partition = partition.map_or("aws", |(_, name)| name);
+        let partition = partition(region);
         let bucket = |(name, _): (&str, &str)| format!("arn:{partition}:s3:::{name}");
         let objects = |of: (&str, &str), keys| format!("{}/{}{keys}", bucket(of), folder(of.1));
         let mut checks = vec![
@@ -104,6 +103,30 @@ impl BrokerPolicy<'_> {
         }
         json!({ "Version": "2012-10-17", "Statement": statements })
     }
+}
+
+/// The policy that brokers need for `replication.store.url`, beside their [`BrokerPolicy`].
+#[must_use]
+pub fn replication_policy(aws_region: Option<&str>, bucket: &str, prefix: &str) -> Value {
+    let bucket = format!("arn:{}:s3:::{bucket}", partition(aws_region.unwrap_or_default()));
+    let checks = [
+        "s3:GetBucketVersioning",
+        "s3:GetLifecycleConfiguration",
+        "s3:GetBucketObjectLockConfiguration",
+        "s3:GetReplicationConfiguration",
+    ];
+    let objects = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"];
+    let statements = [
+        allow("ReplicationList", &["s3:ListBucket"], &bucket),
+        allow("ReplicationCheck", &checks, &bucket),
+        allow("ReplicationObjects", &objects, &format!("{bucket}/{}*", folder(prefix))),
+    ];
+    json!({ "Version": "2012-10-17", "Statement": statements })
+}
+
+fn partition(region: &str) -> &'static str {
+    let partition = PARTITIONS.iter().find(|(start, _)| region.starts_with(start));
+    partition.map_or("aws", |(_, name)| name)
 }
 
 /// Allows the use of a key, which the bucket may name by its id, its alias, or the ARN of either.

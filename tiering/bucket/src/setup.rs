@@ -7,6 +7,7 @@ use crate::{BucketError, Configuration, Transition};
 
 pub(crate) const CLEANUP_RULE: &str = "strandline-cleanup";
 pub(crate) const CLASSES_RULE: &str = "strandline-classes";
+pub(crate) const EXPIRY_RULE: &str = "strandline-replication";
 
 /// The age at which an unfinished upload is aborted.
 pub(crate) const UPLOAD_DAYS: i32 = 2;
@@ -46,6 +47,8 @@ pub enum Change {
     },
     /// Sets the lifecycle rule for storage classes.
     MoveToClasses(Vec<Transition>),
+    /// Sets the lifecycle rule of a bucket for replication.
+    ExpireCarriers,
 }
 
 /// Several clusters can share a bucket, so each prefix has its own rules.
@@ -57,8 +60,12 @@ impl Setup {
     /// Whether the lifecycle rules need a change that would damage somebody else's rule.
     #[must_use]
     pub fn would_damage_rules(bucket: &Configuration, plan: &[Change]) -> bool {
-        let is_rule =
-            |change: &Change| matches!(change, Change::CleanUp { .. } | Change::MoveToClasses(_));
+        let is_rule = |change: &Change| {
+            matches!(
+                change,
+                Change::CleanUp { .. } | Change::ExpireCarriers | Change::MoveToClasses(_)
+            )
+        };
         bucket.has_extended_rules && plan.iter().any(is_rule)
     }
 
@@ -122,7 +129,7 @@ impl Setup {
 }
 
 /// Whether a part has to be changed. One that the store does not support cannot be.
-fn lacks<T>(part: &Part<T>, is_right: impl Fn(&T) -> bool) -> Result<bool, BucketError> {
+pub(crate) fn lacks<T>(part: &Part<T>, is_right: impl Fn(&T) -> bool) -> Result<bool, BucketError> {
     match part {
         Ok(value) => Ok(!is_right(value)),
         Err(BucketError::Unsupported { .. }) => Ok(false),
@@ -156,6 +163,9 @@ impl fmt::Display for Change {
                 "remove old versions below the prefix after {days} days, as well as delete markers \
                  and unfinished uploads"
             ),
+            Self::ExpireCarriers => {
+                f.write_str("delete objects in carriers/ below the prefix after one day")
+            }
             Self::MoveToClasses(transitions) => {
                 let each: Vec<_> = transitions.iter().map(ToString::to_string).collect();
                 write!(f, "move objects below the prefix {}", each.join(", and "))

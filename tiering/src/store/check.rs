@@ -2,10 +2,10 @@
 
 use strandline_bucket::{BucketError, Finding, Transition};
 
-use super::clients::google_bucket;
+use super::clients::{azure_container, google_bucket};
 use super::preflight::{preflight, timed_out};
 use super::{BucketLocation, Cloud, StoreLocation, StoreOptions, open_s3_bucket};
-use crate::error::StoreFaultClass;
+use crate::error::{StoreFaultClass, TierError};
 
 /// Checks the configuration of a bucket, without writing to it.
 ///
@@ -29,6 +29,27 @@ pub async fn check_configuration(
         found.splice(..0, bucket.check().await?);
     }
     Ok(found)
+}
+
+/// Checks the configuration of a bucket for `replication.store.url`. Azure shows its own only
+/// after [`check_objects`] has deleted an object.
+///
+/// # Errors
+/// If the store is unavailable or rejects the credentials.
+pub async fn check_for_replication(location: &BucketLocation) -> Result<Vec<Finding>, BucketError> {
+    if let Some(bucket) = open_s3_bucket(location, &StoreOptions::default()).await {
+        return bucket.check_for_replication().await;
+    }
+    let failed = |error: TierError| BucketError::Failed {
+        action: "opening the bucket",
+        reason: error.to_string(),
+    };
+    match &location.cloud {
+        Cloud::Azure { account } => {
+            azure_container(location, account).map_err(failed)?.check_for_replication().await
+        }
+        _ => google_bucket(location).map_err(failed)?.check_for_replication().await,
+    }
 }
 
 /// Writes, reads and deletes an object, and returns what has failed.

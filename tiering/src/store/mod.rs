@@ -39,7 +39,7 @@ mod scheduler;
 
 pub use bucket::Bucket;
 pub use bucket_location::{BucketLocation, Cloud};
-pub use check::{check_configuration, check_objects};
+pub use check::{check_configuration, check_for_replication, check_objects};
 pub use clients::open_s3_bucket;
 pub(crate) use clients::open_versions;
 pub use credentials::ChainCredentials;

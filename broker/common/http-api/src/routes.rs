@@ -200,6 +200,10 @@ routes! {
             needs [Describe Cluster], audit [], errors [NoStore, NotFound];
         ListZoneCosts: Get "/v1/tier/zone-costs" => 200 Page<ZoneCost>,
             needs [Describe Cluster], audit [], errors [NotFound];
+        ListZoneTraffic: Get "/v1/tier/zone-traffic" => 200 Page<TopicZoneTraffic>,
+            needs [Describe Cluster], audit [], errors [NotFound];
+        GetZoneSavings: Get "/v1/tier/zone-savings" => 200 ZoneSavings,
+            needs [Describe Cluster], audit [], errors [NotFound];
         GetFootprint: Get "/v1/tier/footprint" => 200 Footprint,
             needs [Describe Cluster], audit [], errors [NoStore], seconds 600;
         GetPrices: Get "/v1/tier/prices" => 200 Prices,

@@ -37,3 +37,4 @@ pub mod timestamp;
 pub mod topics;
 pub mod units;
 pub mod users;
+pub mod zone_savings;

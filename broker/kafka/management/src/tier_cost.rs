@@ -5,7 +5,7 @@ use std::time::Duration;
 use strandline_admin_api::types::{JobCost, Prices, StoredKind, TopicCost, ZoneCost};
 
 pub const GIGABYTE: f64 = 1e9;
-const MONTH: Duration = Duration::from_secs(30 * 24 * 3_600);
+pub(crate) const MONTH: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// Segments are uploaded in parts of this size, and read back the same way.
 const PART_BYTES: f64 = (16 << 20) as f64;

@@ -432,6 +432,12 @@ impl LeaderStream {
         let Some(partition) = sessions.lock().get(&session).cloned() else {
             return;
         };
+        // A replica that catches up is served directly on either path, so a switch saves nothing there.
+        if replication.is_in_other_zone(self.leader)
+            && partition.log().log_end_offset() >= high_watermark
+        {
+            partition.topic().count_zone_bytes(records.len());
+        }
         let records = decompress(records, original_bytes);
         self.throttle(replication, &partition, session, records.as_ref().map_or(0, Records::len));
         let Some(mut batches) = records.as_ref().and_then(verified) else {

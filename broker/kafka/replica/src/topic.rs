@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use strandline_log::PartitionLogOptions;
@@ -21,6 +21,8 @@ pub struct TopicHandle {
     pub metrics: TopicMetrics,
     config: ArcSwap<TopicConfig>,
     evicts_until_ms: AtomicI64,
+    zone_bytes: AtomicU64,
+    opened: Instant,
     /// Each running `tier offload` holds a clone.
     pub(crate) offloads: Arc<()>,
 }
@@ -34,6 +36,8 @@ impl TopicHandle {
             metrics,
             config: ArcSwap::from_pointee(config),
             evicts_until_ms: AtomicI64::new(i64::MIN),
+            zone_bytes: AtomicU64::new(0),
+            opened: Instant::now(),
             offloads: Arc::default(),
         })
     }
@@ -51,6 +55,15 @@ impl TopicHandle {
 
     pub(super) fn evicts_at(&self, now_ms: i64) -> bool {
         now_ms < self.evicts_until_ms.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_zone_bytes(&self, bytes: usize) {
+        self.zone_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// The bytes of new records that came from leaders in other zones, and the time in which they did.
+    pub fn zone_traffic(&self) -> (u64, Duration) {
+        (self.zone_bytes.load(Ordering::Relaxed), self.opened.elapsed())
     }
 
     /// The current configuration.

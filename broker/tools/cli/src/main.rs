@@ -50,6 +50,7 @@ mod record_format;
 mod recover;
 mod repair;
 mod replay;
+mod replication_bucket;
 mod restore;
 mod routes;
 mod schema;

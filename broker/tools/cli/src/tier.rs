@@ -18,7 +18,8 @@ use super::arguments::{DataFormat, Tier, TierCommand};
 use super::operation::{Interrupt, follow};
 use super::output::{changed, line, note, report, table};
 use super::{
-    home, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover, tier_setup, tier_stored,
+    home, replication_bucket, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover,
+    tier_setup, tier_stored,
 };
 
 pub(super) const PARTITION_COLUMNS: [&str; 7] =
@@ -51,14 +52,20 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         TierCommand::Cost { by_job: true, admin, .. } => {
             tier_cost::by_job(&bootstrap.admin(admin).await?, format).await
         }
-        TierCommand::Cost { zones: true, admin, .. } => {
-            tier_cost::zones(&bootstrap.admin(admin).await?, format).await
+        TierCommand::Cost { zones: true, by_topic, admin, .. } => {
+            tier_cost::zones(&bootstrap.admin(admin).await?, format, by_topic).await
         }
         TierCommand::Cost { retention, admin, .. } => {
             tier_cost::run(&bootstrap.admin(admin).await?, format, retention).await
         }
+        TierCommand::Setup(setup) if setup.replication => {
+            Box::pin(replication_bucket::setup(setup, format)).await
+        }
         TierCommand::Setup(setup) => Box::pin(tier_setup::run(setup, format)).await,
-        TierCommand::Check { bucket, lifecycle_policy } => {
+        TierCommand::Check { bucket, replication: true, .. } => {
+            Box::pin(replication_bucket::check(&bucket, format)).await
+        }
+        TierCommand::Check { bucket, lifecycle_policy, .. } => {
             Box::pin(tier_bucket::check(&bucket, lifecycle_policy.as_deref(), format)).await
         }
         TierCommand::Recover(recover) => Box::pin(tier_recover::run(recover, format)).await,

@@ -10,7 +10,7 @@ use strandline_backup::transitions;
 use strandline_bucket::{Finding, S3Bucket, Severity, check_azure_rules};
 use strandline_protocol::clock::SystemClock;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::TIER_URL;
+use strandline_settings::own_settings::{REPLICATION_STORE_URL, TIER_URL};
 use strandline_tiering::store::{
     BucketLocation, Cloud, check_configuration, check_objects, open_s3_bucket,
 };
@@ -28,6 +28,7 @@ pub(super) async fn check(
     format: DataFormat,
 ) -> Result<()> {
     let (location, settings) = arguments.resolve()?;
+    arguments.mention_replication(&settings);
     let of_policy = check_policy(&location, policy)?;
     let mut found = Vec::from_iter(check_objects(&location).await);
     if found.iter().all(|finding| finding.code == "missing-right") {
@@ -96,6 +97,15 @@ pub(super) async fn open_s3(location: &BucketLocation) -> Result<S3Bucket> {
 }
 
 impl Bucket {
+    /// Says that a command for the settings' bucket leaves out their second one.
+    pub(super) fn mention_replication(&self, settings: &Settings) {
+        if self.url.is_none() && settings.get(&REPLICATION_STORE_URL).is_some() {
+            output::note(
+                "For the bucket of replication.store.url, run this again with --replication.",
+            );
+        }
+    }
+
     pub(super) fn resolve(&self) -> Result<(BucketLocation, Settings)> {
         let settings = super::server::settings(&self.configured)?;
         let url = self.url.clone().or_else(|| settings.get(&TIER_URL));

@@ -7,13 +7,16 @@ use serde_json::{Value, json};
 use strandline_admin::tier_cost::GIGABYTE;
 use strandline_admin_api::Code;
 use strandline_admin_api::types::{
-    Footprint, GetFootprint, GetPrices, JobCost, ListCosts, ListJobCosts, ListZoneCosts,
-    StoredKind, TopicCost, ZoneCost,
+    Footprint, GetFootprint, GetPrices, GetZoneSavings, JobCost, ListCosts, ListJobCosts,
+    ListZoneCosts, StoredKind, TopicCost, ZoneCost, ZoneSaving, ZoneSavings,
 };
 
 use super::admin::AdminPort;
 use super::arguments::DataFormat;
 use super::output::{note, table};
+
+/// A smaller amount in a month is not worth the latency of the store.
+const SAVING_MIN: f64 = 1.0;
 
 pub(super) async fn run(
     admin: &AdminPort,
@@ -108,10 +111,13 @@ pub(super) async fn by_job(admin: &AdminPort, format: DataFormat) -> Result<()> 
 }
 
 /// `strandline tier cost --zones`
-pub(super) async fn zones(admin: &AdminPort, format: DataFormat) -> Result<()> {
+pub(super) async fn zones(admin: &AdminPort, format: DataFormat, by_topic: bool) -> Result<()> {
     let kinds = admin.all(ListZoneCosts::default()).await?;
     if kinds.is_empty() {
         note("The brokers are not in several zones (broker.rack).");
+    }
+    if by_topic {
+        return savings(format, admin.call(GetZoneSavings {}).await?);
     }
     let row = |kind: &ZoneCost| {
         vec![
@@ -124,7 +130,50 @@ pub(super) async fn zones(admin: &AdminPort, format: DataFormat) -> Result<()> {
     let rows: Vec<_> = kinds.iter().map(row).collect();
     table(format, &["TRAFFIC", "GB-PER-MONTH", "ESTIMATED", "COST"], &rows)?;
     note("Each running broker has counted since its start. Brokers that are down are left out.");
+    if format == DataFormat::Text && !kinds.is_empty() {
+        match admin.call(GetZoneSavings {}).await {
+            Ok(estimate) => {
+                note("\nReplication by topic and month, with each replication.path:");
+                savings(format, estimate)?;
+            }
+            // Brokers of an older version do not count by topic.
+            Err(problem) => note(format!("The savings by topic are unknown: {problem}")),
+        }
+    }
     Ok(())
+}
+
+fn savings(format: DataFormat, ZoneSavings { topics, total }: ZoneSavings) -> Result<()> {
+    let total = ZoneSaving { topic: "(all)".to_owned(), ..total };
+    let row = |topic: &ZoneSaving| {
+        vec![
+            json!(topic.topic),
+            rounded(topic.bytes as f64 / GIGABYTE),
+            rounded(topic.direct),
+            rounded(topic.store),
+            rounded(topic.direct - topic.store),
+            json!(advice(topic)),
+        ]
+    };
+    let rows: Vec<_> = topics.iter().chain([&total]).map(row).collect();
+    table(format, &["TOPIC", "GB-PER-MONTH", "DIRECT", "STORE", "SAVING", "ADVICE"], &rows)?;
+    note(
+        "These are estimates for a steady load at the average rate so far, with tier.price.*. Topics \
+         share objects, so (all) is not their sum.",
+    );
+    Ok(())
+}
+
+fn advice(topic: &ZoneSaving) -> &'static str {
+    let saving = topic.direct - topic.store;
+    match topic.uses_store {
+        true if saving >= SAVING_MIN => "keep store",
+        false if saving >= SAVING_MIN => "store would save",
+        true if saving <= -SAVING_MIN => "use direct: requests cost more",
+        false if saving <= -SAVING_MIN => "keep direct: requests cost more",
+        true => "use direct: too little traffic",
+        false => "keep direct: too little traffic",
+    }
 }
 
 /// The rows that, together with `topics`, add up to the whole store. Their names have parentheses,

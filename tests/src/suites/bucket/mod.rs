@@ -5,6 +5,7 @@ mod clouds;
 mod configuration;
 mod cost;
 mod recovery;
+mod replication;
 pub(super) mod site;
 
 use anyhow::Result;
@@ -57,6 +58,7 @@ fn run_clouds(run: &mut Run) -> Result<()> {
     run.check("setup changes only what it has shown", configuration::setup(dir, minio));
     run.check("check and status name what will hurt", configuration::check(dir, minio));
     run.check("the printed policy is enough", configuration::policy(dir, minio));
+    run.check("the bucket for replication", replication::run(dir, minio));
     let cold = start_minio(run, "cold")?;
     run.check("objects move to a cheaper class", classes::transition(dir, minio, &cold));
     let (google, azure) = (&Google::start()?, &Azure::start(&dir.join("azure"))?);

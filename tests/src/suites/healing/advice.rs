@@ -202,6 +202,18 @@ pub(super) fn zone_traffic(dir: &Path) -> Result<()> {
     let costs = costs(&site)?;
     let kinds = costs["items"].as_array().into_iter().flatten();
     ensure!(kinds.filter(|kind| kind["cost"].as_f64() > Some(0.0)).count() == 4, "{costs}");
+    if mixed_program()?.is_none() {
+        let traffic = |node| site.api()?.get(&format!("/v1/tier/zone-traffic?broker={node}"));
+        ensure!(traffic(2)?["items"] == json!([]) && traffic(3)?["items"][0]["topic"] == TOPIC);
+        let rows = site.api()?.command("tier cost --zones --by-topic --output json")?.output()?;
+        let rows: serde_json::Value = serde_json::from_str(&rows)?;
+        // One megabyte is too little for an object, however soon it was written.
+        let row = &rows[0];
+        ensure!(
+            row["topic"] == TOPIC && row["direct"].as_f64() > Some(0.0) && row["saving"] == 0.0,
+            "{rows}"
+        );
+    }
     site.cluster.stop()
 }
 

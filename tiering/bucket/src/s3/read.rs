@@ -4,7 +4,7 @@ use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::operation::get_bucket_lifecycle_configuration::GetBucketLifecycleConfigurationOutput;
 use aws_sdk_s3::types::{
     BucketVersioningStatus, ExpirationStatus, IntelligentTieringStatus, LifecycleRule,
-    ObjectLockEnabled,
+    ObjectLockEnabled, ReplicationRule, ReplicationRuleStatus,
 };
 use futures::FutureExt as _;
 
@@ -13,7 +13,7 @@ use super::{Answer, S3Bucket, failure, status};
 use crate::configuration::{Encryption, Part, Rule, Versioning};
 use crate::policy::is_public;
 use crate::versions::is_archive_class;
-use crate::{BucketError, Configuration, Transition, Version, Versions as _};
+use crate::{BucketError, Configuration, Finding, Transition, Version, Versions as _};
 
 /// Keys that no object has, but that a policy for tails or for segments matches.
 const NO_TAIL: &str = "check/backup/check/tails/check.tail";
@@ -70,6 +70,27 @@ impl S3Bucket {
             Ok(bucket.old_version_days().is_none())
         }
         .boxed()
+    }
+
+    /// Checks the configuration of a bucket for `replication.store.url`.
+    pub fn check_for_replication(&self) -> Answer<'_, Vec<Finding>> {
+        async move {
+            let configuration = self.configuration().await?;
+            // S3 replicates only buckets with versioning.
+            let copied = match configuration.is_unversioned() {
+                true => Ok(Vec::new()),
+                false => self.copied_prefixes().await,
+            };
+            Ok(configuration.check_for_replication(&copied))
+        }
+        .boxed()
+    }
+
+    async fn copied_prefixes(&self) -> Part<Vec<String>> {
+        let answer = self.client.get_bucket_replication().bucket(&self.bucket).send().await;
+        let answer = optional("s3:GetReplicationConfiguration", answer)?;
+        let replication = answer.and_then(|it| it.replication_configuration);
+        Ok(replication.iter().flat_map(|it| it.rules()).filter_map(copied_prefix).collect())
     }
 
     async fn delete_nothing(&self, key: &str) -> Part<()> {
@@ -184,6 +205,19 @@ where
         }
         answer => answer.map(Some).map_err(|error| failure(action, &error)),
     }
+}
+
+/// The prefix that a rule copies to another bucket, unless it is disabled or needs tags.
+fn copied_prefix(rule: &ReplicationRule) -> Option<String> {
+    let filter = rule.filter();
+    let and = filter.and_then(|filter| filter.and());
+    let has_tags = filter.is_some_and(|filter| filter.tag.is_some())
+        || and.is_some_and(|and| !and.tags().is_empty());
+    #[expect(deprecated, reason = "old rules have their prefix outside of a filter")]
+    let prefixes =
+        [filter.and_then(|it| it.prefix()), and.and_then(|it| it.prefix()), rule.prefix()];
+    (rule.status == ReplicationRuleStatus::Enabled && !has_tags)
+        .then(|| prefixes.into_iter().flatten().collect())
 }
 
 /// `None` for a rule that is disabled or needs tags, which our objects do not have.

@@ -12,7 +12,8 @@ use aws_sdk_s3::types::{
 use futures::FutureExt as _;
 
 use super::{Answer, S3Bucket, failure};
-use crate::setup::{CLASSES_RULE, CLEANUP_RULE, UPLOAD_DAYS, rule_id};
+use crate::replication_bucket::CARRIERS;
+use crate::setup::{CLASSES_RULE, CLEANUP_RULE, EXPIRY_RULE, UPLOAD_DAYS, rule_id};
 use crate::{BucketError, Change};
 
 /// The region whose buckets are created without naming it.
@@ -35,7 +36,12 @@ impl S3Bucket {
                     .noncurrent_version_expiration(old.build())
                     .expiration(markers.build())
                     .abort_incomplete_multipart_upload(uploads.build());
-                self.put_rule(CLEANUP_RULE, rule).boxed()
+                self.put_rule(CLEANUP_RULE, "", rule).boxed()
+            }
+            Change::ExpireCarriers => {
+                let rule = LifecycleRule::builder()
+                    .expiration(LifecycleExpiration::builder().days(1).build());
+                self.put_rule(EXPIRY_RULE, CARRIERS, rule).boxed()
             }
             Change::MoveToClasses(transitions) => {
                 let rule = transitions.iter().fold(LifecycleRule::builder(), |rule, to| {
@@ -43,7 +49,7 @@ impl S3Bucket {
                         Transition::builder().days(to.days).storage_class(to.class.as_str().into());
                     rule.transitions(to.build())
                 });
-                self.put_rule(CLASSES_RULE, rule).boxed()
+                self.put_rule(CLASSES_RULE, "", rule).boxed()
             }
         }
     }
@@ -103,10 +109,15 @@ impl S3Bucket {
 
     /// Adds or replaces one of our rules. S3 only accepts all rules of a bucket at once, so the
     /// others are written back as they were read.
-    async fn put_rule(&self, name: &str, rule: LifecycleRuleBuilder) -> Result<(), BucketError> {
+    async fn put_rule(
+        &self,
+        name: &str,
+        folder: &str,
+        rule: LifecycleRuleBuilder,
+    ) -> Result<(), BucketError> {
         const ACTION: &str = "s3:PutLifecycleConfiguration";
         let invalid = |error| BucketError::failed(ACTION, &error);
-        let filter = LifecycleRuleFilter::builder().prefix(&self.prefix).build();
+        let filter = LifecycleRuleFilter::builder().prefix(self.absolute(folder)).build();
         let rule =
             rule.id(rule_id(name, &self.prefix)).filter(filter).status(ExpirationStatus::Enabled);
         let rule = rule.build().map_err(invalid)?;

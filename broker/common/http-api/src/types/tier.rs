@@ -36,6 +36,13 @@ lists! {
         broker: Option<i32>,
     }
 
+    /// Lists what each topic replicates between zones, directly or through the store, at the rate
+    /// that the brokers have counted since their start. Replicas that catch up are left out.
+    struct ListZoneTraffic {
+        /// Only what this broker receives.
+        broker: Option<i32>,
+    }
+
     /// Lists the times to which the cluster can be restored, oldest first.
     struct ListRestorePoints {}
 }
@@ -224,6 +231,40 @@ objects! {
         estimated: bool,
         /// Its cost, at `tier.price.transfer`.
         cost: f64,
+    }
+
+    /// What a topic replicates between zones.
+    struct TopicZoneTraffic {
+        /// Its name.
+        topic: String,
+        /// The bytes in a month, for all followers and after compression.
+        bytes: u64,
+    }
+
+    /// Estimates what `replication.path=store` saves in a month, after the price of its requests.
+    struct GetZoneSavings {}
+
+    /// What replication between zones costs on each path.
+    struct ZoneSavings {
+        /// The 100 topics with the most traffic, the largest first. Each is priced with all other
+        /// topics on their present paths.
+        topics: Vec<ZoneSaving>,
+        /// All topics on the same path. They then share objects, so this is not the sum of `topics`.
+        total: ZoneSaving,
+    }
+
+    /// The monthly cost of replication between zones.
+    struct ZoneSaving {
+        /// The name of the topic; empty for the total.
+        topic: String,
+        /// Whether `replication.path` is `store` already.
+        uses_store: bool,
+        /// The bytes for all followers, after compression.
+        bytes: u64,
+        /// The cost with `direct`.
+        direct: f64,
+        /// The cost with `store`: requests, and traffic that is too small for an object.
+        store: f64,
     }
 
     /// The prices of the object store.

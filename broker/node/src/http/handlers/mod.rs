@@ -32,6 +32,7 @@ mod tenants;
 mod tier;
 mod topics;
 mod usage;
+mod zone_savings;
 
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -138,6 +139,8 @@ handlers! {
     ListCosts => tier::costs,
     ListJobCosts => tier::job_costs,
     ListZoneCosts => tier::zone_costs,
+    ListZoneTraffic => zone_savings::traffic,
+    GetZoneSavings => zone_savings::savings,
     GetPrices => tier::prices,
     VerifyTier => backup::verify,
     AdoptStore => tier::adopt,

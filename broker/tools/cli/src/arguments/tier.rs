@@ -69,9 +69,13 @@ pub(crate) enum TierCommand {
         /// Show the requests that the brokers have counted, by job
         #[arg(long, conflicts_with = "retention")]
         by_job: bool,
-        /// Show the cost of the traffic between zones, as the running brokers have counted it
+        /// Show the cost of the traffic between zones, as the running brokers have counted it,
+        /// and what replication.path=store would save for the largest topics
         #[arg(long, conflicts_with_all = ["retention", "by_job"])]
         zones: bool,
+        /// Show only the savings, which is the way to get them as JSON
+        #[arg(long, requires = "zones")]
+        by_topic: bool,
         /// Admin port of any broker [default: found through -b, or 127.0.0.1:9644]
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
@@ -90,6 +94,10 @@ pub(crate) enum TierCommand {
         /// For Azure: a file with the output of `az storage account management-policy show`
         #[arg(long, value_name = "FILE")]
         lifecycle_policy: Option<std::path::PathBuf>,
+        /// Check the bucket of replication.store.url instead, for versioning, soft delete, locks
+        /// and copies to other buckets
+        #[arg(long, conflicts_with = "lifecycle_policy")]
+        replication: bool,
     },
     /// Undo deletions and overwrites in an S3 bucket with versioning
     ///
@@ -222,6 +230,9 @@ pub(crate) struct TierSetup {
     /// A stolen key can then destroy them too
     #[arg(long)]
     pub(crate) allow_erasure: bool,
+    /// Set up the bucket of replication.store.url instead: no versions, and objects expire after a day
+    #[arg(long, conflicts_with_all = ["keep_days", "kms_key", "allow_erasure"])]
+    pub(crate) replication: bool,
     #[command(flatten)]
     pub(crate) approval: Approval,
 }

@@ -1,0 +1,170 @@
+//! What `replication.path=store` saves in a month.
+//!
+//! The topics of a leader share its objects, so the requests for one topic depend on the others.
+//! Traffic is taken to be steady, and equal on all partitions of a topic.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use strandline_admin_api::types::{Prices, ZoneSaving, ZoneSavings};
+use strandline_metadata::{Topic, Topology};
+
+use crate::tier_cost::{GIGABYTE, MONTH};
+
+const TOPICS_MAX: usize = 100;
+
+/// How leaders form objects, and what those and direct traffic cost.
+#[derive(Debug, Clone)]
+pub struct CostModel {
+    /// A leader writes an object after this time, or at `object_bytes_max`.
+    pub window: Duration,
+    pub object_bytes_max: usize,
+    /// Smaller objects, and smaller sections for one follower, are sent directly.
+    pub object_bytes_min: usize,
+    pub section_bytes_min: usize,
+    pub prices: Prices,
+    /// For a gigabyte between zones.
+    pub transfer_price: f64,
+}
+
+/// What a topic replicates between zones.
+#[derive(Debug, Clone)]
+pub struct Replicated {
+    pub topic: String,
+    pub uses_store: bool,
+    /// In a month.
+    pub bytes: u64,
+    /// As from [`crossings`].
+    pub crossings: Vec<(i32, i32)>,
+}
+
+/// The leader and the follower of each replica that is in another zone than its leader.
+pub fn crossings(topology: &Topology, topic: &Topic) -> Vec<(i32, i32)> {
+    let pairs =
+        topic.partitions.iter().flat_map(|it| it.replicas.iter().map(|id| (it.leader, *id)));
+    let crosses = |(leader, follower): &(i32, i32)| {
+        topology.rack(*leader).zip(topology.rack(*follower)).is_some_and(|(from, to)| from != to)
+    };
+    pairs.filter(crosses).collect()
+}
+
+/// The bytes in a month, at the rate of `bytes` in `time`.
+pub fn per_month(bytes: u64, time: Duration) -> u64 {
+    let monthly = u128::from(bytes) * MONTH.as_millis() / time.as_millis().max(1_000);
+    u64::try_from(monthly).unwrap_or(u64::MAX)
+}
+
+/// Bytes in a month, by leader and follower.
+#[derive(Debug, Clone, Default)]
+struct Flows(BTreeMap<i32, BTreeMap<i32, f64>>);
+
+impl Flows {
+    /// Adds the traffic of a topic, or removes it with a `factor` of -1.
+    fn with(mut self, topic: &Replicated, factor: f64) -> Self {
+        let bytes = factor * topic.bytes as f64 / topic.crossings.len() as f64;
+        for (leader, follower) in &topic.crossings {
+            *self.0.entry(*leader).or_default().entry(*follower).or_default() += bytes;
+        }
+        self
+    }
+
+    fn sum<'a>(topics: impl Iterator<Item = &'a Replicated>) -> Self {
+        topics.fold(Self::default(), |flows, topic| flows.with(topic, 1.0))
+    }
+}
+
+impl CostModel {
+    /// Prices the largest topics, and all together.
+    pub fn savings(&self, mut topics: Vec<Replicated>) -> ZoneSavings {
+        topics.retain(|topic| topic.bytes > 0 && !topic.crossings.is_empty());
+        topics.sort_by_key(|topic| Reverse(topic.bytes));
+        let present = Flows::sum(topics.iter().filter(|topic| topic.uses_store));
+        let saved_now = self.saved(&present);
+        let largest = topics.iter().take(TOPICS_MAX).map(|topic| {
+            let factor = if topic.uses_store { -1.0 } else { 1.0 };
+            let saved = factor * (self.saved(&present.clone().with(topic, factor)) - saved_now);
+            ZoneSaving {
+                topic: topic.topic.clone(),
+                uses_store: topic.uses_store,
+                ..self.priced(topic.bytes, saved)
+            }
+        });
+        let bytes = topics.iter().map(|topic| topic.bytes).sum();
+        let total = ZoneSaving {
+            uses_store: !topics.is_empty() && topics.iter().all(|topic| topic.uses_store),
+            ..self.priced(bytes, self.saved(&Flows::sum(topics.iter())))
+        };
+        ZoneSavings { topics: largest.collect(), total }
+    }
+
+    fn priced(&self, bytes: u64, saved: f64) -> ZoneSaving {
+        let direct = bytes as f64 / GIGABYTE * self.transfer_price;
+        ZoneSaving { bytes, direct, store: (direct - saved).max(0.0), ..ZoneSaving::default() }
+    }
+
+    /// The price of the traffic that objects replace, less that of their requests.
+    fn saved(&self, flows: &Flows) -> f64 {
+        let by_leader = |followers: &BTreeMap<i32, f64>| {
+            let full_objects = followers.values().sum::<f64>() / self.object_bytes_max as f64;
+            let objects = MONTH.div_duration_f64(self.window).max(full_objects);
+            let sections = followers
+                .values()
+                .filter(|bytes| **bytes / objects >= self.section_bytes_min as f64);
+            let bytes: f64 = sections.clone().sum();
+            if bytes / objects < self.object_bytes_min as f64 {
+                return 0.0;
+            }
+            let requests = self.prices.put + sections.count() as f64 * self.prices.get;
+            bytes / GIGABYTE * self.transfer_price - objects * requests / 1_000.0
+        };
+        flows.0.values().map(by_leader).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A topic on three brokers in three zones, to which producers write this many bytes a second.
+    fn topic(rate: u64, uses_store: bool) -> Replicated {
+        Replicated {
+            topic: String::new(),
+            uses_store,
+            bytes: per_month(2 * rate, Duration::from_secs(1)),
+            crossings: vec![(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)],
+        }
+    }
+
+    /// The direct cost and that with the store, for each topic and then for all.
+    fn costs(transfer_price: f64, topics: &[Replicated]) -> Vec<[f64; 2]> {
+        let model = CostModel {
+            window: Duration::from_millis(200),
+            object_bytes_max: 8 << 20,
+            object_bytes_min: 290_000,
+            section_bytes_min: 20_000,
+            prices: Prices { storage: 0.023, put: 0.005, get: 0.0004 },
+            transfer_price,
+        };
+        let ZoneSavings { topics, total } = model.savings(topics.to_vec());
+        topics.iter().chain([&total]).map(|it| [it.direct.round(), it.store.round()]).collect()
+    }
+
+    #[test]
+    fn a_large_topic_pays_only_for_requests() {
+        for uses_store in [false, true] {
+            assert_eq!(costs(0.02, &[topic(100_000_000, uses_store)]), [[10_368.0, 358.0]; 2]);
+        }
+        assert_eq!(costs(0.0, &[topic(100_000_000, false)]), [[0.0, 358.0]; 2]);
+    }
+
+    #[test]
+    fn a_small_topic_saves_only_together_with_others() {
+        let small = topic(2_000_000, false);
+        assert_eq!(
+            costs(0.02, &[small.clone(), small.clone()]),
+            [[207.0, 207.0], [207.0, 207.0], [415.0, 226.0]]
+        );
+        assert_eq!(costs(0.02, &[small, topic(10_000_000, true)])[1], [207.0, 0.0]);
+    }
+}
