@@ -256,6 +256,10 @@ impl std::fmt::Debug for Client {
 }
 
 impl Encoder {
+    pub fn id(&self) -> i32 {
+        self.id
+    }
+
     /// # Errors
     /// If the JSON does not match the schema.
     pub fn encode(&self, json: &[u8]) -> Result<Vec<u8>> {
@@ -334,8 +338,13 @@ impl RemoteDecoder {
         Ok(Encoder { id, schema, message: message.map(str::to_owned) })
     }
 
-    /// The subject of a part, and the schema that an id means in it.
-    async fn document(&self, id: SchemaId, part: Part) -> Result<(String, Document)> {
+    /// An encoder for the schema that `id` means in this topic.
+    pub async fn encoder_of_id(&self, part: Part, id: i32) -> Result<Encoder> {
+        Ok(Encoder { id, schema: self.fetch(SchemaId::Number(id), part).await?, message: None })
+    }
+
+    /// The subject of the topic's keys or values, which need not exist.
+    pub async fn subject(&self, part: Part) -> Result<String> {
         let target = format!(
             "/associations/resources/-/{}?associationType={}",
             segment(&self.topic),
@@ -343,7 +352,12 @@ impl RemoteDecoder {
         );
         let associations: Value = self.client.get(&target).await?;
         let associated = associations[0]["subject"].as_str().map(str::to_owned);
-        let subject = associated.unwrap_or_else(|| join(&self.context, &part.subject(&self.topic)));
+        Ok(associated.unwrap_or_else(|| join(&self.context, &part.subject(&self.topic))))
+    }
+
+    /// The subject of a part, and the schema that an id means in it.
+    async fn document(&self, id: SchemaId, part: Part) -> Result<(String, Document)> {
+        let subject = self.subject(part).await?;
         let document = self.client.schema(&name_of(id), &subject).await?;
         Ok((subject, document))
     }

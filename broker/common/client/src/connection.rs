@@ -291,15 +291,7 @@ impl Connection {
         let mut outgoing = self.writer.lock().await;
         let correlation_id = outgoing.next_correlation_id;
         outgoing.next_correlation_id = correlation_id.wrapping_add(1);
-        let header = RequestHeader {
-            request_api_key: R::API_KEY.code(),
-            request_api_version: version,
-            correlation_id,
-            client_id: Some(self.client_id.as_str().into()),
-        };
-        let mut writer = Writer::new();
-        header.encode(&mut writer, R::API_KEY.request_header_version(version))?;
-        request.encode(&mut writer, version)?;
+        let writer = encode(request, version, correlation_id, &self.client_id)?;
         let length = u32::try_from(writer.len())
             .map_err(|_| strandline_protocol::codec::CodecError::TooLong(writer.len()))?;
         let (answer, answered) = oneshot::channel();
@@ -336,7 +328,25 @@ impl Drop for Connection {
     }
 }
 
-fn decode<R: Request>(body: Bytes, version: i16) -> Result<R::Response, ClientError> {
+pub(crate) fn encode<R: Request>(
+    request: &R,
+    version: i16,
+    correlation_id: i32,
+    client_id: &str,
+) -> Result<Writer, ClientError> {
+    let header = RequestHeader {
+        request_api_key: R::API_KEY.code(),
+        request_api_version: version,
+        correlation_id,
+        client_id: Some(client_id.into()),
+    };
+    let mut writer = Writer::new();
+    header.encode(&mut writer, R::API_KEY.request_header_version(version))?;
+    request.encode(&mut writer, version)?;
+    Ok(writer)
+}
+
+pub(crate) fn decode<R: Request>(body: Bytes, version: i16) -> Result<R::Response, ClientError> {
     let mut reader = Reader::new(body);
     ResponseHeader::decode(&mut reader, R::API_KEY.response_header_version(version))?;
     Ok(R::Response::decode(&mut reader, version)?)

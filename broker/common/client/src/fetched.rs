@@ -41,7 +41,9 @@ impl From<Records> for Fetched {
 }
 
 impl Fetched {
-    pub(crate) fn of(found: PartitionData, isolation: Isolation) -> Self {
+    /// One partition of the response to a fetch with `isolation`.
+    #[must_use]
+    pub fn of(found: PartitionData, isolation: Isolation) -> Self {
         let aborted = found.aborted_transactions.into_iter().flatten();
         Self {
             records: whole_batches(&found.records.unwrap_or_default()),

@@ -5,6 +5,10 @@ use std::io;
 use std::pin::Pin;
 
 use bytes::Bytes;
+use strandline_protocol::codec::Request;
+
+use crate::ClientError;
+use crate::connection::{decode, encode};
 
 /// A response with its header, without the length in front.
 pub type ForwardedResponse = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Send>>;
@@ -13,4 +17,21 @@ pub type ForwardedResponse = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Se
 pub trait Forwarder: Debug + Send + Sync {
     /// Sends a request with its header to a broker, or to any. Requests may overtake each other.
     fn forward(&self, broker: Option<i32>, request: Bytes) -> ForwardedResponse;
+}
+
+/// Sends one request for a caller that knows the broker and its versions, and so needs no
+/// [`Client`](crate::Client). There is no timeout.
+///
+/// # Errors
+/// If there is no valid response.
+pub async fn forward_request<R: Request>(
+    forwarder: &dyn Forwarder,
+    broker: i32,
+    client_id: &str,
+    request: &R,
+    version: i16,
+) -> Result<R::Response, ClientError> {
+    let frame = encode(request, version, 0, client_id)?.into_bytes();
+    let response = forwarder.forward(Some(broker), frame).await;
+    decode::<R>(response.map_err(|_| ClientError::Closed)?, version)
 }

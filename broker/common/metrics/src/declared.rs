@@ -70,6 +70,8 @@ pub const DECLARED: &[Declared] = &[
     gauge("connections", "", "Open client connections"),
     counter("connections_accepted", "", "Client connections accepted"),
     counter("connections_refused", "reason", "Client connections refused or closed by the broker"),
+    counter("http_responses", "status", "Responses of http.listener"),
+    gauge("http_streams", "", "Open streams of server-sent events"),
     gauge(
         "certificate_seconds_left",
         "listener",

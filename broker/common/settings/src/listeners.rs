@@ -10,6 +10,9 @@ use super::value::Value;
 /// listeners.
 pub const ADMIN: &str = "ADMIN";
 
+/// The same for `http.listener`.
+pub const HTTP: &str = "HTTP";
+
 /// One entry of `listeners` or `advertised.listeners`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListenerAddress {
@@ -92,6 +95,18 @@ pub fn parse_listeners(items: &[String]) -> Result<Vec<ListenerAddress>, String>
 pub(super) const ADDRESS: Validator = Validator::Rule("HOST:PORT", |value| match value {
     Value::Text(text) => split_host_port(text).map(drop).map_err(str::to_owned),
     _ => Ok(()),
+});
+
+/// Origins as browsers send them. Any other spelling would never match.
+pub(super) const ORIGINS: Validator = Validator::Rule("SCHEME://HOST[:PORT],...", |value| {
+    let Value::List(items) = value else { return Ok(()) };
+    let is_host = |host: &str| !host.is_empty() && !host.contains(['/', '*']);
+    match items.iter().find(|item| !item.split_once("://").is_some_and(|(_, host)| is_host(host))) {
+        Some(item) => Err(format!(
+            "`{item}` is not an origin such as https://example.com, without a path or wildcard"
+        )),
+        None => Ok(()),
+    }
 });
 
 /// One or more `NAME://HOST:PORT` with distinct names.

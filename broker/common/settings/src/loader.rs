@@ -13,7 +13,7 @@ use super::broker_settings::{
 use super::file;
 use super::kafka_only::{is_kafka_only, reason_without_meaning};
 use super::kafka_variables::{self, Meaning};
-use super::listeners::{ADMIN, ListenerAddress};
+use super::listeners::{ADMIN, HTTP, ListenerAddress};
 use super::machine::Machine;
 use super::own_settings::{
     AUDIT_TOPIC, CLUSTER_JOIN, CLUSTER_LISTENER, REPLICATION_STORE_URL, TIER_DEFAULT_ENABLE,
@@ -424,7 +424,8 @@ fn check_together(settings: &Settings) -> Result<(), String> {
     for (name, ..) in settings.of_listeners() {
         let Some((of, _)) = setting_of_listener(name) else { continue };
         let is_it = |listener: &ListenerAddress| listener.name.eq_ignore_ascii_case(of);
-        let is_other = of.eq_ignore_ascii_case(ADMIN) || settings.is_controller_listener(of);
+        let is_other = [ADMIN, HTTP].iter().any(|port| of.eq_ignore_ascii_case(port))
+            || settings.is_controller_listener(of);
         if !is_other && !listeners.iter().any(is_it) {
             return Err(format!("{name}: there is no listener {}", of.to_ascii_uppercase()));
         }

@@ -6,7 +6,7 @@ use strandline_auth::Secret;
 
 use super::address_range::AddressRange;
 use super::destinations::DESTINATIONS;
-use super::listeners::{ADDRESS, split_host_port};
+use super::listeners::{ADDRESS, ORIGINS, split_host_port};
 use super::machine::Machine;
 use super::setting::{Fallback, Unit, settings};
 use super::storage_classes::{CLASS_AGES, CLASS_PRICES};
@@ -347,6 +347,24 @@ settings! {
          everything deleted until then. If not set: tier.trash.retention, but at least 10 seconds." {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
+        };
+    HTTP_ALLOWED_ORIGINS: Vec<String> = BrokerStatic "http.allowed.origins",
+        "The origins of the web pages that may write and read records through http.listener, such \
+         as https://shop.example.com." {
+            default: Fallback::Text(""),
+            validator: ORIGINS,
+        };
+    HTTP_HOSTS: Vec<String> = BrokerStatic "http.hosts",
+        "Further host names, without a port, under which http.listener answers if it has no TLS, for \
+         example that of a proxy. It accepts passwords and tokens from other machines under these \
+         names." {
+            default: Fallback::Text(""),
+        };
+    HTTP_LISTENER: Option<String> = BrokerStatic "http.listener",
+        "The address for writing and reading records over HTTP, as HOST:PORT. Its name in \
+         listener.security.protocol.map is HTTP. `dev` uses 127.0.0.1:8082, or a free port if its \
+         port is taken." {
+            validator: ADDRESS,
         };
     JOURNAL_DIRECT_IO: bool = BrokerStatic "journal.direct.io",
         "Whether the journal bypasses the page cache (O_DIRECT, on Linux only). Otherwise, and where the file system does \

@@ -54,6 +54,7 @@ pub enum Data {
 }
 
 impl Data {
+    #[inline]
     pub fn new(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
@@ -61,6 +62,7 @@ impl Data {
         }
     }
 
+    #[inline]
     pub fn into_bytes(self) -> Vec<u8> {
         match self {
             Self::Text(text) => text.into_bytes(),
@@ -70,6 +72,7 @@ impl Data {
 }
 
 impl JsonRecord {
+    #[inline]
     pub fn new(partition: i32, record: &RecordView<'_>) -> Self {
         let headers = record.headers().map(|(key, value)| (Data::new(key), value.map(Data::new)));
         Self {
@@ -91,19 +94,22 @@ impl<'de> Deserialize<'de> for Data {
         struct Encoded {
             base64: String,
         }
-        let raw = Box::<RawValue>::deserialize(from)?;
-        let json = raw.get();
-        match serde_json::from_str::<Encoded>(json) {
-            // Serde also reads a struct from a list.
-            Ok(encoded) if json.starts_with('{') => {
-                let base64 = BASE64_STANDARD.decode(encoded.base64).map_err(D::Error::custom)?;
-                Ok(Self::Bytes { base64 })
-            }
-            _ if json.starts_with('"') => {
-                serde_json::from_str(json).map(Self::Text).map_err(D::Error::custom)
-            }
-            _ => Ok(Self::Text(json.to_owned())),
+        let json = <&RawValue>::deserialize(from)?.get();
+        if let Some(text) = json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+            return match text.contains('\\') {
+                true => serde_json::from_str(json).map(Self::Text).map_err(D::Error::custom),
+                false => Ok(Self::Text(text.to_owned())),
+            };
         }
+        // A failed attempt builds an error message, which takes longer than reading the record.
+        let fields = json.strip_prefix('{').unwrap_or_default();
+        if fields.trim_ascii_start().starts_with("\"base64\"")
+            && let Ok(encoded) = serde_json::from_str::<Encoded>(json)
+        {
+            let base64 = BASE64_STANDARD.decode(encoded.base64).map_err(D::Error::custom)?;
+            return Ok(Self::Bytes { base64 });
+        }
+        Ok(Self::Text(json.to_owned()))
     }
 }
 

@@ -10,6 +10,7 @@ pub fn candidates(key: &[u8], partitions: usize) -> [usize; 3] {
 }
 
 /// The partition of a key in Kafka's default partitioner (murmur2).
+#[inline]
 pub fn by_key(key: &[u8], partitions: usize) -> usize {
     const M: u32 = 0x5bd1_e995;
     let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
