@@ -146,6 +146,11 @@ impl Node {
         self.http.registry()
     }
 
+    /// The URL for records over HTTP, `-` if there is no port for them.
+    pub fn http(&self) -> &str {
+        self.http.records()
+    }
+
     /// Stops the node: refuses new clients, completes running requests, updates the backup, and seals the
     /// journal, so that the next start is quick. Acknowledged data is durable already.
     pub async fn shutdown(self) {

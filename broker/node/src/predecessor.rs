@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
 use strandline_settings::own_settings::{
-    ADMIN_LISTENER, CLUSTER_LISTENER, CLUSTER_SLOT, SCHEMA_REGISTRY_LISTENER,
+    ADMIN_LISTENER, CLUSTER_LISTENER, CLUSTER_SLOT, HTTP_LISTENER, SCHEMA_REGISTRY_LISTENER,
 };
-use strandline_settings::{Settings, split_host_port};
+use strandline_settings::{Profile, Settings, split_host_port};
 
 /// After this time, startup continues and fails on whatever is still in use.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,7 +41,10 @@ fn ports(settings: &Settings) -> Vec<(Type, String, u16)> {
     let clients = settings.listeners().into_iter().map(|listener| (listener.host, listener.port));
     let cluster = address(settings.get(&CLUSTER_LISTENER));
     let http = [&ADMIN_LISTENER, &SCHEMA_REGISTRY_LISTENER].map(|key| address(settings.get(key)));
-    let tcp = clients.chain(http.into_iter().flatten()).chain(cluster.clone());
+    // `dev` takes another port instead.
+    let records =
+        address(settings.get(&HTTP_LISTENER)).filter(|_| settings.profile() != Profile::Dev);
+    let tcp = clients.chain(http.into_iter().flatten()).chain(records).chain(cluster.clone());
     let mut ports: Vec<_> = tcp.map(|(host, port)| (Type::STREAM, host, port)).collect();
     if let Some((host, port)) = cluster {
         ports.extend([port, port.wrapping_add(1)].map(|port| (Type::DGRAM, host.clone(), port)));

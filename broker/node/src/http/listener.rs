@@ -1,4 +1,4 @@
-//! Accepts connections of the admin port, with or without TLS.
+//! Accepts connections of an HTTP port, with or without TLS.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -103,6 +103,8 @@ impl Listener for AdminListener {
             let Some(connection) = self.connections.open() else { continue };
             // A client that has vanished would otherwise keep a request, or a balancer's slot.
             let _ = SockRef::from(&socket).set_keepalive(true);
+            // The chunks of a stream must not wait for the acknowledgement of earlier ones.
+            let _ = socket.set_nodelay(true);
             let (local, closed) = (socket.local_addr(), connection.closed.clone());
             let stream = Closable::new(socket, closed);
             // ACLs name IPv4 addresses as such, not as a socket for both families does.

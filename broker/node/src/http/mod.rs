@@ -8,7 +8,7 @@
 //!
 //! The entry point is [`HttpPorts`]. The guard finds out who sends a request. What that user
 //! needs and what is recorded is declared in `strandline_admin_api`, and enforced in `session`,
-//! which is the only way to a handler.
+//! which is the only way to a handler. The port for `records` shares the guard and the listener.
 
 mod closable;
 mod connections;
@@ -22,6 +22,7 @@ mod pages;
 mod peers;
 mod ports;
 mod probes;
+mod records;
 mod registry;
 mod session;
 mod v1;

@@ -1,4 +1,4 @@
-//! The HTTP servers of the admin port and of the schema registry's own port.
+//! Opens the admin port, the schema registry's own port and the port for records.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,15 +13,15 @@ use strandline_admin_api::types::ICEBERG_PATH;
 use strandline_admin_api::{KAFKA_PATH, REGISTRY_PATH, openapi};
 use strandline_broker::api::Listener;
 use strandline_broker::server::{BoundListener, bind_error_reason};
-use strandline_settings::own_settings::{ADMIN_LISTENER, SCHEMA_REGISTRY_LISTENER};
-use strandline_settings::{Key, Settings};
+use strandline_settings::own_settings::{ADMIN_LISTENER, HTTP_LISTENER, SCHEMA_REGISTRY_LISTENER};
+use strandline_settings::{Key, Profile, Settings};
 use strandline_supervisor::Phase;
 use tokio::net::TcpListener;
 
 use super::connections::Connection;
 use super::guard::Guard;
 use super::listener::{AdminListener, Peer};
-use super::{console, iceberg, kafka, pages, probes, registry, v1};
+use super::{console, iceberg, kafka, pages, probes, records, registry, v1};
 use crate::StartError;
 use crate::stages::Process;
 use crate::stages::reachable;
@@ -31,15 +31,17 @@ use crate::stages::reachable;
 const LISTEN_BACKLOG: i32 = 4_096;
 
 /// The addresses of the ports that are open.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct HttpPorts {
     admin: Option<SocketAddr>,
     registry: Option<SocketAddr>,
     has_tls: bool,
+    /// The URL of `http.listener`.
+    records: Option<String>,
 }
 
 impl HttpPorts {
-    /// Opens the admin port and the registry's own port, if they are set. They are open before the
+    /// Opens the ports that are set. They are open before the
     /// broker is ready, so that `/readyz` can report it.
     pub(crate) async fn open(
         process: &Arc<Process>,
@@ -47,23 +49,20 @@ impl HttpPorts {
     ) -> Result<Self, StartError> {
         let admin = bind(&process.settings, &ADMIN_LISTENER).await?;
         let registry = bind(&process.settings, &SCHEMA_REGISTRY_LISTENER).await?;
+        let clients: Vec<&Listener> = clients.iter().map(|bound| &**bound.listener()).collect();
         let mut ports = Self {
+            records: open_records(process, &clients).await?,
             has_tls: false,
             admin: admin.as_ref().map(|(_, address)| *address),
             registry: registry.as_ref().map(|(_, address)| *address),
         };
         let Some(first) = ports.admin.or(ports.registry) else { return Ok(ports) };
-        let clients: Vec<&Listener> = clients.iter().map(|bound| &**bound.listener()).collect();
         let guard = Guard::open(&process.settings, first, &clients, Arc::clone(&process.stages));
         let guard = guard.map_err(StartError::Listen)?;
-        if let Some(tls) = &guard.tls {
-            ports.has_tls = true;
-            process.tls.add(tls);
-            process.metrics.add_source(Box::new(Arc::clone(tls)));
-            process.supervisor.spawn("certificates", Phase::Background, Arc::clone(tls).watch());
-        }
+        ports.has_tls = guard.tls.is_some();
+        watch_certificates(process, &guard);
         if let Some((socket, address)) = registry {
-            if guard.registry_is_open_at(address) {
+            if guard.is_open_at(address) {
                 tracing::warn!(
                     "the schema registry at {address} has no authentication: anyone who can reach it can change schemas"
                 );
@@ -93,6 +92,10 @@ impl HttpPorts {
         self.admin.map(|address| (address.port(), self.has_tls))
     }
 
+    pub(crate) fn records(&self) -> &str {
+        self.records.as_deref().unwrap_or("-")
+    }
+
     pub(crate) fn registry(&self) -> String {
         let scheme = if self.has_tls { "https" } else { "http" };
         match (self.registry, self.admin) {
@@ -103,14 +106,59 @@ impl HttpPorts {
     }
 }
 
+/// Returns the URL of the port, if there is one.
+async fn open_records(
+    process: &Arc<Process>,
+    clients: &[&Listener],
+) -> Result<Option<String>, StartError> {
+    let settings = &process.settings;
+    let Some(wanted) = settings.get(&HTTP_LISTENER) else { return Ok(None) };
+    let (socket, address) = match bind_address(&wanted, HTTP_LISTENER.name).await {
+        Err(error) if settings.profile() == Profile::Dev => {
+            let (host, _) = wanted.rsplit_once(':').unwrap_or_default();
+            let free =
+                bind_address(&format!("{host}:0"), HTTP_LISTENER.name).await.map_err(|_| error)?;
+            tracing::info!("{wanted} is taken, so {} is {}", HTTP_LISTENER.name, free.1);
+            free
+        }
+        bound => bound?,
+    };
+    let guard = Guard::for_records(settings, clients, Arc::clone(&process.stages));
+    let guard = guard.map_err(StartError::Listen)?;
+    watch_certificates(process, &guard);
+    if guard.is_open_at(address) {
+        tracing::warn!(
+            "the HTTP port {address} has no authentication: anyone who can reach it can write and read records"
+        );
+    }
+    let scheme = if guard.tls.is_some() { "https" } else { "http" };
+    records::serve(process, socket, guard);
+    Ok(Some(format!("{scheme}://{}", reachable(address))))
+}
+
+fn watch_certificates(process: &Process, guard: &Guard) {
+    if let Some(tls) = &guard.tls {
+        process.tls.add(tls);
+        process.metrics.add_source(Box::new(Arc::clone(tls)));
+        process.supervisor.spawn("certificates", Phase::Background, Arc::clone(tls).watch());
+    }
+}
+
 async fn bind(
     settings: &Settings,
     setting: &Key<Option<String>>,
 ) -> Result<Option<(TcpListener, SocketAddr)>, StartError> {
     let Some(address) = settings.get(setting) else { return Ok(None) };
+    bind_address(&address, setting.name).await.map(Some)
+}
+
+async fn bind_address(
+    address: &str,
+    setting: &str,
+) -> Result<(TcpListener, SocketAddr), StartError> {
     let failed = |error: std::io::Error| {
         let reason = bind_error_reason(&error);
-        StartError::Listen(format!("cannot listen on {address} ({}): {reason}", setting.name))
+        StartError::Listen(format!("cannot listen on {address} ({setting}): {reason}"))
     };
     let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
     let mut listener = Err(std::io::ErrorKind::AddrNotAvailable.into());
@@ -119,7 +167,7 @@ async fn bind(
     }
     let listener = listener.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
-    Ok(Some((listener, bound)))
+    Ok((listener, bound))
 }
 
 fn admin_routes(process: &Arc<Process>, guard: &Guard) -> Router {

@@ -39,7 +39,7 @@ fn unavailable(reason: String) -> (StatusCode, String) {
     (StatusCode::SERVICE_UNAVAILABLE, reason)
 }
 
-fn serving(process: &Process) -> Result<&Metadata, String> {
+pub(super) fn serving(process: &Process) -> Result<&Metadata, String> {
     if let Some(problem) = process.disk_problem() {
         return Err(problem + "\n");
     }

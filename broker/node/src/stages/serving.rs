@@ -12,6 +12,7 @@ use strandline_console::{Console, ConsoleOptions, Login, Usages, User};
 use strandline_deletion::{PreviewOptions, Previews};
 use strandline_erasure::{Completion, DataDirectory, DiskPasses, ErasureStatus, LocalEraser};
 use strandline_forget::{Forgetter, ForgetterOptions, Store};
+use strandline_gateway::{Gateway, GatewayOptions};
 use strandline_health::AlertWatch;
 use strandline_link::{Forwarders, Links, LinksOptions};
 use strandline_metering::{History, Reporter};
@@ -55,6 +56,7 @@ pub(crate) struct Serving {
     pub(crate) usage_readers: TenantPool,
     pub(crate) operations: Operations,
     pub(crate) console: Console,
+    pub(crate) gateway: Arc<Gateway>,
 }
 
 /// What is opened first, so that a wrong setting is reported at once, and is written to only now.
@@ -99,6 +101,7 @@ impl Serving {
         let forgetter = wiring.forgetter(wiring.erasure(tables.clone()));
         let (links, lags, usage_history) = (wiring.links(), wiring.lags(), wiring.usage());
         let console = wiring.console(acceptors);
+        let gateway = wiring.gateway();
         let operations = Operations::new(
             joined.metadata.clone(),
             supervisor.clone(),
@@ -122,6 +125,7 @@ impl Serving {
             usage_readers: TenantPool::new(USAGE_READERS_MAX),
             operations,
             console,
+            gateway,
         };
         let serving = Arc::clone(process.stages.serving.get_or_init(|| Arc::new(serving)));
         http::start_jobs(process, joined, &serving);
@@ -217,6 +221,21 @@ fn start_repairer(
 }
 
 impl Wiring<'_> {
+    fn gateway(&self) -> Arc<Gateway> {
+        let broker = &self.forwarding.broker;
+        let options = GatewayOptions {
+            settings: Arc::clone(&self.process.settings),
+            clock: Arc::clone(&self.process.clock),
+            metadata: self.joined.metadata.clone(),
+            authorizer: Arc::clone(&self.joined.access.authorizer),
+            audit: Arc::clone(&self.joined.access.audit),
+            tenancy: Arc::clone(&broker.tenancy),
+            registry: broker.registry.clone(),
+            high_watermarks: broker.high_watermarks.clone(),
+        };
+        Gateway::start(options, &self.process.supervisor)
+    }
+
     fn lags(&self) -> Arc<LagWatch> {
         let (process, broker) = (self.process, &self.forwarding.broker);
         let lags = Arc::new(LagWatch::new(

@@ -21,7 +21,7 @@ use strandline_settings::broker_settings::{
     ADVERTISED_LISTENERS, BROKER_RACK, DATA_DIR, LISTENERS,
 };
 use strandline_settings::own_settings::{
-    ADMIN_LISTENER, JOURNAL_PREALLOC, TIER_READ_ONLY, TIER_URL,
+    ADMIN_LISTENER, HTTP_LISTENER, JOURNAL_PREALLOC, TIER_READ_ONLY, TIER_URL,
 };
 use strandline_settings::{Loader, Machine, Place, Profile, Setting, Settings};
 use strandline_tiering::StoreLocation;
@@ -40,6 +40,9 @@ use super::setup::Setup;
 const LISTENER: &str = "PLAINTEXT";
 
 const FREE_PORT: &str = "127.0.0.1:0";
+
+/// That of Confluent's REST Proxy.
+const HTTP_PORT: u16 = 8082;
 
 /// Brokers start without a store that does not respond.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -253,7 +256,12 @@ impl<'a> Run<'a> {
             None => (self.settings()?, String::new()),
         };
         serve(settings, Some(stop), async |node, stop| {
-            let ready = format!("{}{pid} registry={}", ready_line(node), node.registry());
+            let ready = format!(
+                "{}{pid} registry={} http={}",
+                ready_line(node),
+                node.registry(),
+                node.http()
+            );
             let ready = Ready(&ready);
             let attending =
                 self.session.attend(&ready, Some(node.owner()), node.broker().settings, stop);
@@ -304,7 +312,9 @@ fn loader(arguments: &Dev, data: Option<&Path>) -> Result<Loader> {
             &format!("{LISTENER}://{FREE_PORT}"),
         )?;
         loader.fallback("--free-ports", ADMIN_LISTENER.setting(), FREE_PORT)?;
+        loader.fallback("--free-ports", HTTP_LISTENER.setting(), FREE_PORT)?;
     }
+    loader.fallback(DEFAULT, HTTP_LISTENER.setting(), &format!("127.0.0.1:{HTTP_PORT}"))?;
     if arguments.ephemeral {
         // Less than one file, so that none is prepared for records that may never come.
         loader.fallback("--ephemeral", JOURNAL_PREALLOC.setting(), "16MiB")?;

@@ -7,6 +7,9 @@
 //!
 //! Requests that a foreign web page has caused are refused in any case ([`Origins`]). Logins,
 //! refusals and changes go to the audit log, as on the ports for clients.
+//!
+//! The port for records has a guard of its own under the name `HTTP`, without the local token and
+//! without `admin.anonymous`.
 
 mod check;
 mod credentials;
@@ -23,7 +26,7 @@ use strandline_admin_api::{Code, Problem, Result};
 use strandline_security::{Authenticator, Principal, Proxies, ServerTls};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTHORIZER_CLASS_NAME, LISTENER_SECURITY_PROTOCOL_MAP};
-use strandline_settings::listeners::ADMIN;
+use strandline_settings::listeners::{ADMIN, HTTP};
 use strandline_settings::own_settings::{ADMIN_ANONYMOUS, TENANT_USERS};
 
 use self::credentials::{Credentials, Refusal};
@@ -35,9 +38,11 @@ use super::listener::Peer;
 use crate::stages::{Access, Joined, STARTING, Stages};
 use strandline_broker::api::{Listener, SecurityProtocol, secured, security_protocol};
 
-/// TLS and login of the admin port.
+/// TLS and login of an HTTP port.
 #[derive(Debug, Clone)]
 pub(super) struct Guard {
+    /// [`ADMIN`] or [`HTTP`].
+    name: &'static str,
     pub(super) tls: Option<Arc<ServerTls>>,
     pub(super) proxies: Proxies,
     /// That of the port itself.
@@ -54,7 +59,7 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    /// The guard of the port at `address`, beside the listeners of `clients`.
+    /// The guard of the admin port at `address`, beside the listeners of `clients`.
     ///
     /// # Errors
     /// If a setting for TLS or SASL cannot be used.
@@ -64,34 +69,56 @@ impl Guard {
         clients: &[&Listener],
         stages: Arc<Stages>,
     ) -> Result<Self, String> {
+        let mut guard = Self::named(ADMIN, settings, Origins::new(settings), clients, stages)?;
+        guard.admits_anonymous = settings.get(&ADMIN_ANONYMOUS);
+        guard.local_token = (guard.is_cluster_secured && guard.tls.is_none())
+            .then(|| Arc::new(LocalToken::create(&settings.data_dir(), address)));
+        Ok(guard)
+    }
+
+    /// The same for `http.listener`.
+    pub(super) fn for_records(
+        settings: &Settings,
+        clients: &[&Listener],
+        stages: Arc<Stages>,
+    ) -> Result<Self, String> {
+        Self::named(HTTP, settings, Origins::for_records(settings), clients, stages)
+    }
+
+    fn named(
+        name: &'static str,
+        settings: &Settings,
+        origins: Origins,
+        clients: &[&Listener],
+        stages: Arc<Stages>,
+    ) -> Result<Self, String> {
         let map = settings.get(&LISTENER_SECURITY_PROTOCOL_MAP);
         let is_own = |item: &String| {
-            item.split_once(':').is_some_and(|(name, _)| name.eq_ignore_ascii_case(ADMIN))
+            item.split_once(':').is_some_and(|(entry, _)| entry.eq_ignore_ascii_case(name))
         };
         let protocol = match map.iter().any(is_own) {
-            true => security_protocol(settings, ADMIN)?,
+            true => security_protocol(settings, name)?,
             false => SecurityProtocol::Plaintext,
         };
         if protocol == SecurityProtocol::SaslPlaintext {
-            return Err(format!("{ADMIN}: passwords require TLS on the admin port; use SASL_SSL"));
+            return Err(format!("{name}: passwords require TLS on {}; use SASL_SSL", title(name)));
         }
-        let (tls, authenticator) = secured(settings, ADMIN, protocol)?;
+        let (tls, authenticator) = secured(settings, name, protocol)?;
         let client_authenticator = clients.iter().find_map(|of| of.authenticator.clone());
         let is_cluster_secured = client_authenticator.is_some()
             || clients.iter().filter_map(|of| of.tls.as_ref()).any(|tls| tls.needs_certificate())
             || !settings.get(&AUTHORIZER_CLASS_NAME).is_empty();
-        let local_token = (is_cluster_secured && tls.is_none())
-            .then(|| Arc::new(LocalToken::create(&settings.data_dir(), address)));
         Ok(Self {
+            name,
             tls,
-            proxies: Proxies::new(settings.of_listener(ADMIN)),
+            proxies: Proxies::new(settings.of_listener(name)),
             authenticator,
             client_authenticator,
             is_cluster_secured,
-            admits_anonymous: settings.get(&ADMIN_ANONYMOUS),
+            admits_anonymous: false,
             users_have_tenants: settings.get(&TENANT_USERS),
-            local_token,
-            origins: Arc::new(Origins::new(settings)),
+            local_token: None,
+            origins: Arc::new(origins),
             stages,
         })
     }
@@ -121,16 +148,42 @@ impl Guard {
         })
     }
 
-    /// Whether other machines can change schemas at `address` without a login.
-    pub(super) fn registry_is_open_at(&self, address: SocketAddr) -> bool {
+    /// Whether other machines can use the port at `address` without a login.
+    pub(super) fn is_open_at(&self, address: SocketAddr) -> bool {
         !self.is_cluster_secured && self.warning(address).is_some()
     }
 
     /// Records a client that has not got as far as a request.
     pub(super) fn login_refused(&self, host: IpAddr, reason: &str) {
         if let Some(access) = self.stages.access() {
-            access.audit.login_refused(None, host, ADMIN, reason);
+            access.audit.login_refused(None, host, self.name, reason);
         }
+    }
+
+    pub(super) fn has_listed_origin(&self, headers: &HeaderMap) -> bool {
+        self.origins.is_listed(headers)
+    }
+
+    /// As [`Self::admit`], for requests without a session that would refuse strangers.
+    pub(super) async fn admit_or_refuse(
+        &self,
+        peer: &Peer,
+        headers: &HeaderMap,
+    ) -> Result<Visitor> {
+        let visitor = self.admit(peer, headers, String::new()).await?;
+        let has_passwords = self.authenticator.is_some() || self.client_authenticator.is_some();
+        let problem = match &visitor.standing {
+            Standing::Foreign(reason) => Code::Forbidden.because(reason),
+            Standing::Unknown if has_passwords => Code::Unauthenticated
+                .because("a login is required: send a password (HTTP Basic) or a token (Bearer)"),
+            Standing::Unknown => Code::Unauthenticated.because(
+                "a login is required: a client certificate with HTTP:SSL in \
+                 listener.security.protocol.map, or a password with HTTP:SASL_SSL",
+            ),
+            Standing::User | Standing::Unchecked | Standing::Owner => return Ok(visitor),
+        };
+        self.login_refused(visitor.host, &problem.detail);
+        Err(problem)
     }
 
     /// The sender of the request `asked`.
@@ -170,9 +223,13 @@ impl Guard {
         let principal = match &login {
             None => Ok(peer.principal.clone()),
             Some(_) if !is_acceptable => {
-                let text = "passwords and tokens from other machines require TLS on the admin \
-                            port: add ADMIN:SASL_SSL to listener.security.protocol.map";
-                access.audit.login_refused(None, host, ADMIN, text);
+                let text = format!(
+                    "passwords and tokens from other machines require TLS on {}: add {}:SASL_SSL \
+                     to listener.security.protocol.map",
+                    title(self.name),
+                    self.name
+                );
+                access.audit.login_refused(None, host, self.name, &text);
                 return Err(Code::Forbidden.because(text));
             }
             Some((authenticator, login)) => login.verify(authenticator, &access.users, peer).await,
@@ -184,28 +241,33 @@ impl Guard {
         });
         let visitor = match user {
             Ok(user) => Visitor { user, is_guest, ..anonymous },
-            Err(refusal) => return Err(refuse_login(access, login, host, refusal).await),
+            Err(refusal) => return Err(refuse_login(access, self.name, login, host, refusal).await),
         };
         if let Some(reason) = access.users.refusal(visitor.caller()) {
-            access.audit.login_refused(Some(&visitor.user), host, ADMIN, &reason);
+            access.audit.login_refused(Some(&visitor.user), host, self.name, &reason);
             access.users.pace_refusal(visitor.caller()).await;
             return Err(Code::Forbidden.because(reason));
         }
         if visitor.user.1 != Principal::anonymous() && peer.is_new(&visitor.user) {
-            access.audit.logged_in(visitor.caller(), ADMIN);
+            access.audit.logged_in(visitor.caller(), self.name);
         }
         Ok(visitor)
     }
 }
 
+fn title(name: &str) -> &'static str {
+    if name == ADMIN { "the admin port" } else { "the HTTP port" }
+}
+
 async fn refuse_login(
     access: &Access,
+    listener: &str,
     login: Option<(&Arc<Authenticator>, Credentials)>,
     host: IpAddr,
     Refusal { code, reason }: Refusal,
 ) -> Problem {
     let claimed = login.as_ref().and_then(|(of, login)| Some(of.claimed(login.user()?)));
-    access.audit.login_refused(claimed.as_ref(), host, ADMIN, &reason);
+    access.audit.login_refused(claimed.as_ref(), host, listener, &reason);
     if let Some((authenticator, _)) = login {
         authenticator.delay_refusal().await;
     }

@@ -8,26 +8,44 @@ use std::net::IpAddr;
 
 use axum::http::HeaderMap;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::{ADMIN_LISTENER, CONSOLE_HOSTS, SCHEMA_REGISTRY_LISTENER};
+use strandline_settings::own_settings::{
+    ADMIN_LISTENER, CONSOLE_HOSTS, HTTP_ALLOWED_ORIGINS, HTTP_HOSTS, HTTP_LISTENER,
+    SCHEMA_REGISTRY_LISTENER,
+};
 
 use strandline_broker::api::machine_name;
 
 #[derive(Debug)]
 pub(super) struct Origins {
-    /// `console.hosts`.
+    /// `console.hosts` or `http.hosts`.
     named: Vec<String>,
     /// The names of this machine.
     own: Vec<String>,
+    /// `http.allowed.origins`; `None` on the admin port.
+    listed: Option<Vec<String>>,
 }
 
 impl Origins {
     pub(super) fn new(settings: &Settings) -> Self {
-        let bound = [&ADMIN_LISTENER, &SCHEMA_REGISTRY_LISTENER].map(|key| settings.get(key));
+        let bound = [&ADMIN_LISTENER, &SCHEMA_REGISTRY_LISTENER, &HTTP_LISTENER]
+            .map(|key| settings.get(key));
         let bound = bound.into_iter().flatten().map(|address| name_of(&address).to_owned());
         let advertised = settings.advertised_listeners().into_iter().map(|address| address.host);
         let own = advertised.filter(|host| !host.is_empty()).chain(bound);
         let own = own.chain([machine_name(), "localhost".to_owned()]);
-        Self { named: settings.get(&CONSOLE_HOSTS), own: own.collect() }
+        Self { named: settings.get(&CONSOLE_HOSTS), own: own.collect(), listed: None }
+    }
+
+    pub(super) fn for_records(settings: &Settings) -> Self {
+        let listed = Some(settings.get(&HTTP_ALLOWED_ORIGINS));
+        Self { named: settings.get(&HTTP_HOSTS), listed, ..Self::new(settings) }
+    }
+
+    pub(super) fn is_listed(&self, headers: &HeaderMap) -> bool {
+        self.listed
+            .iter()
+            .flatten()
+            .any(|origin| origin.eq_ignore_ascii_case(text(headers, "origin")))
     }
 
     /// # Errors
@@ -40,15 +58,23 @@ impl Origins {
     ) -> Result<(), &'static str> {
         let (host, origin) = (text(headers, "host"), text(headers, "origin"));
         let is_own_page = origin.split_once("://").is_some_and(|(_, of)| of == host);
-        if matches!(text(headers, "sec-fetch-site"), "cross-site" | "same-site")
-            || (headers.contains_key("origin") && !is_own_page)
-        {
-            return Err("the admin port does not accept requests from other web sites");
+        let is_foreign = matches!(text(headers, "sec-fetch-site"), "cross-site" | "same-site")
+            || (headers.contains_key("origin") && !is_own_page);
+        if is_foreign && !self.is_listed(headers) {
+            return Err(match self.listed {
+                Some(_) => "the request comes from a web page that is not in http.allowed.origins",
+                None => "the admin port does not accept requests from other web sites",
+            });
         }
         let name = name_of(host);
         let is_known = !headers.contains_key("host")
             || name.parse::<IpAddr>().is_ok()
             || self.own.iter().chain(&self.named).any(|known| known.eq_ignore_ascii_case(name));
+        // A page can read records with a GET that looks like a program's, so none is exempt.
+        if !has_tls && !is_known && self.listed.is_some() {
+            return Err("the HTTP port does not know this host name: use its IP address or \
+                        localhost, or add the name to http.hosts");
+        }
         // Programs on other machines know the broker under names that it cannot know.
         let is_browser = is_own_page || text(headers, "user-agent").starts_with("Mozilla/");
         if !has_tls && !is_known && (is_browser || peer.to_canonical().is_loopback()) {
@@ -86,7 +112,11 @@ mod tests {
 
     #[test]
     fn pages_of_other_sites_are_refused_and_programs_are_not() {
-        let origins = Origins { named: vec!["proxy".to_owned()], own: vec!["kafka-1".to_owned()] };
+        let origins = Origins {
+            named: vec!["proxy".to_owned()],
+            own: vec!["kafka-1".to_owned()],
+            listed: None,
+        };
         let (here, there) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([192, 0, 2, 1]));
         for (lines, peer, is_admitted) in [
             ("host=127.0.0.1:9644", here, true),
@@ -101,11 +131,31 @@ mod tests {
             ("host=127.0.0.1:9644 origin=null", here, false),
             ("host=127.0.0.1:9644 sec-fetch-site=cross-site", here, false),
         ] {
-            let pairs = lines.split(' ').filter_map(|line| line.split_once('='));
-            let headers: HeaderMap = pairs
-                .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()))
-                .collect();
-            assert_eq!(origins.check(&headers, peer, false).is_ok(), is_admitted, "{lines}");
+            assert_eq!(origins.check(&headers(lines), peer, false).is_ok(), is_admitted, "{lines}");
         }
+    }
+
+    #[test]
+    fn records_are_only_for_listed_pages_and_known_names() {
+        let listed = Some(vec!["https://shop".to_owned()]);
+        let origins = Origins { named: vec!["proxy".to_owned()], own: Vec::new(), listed };
+        for (lines, is_admitted) in [
+            ("host=proxy", true),
+            ("host=proxy origin=https://shop sec-fetch-site=cross-site", true),
+            ("host=proxy origin=https://shop.example", false),
+            ("host=proxy origin=http://shop", false),
+            ("host=proxy origin=null", false),
+            ("host=proxy sec-fetch-site=same-site", false),
+            ("host=rebound.example", false),
+            ("host=rebound.example origin=http://rebound.example", false),
+        ] {
+            let checked = origins.check(&headers(lines), IpAddr::from([192, 0, 2, 1]), false);
+            assert_eq!(checked.is_ok(), is_admitted, "{lines}");
+        }
+    }
+
+    fn headers(lines: &str) -> HeaderMap {
+        let pairs = lines.split(' ').filter_map(|line| line.split_once('='));
+        pairs.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect()
     }
 }

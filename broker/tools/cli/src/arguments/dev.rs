@@ -69,8 +69,8 @@ pub(crate) struct Dev {
     /// Stop when standard input is closed, as it is when the process that started this one ends
     #[arg(long)]
     pub(crate) with_parent: bool,
-    /// Run a command with BOOTSTRAP_SERVERS, STRANDLINE_ADMIN and SCHEMA_REGISTRY_URL set; when it
-    /// exits, stop the broker and exit with the same status
+    /// Run a command with BOOTSTRAP_SERVERS, STRANDLINE_ADMIN, SCHEMA_REGISTRY_URL and RECORDS_URL
+    /// set; when it exits, stop the broker and exit with the same status
     #[arg(long, num_args = 1.., trailing_var_arg = true, allow_hyphen_values = true, value_name = "CMD")]
     pub(crate) exec: Vec<String>,
 }

@@ -125,12 +125,15 @@ impl Brokers {
             lines.push((node, line?.with_context(|| format!("broker {node} did not start"))?));
         }
         lines.sort();
-        let [bootstrap, admin, registry] = ["bootstrap", "admin", "registry"].map(|name| {
-            lines.iter().map(|(_, line)| Ready(line).get(name)).collect::<Vec<_>>().join(",")
-        });
+        let [bootstrap, admin, registry, http] =
+            ["bootstrap", "admin", "registry", "http"].map(|name| {
+                lines.iter().map(|(_, line)| Ready(line).get(name)).collect::<Vec<_>>().join(",")
+            });
         let pids = lines.iter().map(|(node, line)| format!("{node}:{}", Ready(line).get("pid")));
         let pids = pids.collect::<Vec<_>>().join(",");
-        Ok(format!("ready bootstrap={bootstrap} admin={admin} pids={pids} registry={registry}"))
+        Ok(format!(
+            "ready bootstrap={bootstrap} admin={admin} pids={pids} registry={registry} http={http}"
+        ))
     }
 
     /// Reports brokers that exit. They are not restarted automatically.

@@ -20,22 +20,22 @@ use strandline_settings::broker_settings::{
     NODE_ID,
 };
 use strandline_settings::own_settings::{
-    ADMIN_LISTENER, CLUSTER_JOIN, CLUSTER_LISTENER, JOURNAL_PREALLOC, SCHEMA_REGISTRY_LISTENER,
-    TIER_URL,
+    ADMIN_LISTENER, CLUSTER_JOIN, CLUSTER_LISTENER, HTTP_LISTENER, JOURNAL_PREALLOC,
+    SCHEMA_REGISTRY_LISTENER, TIER_URL,
 };
 use strandline_settings::registry::broker_setting;
 use strandline_settings::{
     Loader, Machine, Place, Profile, Setting, Settings, own_settings, split_host_port,
 };
 
-use super::is_given;
 use super::store::TIER;
+use super::{DEFAULT, HTTP_PORT, is_given};
 
 /// Distance from the first client port to the first inter-broker port.
 const CLUSTER_PORTS: u16 = 100;
 
 /// The settings that each broker gets from its file alone.
-fn own() -> [&'static Setting; 8] {
+fn own() -> [&'static Setting; 9] {
     [
         NODE_ID.setting(),
         CLUSTER_LISTENER.setting(),
@@ -44,6 +44,7 @@ fn own() -> [&'static Setting; 8] {
         LISTENERS.setting(),
         ADMIN_LISTENER.setting(),
         SCHEMA_REGISTRY_LISTENER.setting(),
+        HTTP_LISTENER.setting(),
         TIER_URL.setting(),
     ]
 }
@@ -106,6 +107,8 @@ pub(super) fn load(data: &Path, node: u32) -> Result<Settings> {
     let own: Vec<String> = own().into_iter().flat_map(Setting::variables).collect();
     let is_shared = |name: &String| name.starts_with("STRANDLINE_") && !own.contains(name);
     loader.environment(std::env::vars().filter(|(name, _)| is_shared(name)))?;
+    let http = format!("127.0.0.1:{}", counted(HTTP_PORT, node, 1)?);
+    loader.fallback(DEFAULT, HTTP_LISTENER.setting(), &http)?;
     Ok(loader.finish()?)
 }
 
@@ -241,7 +244,14 @@ fn set_addresses(file: &mut NodeFile, common: &Settings, data: &Path, node: u32)
     }
     let admin = common.get(&ADMIN_LISTENER).or_else(|| Some(super::FREE_PORT.to_owned()));
     let registry = common.get(&SCHEMA_REGISTRY_LISTENER);
-    for (setting, address) in [(&ADMIN_LISTENER, admin), (&SCHEMA_REGISTRY_LISTENER, registry)] {
+    // The default is not saved, so that an older version can still read the file.
+    let http = common.get(&HTTP_LISTENER).filter(|_| is_given(common, &HTTP_LISTENER));
+    if http.is_none() && is_given(common, &HTTP_LISTENER) {
+        file.set(&HTTP_LISTENER, "");
+    }
+    for (setting, address) in
+        [(&ADMIN_LISTENER, admin), (&SCHEMA_REGISTRY_LISTENER, registry), (&HTTP_LISTENER, http)]
+    {
         let Some(address) = address else { continue };
         let (host, port) = split_host_port(&address).map_err(anyhow::Error::msg)?;
         if is_due(file, setting, port) {
@@ -296,6 +306,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let first = start(dir.path(), &["tier.url=/one", "min.insync.replicas=2"]);
         assert_eq!(first.get(&LISTENERS), ["PLAINTEXT://127.0.0.1:9093"]);
+        assert_eq!(first.get(&HTTP_LISTENER).as_deref(), Some("127.0.0.1:8083"));
+        assert!(!NodeFile::read(dir.path(), 2).unwrap().has(&HTTP_LISTENER));
         let second = start(dir.path(), &["listeners=PLAINTEXT://127.0.0.1:19092"]);
         assert_eq!(second.get(&LISTENERS), ["PLAINTEXT://127.0.0.1:19093"]);
         assert_eq!(second.get(&CLUSTER_JOIN), ["127.0.0.1:19192"]);

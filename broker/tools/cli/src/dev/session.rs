@@ -123,6 +123,7 @@ impl Session<'_> {
             ("BOOTSTRAP_SERVERS", Some(ready.get("bootstrap"))),
             (ADMIN_VARIABLE, ready.first("admin")),
             ("SCHEMA_REGISTRY_URL", ready.first("registry")),
+            ("RECORDS_URL", ready.first("http")),
         ];
         let addresses = addresses.map(|(name, value)| (name, value.map(OsString::from)));
         run_command(command, &[&addresses[..], &self.variables].concat(), stop).await

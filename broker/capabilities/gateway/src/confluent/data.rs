@@ -1,0 +1,66 @@
+//! Keys, values and headers, as both versions of the proxy's API embed them in JSON.
+
+use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use super::scanner::compact;
+use crate::error::{Kind, Result};
+use crate::write::Header;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Binary,
+    String,
+    Json,
+    /// With the registry's name for the kind of schema.
+    Schema(&'static str),
+}
+
+impl Format {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Some(match &*name.to_ascii_lowercase() {
+            "binary" => Self::Binary,
+            "string" => Self::String,
+            "json" => Self::Json,
+            "avro" => Self::Schema("AVRO"),
+            "jsonschema" => Self::Schema("JSON"),
+            "protobuf" => Self::Schema("PROTOBUF"),
+            _ => return None,
+        })
+    }
+
+    /// The bytes of a key or value. With a schema, they are JSON that is yet to be encoded.
+    pub(super) fn bytes(self, data: Option<&RawValue>) -> Result<Option<Vec<u8>>> {
+        let Some(json) = data.map(RawValue::get) else { return Ok(None) };
+        let text = || {
+            serde_json::from_str::<String>(json).map_err(|_| {
+                Kind::Conversion.because("in this format, keys and values must be strings")
+            })
+        };
+        Ok(Some(match self {
+            Self::Binary => base64(&text()?)?,
+            Self::String => text()?.into_bytes(),
+            Self::Json | Self::Schema(_) => compact(json),
+        }))
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct EncodedHeader {
+    #[serde(alias = "key")]
+    name: String,
+    value: Option<String>,
+}
+
+pub(super) fn headers(encoded: Option<Vec<EncodedHeader>>) -> Result<Vec<Header>> {
+    let decode = |header: EncodedHeader| {
+        Ok((header.name.into_bytes(), header.value.as_deref().map(base64).transpose()?))
+    };
+    encoded.into_iter().flatten().map(decode).collect()
+}
+
+fn base64(text: &str) -> Result<Vec<u8>> {
+    let decoded = BASE64_STANDARD_NO_PAD.decode(text.trim_end_matches('='));
+    decoded.map_err(|error| Kind::Conversion.because(format!("invalid base64: {error}")))
+}

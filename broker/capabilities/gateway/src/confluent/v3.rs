@@ -1,0 +1,349 @@
+//! `POST /v3/clusters/ID/topics/TOPIC/records`.
+//!
+//! The body is a stream of records. Those that have arrived are written together, and reported before
+//! more are read, because a client may wait for a report before it sends the next record.
+
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use axum::body::Body;
+use axum::response::Response;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use strandline_admin::timestamp::instant;
+use strandline_metadata::Topic;
+use strandline_registry::client::Encoder;
+use strandline_schema::Part;
+use strandline_security::Operation;
+use strandline_supervisor::spawn_owned;
+use strandline_tenancy::Rate;
+use tokio::time::Instant;
+
+use super::data::{EncodedHeader, Format, headers};
+use super::scanner::Scanner;
+use crate::body::{BODY_TIMEOUT, Upload};
+use crate::caller::{Caller, Effort, check_partition};
+use crate::error::{Error, Kind, Result};
+use crate::memory::Memory;
+use crate::response::{JSON, Outlet, json_line, push_json, respond};
+use crate::write::{Outcome, Record, SchemaChoice, deliver, encode, find_or_create};
+
+/// The most records, and roughly the most bytes, that are written together.
+const GROUP_RECORDS: usize = 256;
+const GROUP_BYTES: usize = 1 << 20;
+
+/// The first time that RFC 3339 cannot express, in ms.
+const YEAR_10000: i64 = 253_402_300_800_000;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Item {
+    partition_id: Option<i32>,
+    timestamp: Option<Box<RawValue>>,
+    headers: Option<Vec<EncodedHeader>>,
+    key: Option<Data>,
+    value: Option<Data>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Data {
+    r#type: Option<String>,
+    data: Option<Box<RawValue>>,
+    subject: Option<String>,
+    subject_name_strategy: Option<String>,
+    schema_id: Option<i32>,
+    schema_version: Option<i32>,
+    schema: Option<String>,
+}
+
+#[derive(Debug)]
+struct Parsed {
+    record: Record,
+    schemas: Vec<(Part, SchemaChoice)>,
+    /// What is known of its report before it is written.
+    report: Value,
+}
+
+struct Stream {
+    caller: Caller,
+    topic: Arc<Topic>,
+    upload: Upload,
+    scanner: Scanner,
+    /// Where the next record begins in the upload, and how far the scanner has come.
+    start: usize,
+    scanned: usize,
+    /// The last schemas of keys and of values.
+    encoders: [Option<(SchemaChoice, Arc<Encoder>)>; 2],
+}
+
+pub(crate) fn clusters(caller: &Caller) -> Response {
+    let cluster = json!({"kind": "KafkaCluster", "cluster_id": cluster_id(caller)});
+    let list = json!({"kind": "KafkaClusterList", "metadata": {"next": null}, "data": [cluster]});
+    respond(200, JSON, json_line(&list))
+}
+
+pub(crate) async fn produce(
+    caller: Caller,
+    cluster: &str,
+    name: &str,
+    body: Body,
+) -> Result<Response> {
+    caller.require(Operation::Write, name).await?;
+    if cluster != cluster_id(&caller) {
+        return Err(
+            Kind::NotFound.because(format!("the id of this cluster is {}", cluster_id(&caller)))
+        );
+    }
+    if caller.media_type()? != JSON {
+        return Err(Kind::UnsupportedMediaType.because("Content-Type must be application/json"));
+    }
+    let mut upload = Upload::new(body, caller.shares().memory.requests());
+    // A client with `Expect: 100-continue` sends nothing if the response begins first.
+    if !upload.receive(Instant::now() + BODY_TIMEOUT).await? {
+        return Err(Kind::Invalid.because("the body has no records"));
+    }
+    let topic = find_or_create(&caller, name, &[]).await?;
+    let (outlet, response) = Outlet::open(JSON, caller.connection.abort.clone());
+    let mut stream = Stream {
+        caller,
+        topic,
+        upload,
+        scanner: Scanner::default(),
+        start: 0,
+        scanned: 0,
+        encoders: [None, None],
+    };
+    spawn_owned(async move {
+        if let Err(error) = stream.run(&outlet).await {
+            let _ = outlet.send(json_line(&error_report(&error))).await;
+        }
+        // The request must give up its slot before the connection can begin the next one.
+        drop(stream);
+    });
+    Ok(response)
+}
+
+pub(crate) fn failure(error: &Error) -> Response {
+    respond(error.kind.status(), JSON, json_line(&error_report(error)))
+}
+
+fn error_report(error: &Error) -> Value {
+    json!({"error_code": error.kind.status(), "message": error.detail})
+}
+
+fn cluster_id(caller: &Caller) -> String {
+    caller.broker().metadata.topology().cluster_id.to_string()
+}
+
+impl Stream {
+    async fn run(&mut self, outlet: &Outlet) -> Result<()> {
+        while let Some(first) = self.receive().await? {
+            self.caller.check_login().await?;
+            self.caller.require(Operation::Write, &self.topic.name).await?;
+            self.topic = self.caller.topic(&self.topic.name, |_| Ok(())).await?;
+            outlet.send(Box::pin(self.write_group(first)).await?).await?;
+        }
+        Ok(())
+    }
+
+    /// The JSON of the next record, if all of it has arrived.
+    fn arrived(&mut self) -> Option<Vec<u8>> {
+        let bytes = &self.upload.bytes;
+        let last = (self.scanned..bytes.len()).find(|at| self.scanner.step(bytes[*at]));
+        self.scanned = last.map_or(bytes.len(), |last| last + 1);
+        let json = bytes[self.start..=last?].to_vec();
+        self.start = self.scanned;
+        Some(json)
+    }
+
+    /// Waits for the next record. `None` at the end of the body.
+    async fn receive(&mut self) -> Result<Option<Vec<u8>>> {
+        let deadline = Instant::now() + BODY_TIMEOUT;
+        loop {
+            if let Some(json) = self.arrived() {
+                return Ok(Some(json));
+            }
+            if self.start > 0 {
+                self.upload.bytes = self.upload.bytes.split_off(self.start);
+                self.scanned -= std::mem::take(&mut self.start);
+            }
+            if !self.upload.receive(deadline).await? {
+                return match self.upload.bytes.trim_ascii() {
+                    [] => Ok(None),
+                    _ => {
+                        Err(Kind::Invalid.because("the body does not end with a whole JSON object"))
+                    }
+                };
+            }
+        }
+    }
+
+    /// Writes a record and those that have arrived after it. Returns a line for each.
+    async fn write_group(&mut self, first: Vec<u8>) -> Result<Vec<u8>> {
+        let mut memory = Memory::new(self.caller.shares().memory.requests());
+        memory.reserve_to_finish(4 * self.upload.bytes.len()).await?;
+        let mut records = Vec::new();
+        let mut reports = Vec::new();
+        let mut bytes = 0;
+        let mut next = Some(first);
+        while let Some(json) = next {
+            let prepared = self.prepare(json).await;
+            // No Produce request limits the rate of invalid records.
+            if let (Err(_), Some(account)) = (&prepared, &self.caller.account) {
+                account.pass(Rate::Requests, 1).await;
+            }
+            reports.push(prepared.map(|(record, report)| {
+                bytes += record.size();
+                records.push(record);
+                report
+            }));
+            next = if reports.len() < GROUP_RECORDS && bytes < GROUP_BYTES {
+                self.arrived()
+            } else {
+                None
+            };
+        }
+        let mut outcomes = deliver(&self.caller, &self.topic, &records, memory).await?.into_iter();
+        let mut lines = Vec::new();
+        for report in reports {
+            let report = report.and_then(|report| {
+                self.complete(report, outcomes.next().expect("each record has an outcome"))
+            });
+            push_json(&mut lines, &report.unwrap_or_else(|error| error_report(&error)));
+            lines.extend_from_slice(b"\r\n");
+        }
+        Ok(lines)
+    }
+
+    async fn prepare(&mut self, json: Vec<u8>) -> Result<(Record, Value)> {
+        let caller = &self.caller;
+        let now_ms = caller.broker().clock.unix_millis();
+        let parsing = caller.compute(Effort::Linear(json.len()), move || parse(&json, now_ms));
+        let Parsed { mut record, schemas, mut report } = parsing.await?;
+        check_partition(&self.topic, record.partition)?;
+        for (part, choice) in schemas {
+            let last = &mut self.encoders[usize::from(part == Part::Value)];
+            let encoder = match last.take().filter(|(known, _)| *known == choice) {
+                Some((_, encoder)) => encoder,
+                None => Box::pin(choice.clone().encoder(caller, &self.topic, part)).await?,
+            };
+            *last = Some((choice, Arc::clone(&encoder)));
+            report[part.name()]["schema_id"] = encoder.id().into();
+            record = encode(caller, encoder, part, vec![record]).await?.remove(0);
+        }
+        for part in Part::BOTH {
+            if let Some(described) = report.get_mut(part.name()) {
+                described["size"] = record.part(part).as_ref().map_or(0, Vec::len).into();
+            }
+        }
+        Ok((record, report))
+    }
+
+    fn complete(&self, mut report: Value, outcome: Outcome) -> Result<Value> {
+        report["offset"] = outcome.offset.map_err(|failure| failure.error.clone())?.into();
+        report["partition_id"] = outcome.partition.into();
+        report["topic_name"] = (&*self.topic.name).into();
+        report["cluster_id"] = cluster_id(&self.caller).into();
+        Ok(report)
+    }
+}
+
+fn parse(json: &[u8], now_ms: i64) -> Result<Parsed> {
+    let item: Item = serde_json::from_slice(json)?;
+    let time = item.timestamp.map_or(Some(now_ms), |time| instant(time.get().trim_matches('"')));
+    let time = time.filter(|ms| (0..YEAR_10000).contains(ms));
+    let time = time.ok_or_else(|| {
+        Kind::Invalid.because("expected a timestamp such as 2026-12-24T08:30:00Z")
+    })?;
+    let date =
+        humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(time.unsigned_abs()));
+    let mut report = json!({"error_code": 200, "timestamp": date.to_string()});
+    let mut record = Record {
+        partition: item.partition_id,
+        timestamp: Some(time),
+        headers: headers(item.headers)?,
+        ..Record::default()
+    };
+    let mut schemas = Vec::new();
+    for (part, data) in [(Part::Key, item.key), (Part::Value, item.value)] {
+        let Some(data) = data else { continue };
+        let unknown = || {
+            Kind::Invalid
+                .because("the type must be BINARY, STRING, JSON, AVRO, JSONSCHEMA or PROTOBUF")
+        };
+        let format = data
+            .r#type
+            .as_deref()
+            .map(|name| Format::named(name).ok_or_else(unknown))
+            .transpose()?;
+        report[part.name()] =
+            data.r#type.as_ref().map_or_else(|| json!({}), |name| json!({"type": name}));
+        *record.part(part) = format.unwrap_or(Format::Json).bytes(data.data.as_deref())?;
+        schemas.extend(data.schema_choice(format)?.map(|choice| (part, choice)));
+    }
+    Ok(Parsed { record, schemas, report })
+}
+
+impl Data {
+    /// Data without a type has a schema.
+    fn schema_choice(self, format: Option<Format>) -> Result<Option<SchemaChoice>> {
+        if self.subject.is_none()
+            && self.subject_name_strategy.is_some_and(|name| name != "TOPIC_NAME")
+        {
+            return Err(
+                Kind::Invalid.because("with this subject_name_strategy, pass the subject too")
+            );
+        }
+        let mut choice = SchemaChoice {
+            id: self.schema_id,
+            subject: self.subject,
+            version: self.schema_version,
+            text: self.schema,
+            format: None,
+        };
+        match format {
+            None => {}
+            Some(Format::Schema(name)) => choice.format = Some(name),
+            Some(_) if choice == SchemaChoice::default() => return Ok(None),
+            Some(_) => {
+                return Err(Kind::Invalid.because("BINARY, STRING and JSON cannot have a schema"));
+            }
+        }
+        Ok(self.data.map(|_| choice))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_part_has_its_own_type() {
+        let json = br#"{"partition_id": 2, "timestamp": "1970-01-02T00:00:00Z",
+            "key": {"type": "STRING", "data": "k"}, "value": {"schema_id": 7, "data": {"n": 1}}}"#;
+        let Parsed { record, schemas, report } = parse(json, 5).unwrap();
+        assert_eq!((record.partition, record.timestamp), (Some(2), Some(86_400_000)));
+        assert_eq!(record.key.unwrap(), b"k");
+        assert_eq!(record.value.unwrap(), br#"{"n":1}"#);
+        assert_eq!(
+            schemas,
+            [(Part::Value, SchemaChoice { id: Some(7), ..SchemaChoice::default() })]
+        );
+        assert_eq!(report["timestamp"], "1970-01-02T00:00:00.000Z");
+    }
+
+    #[test]
+    fn nothing_in_a_record_is_ignored() {
+        for json in [
+            r#"{"value": {"item": "tea"}}"#,
+            r#"{"value": {"type": "XML", "data": ""}}"#,
+            r#"{"value": {"type": "JSON", "schema_id": 1, "data": 1}}"#,
+            r#"{"value": {"subject_name_strategy": "RECORD_NAME", "data": 1}}"#,
+            r#"{"timestamp": "9999-12-31T23:59:59-05:00"}"#,
+        ] {
+            assert_eq!(parse(json.as_bytes(), 0).unwrap_err().kind.status(), 400, "{json}");
+        }
+    }
+}

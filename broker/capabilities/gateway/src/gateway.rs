@@ -1,0 +1,56 @@
+//! What the requests of one broker share.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use strandline_metadata::Metadata;
+use strandline_protocol::clock::Clock;
+use strandline_registry::Registry;
+use strandline_replica::HighWatermarks;
+use strandline_security::{Audit, Authorizer};
+use strandline_settings::Settings;
+use strandline_supervisor::{Phase, Supervisor};
+use strandline_tenancy::Tenancy;
+use tokio_util::sync::CancellationToken;
+
+use crate::read::Watermarks;
+use crate::write::Producers;
+
+#[derive(Debug)]
+pub struct GatewayOptions {
+    pub settings: Arc<Settings>,
+    pub clock: Arc<dyn Clock>,
+    pub metadata: Metadata,
+    pub authorizer: Arc<dyn Authorizer>,
+    pub audit: Arc<Audit>,
+    pub tenancy: Arc<Tenancy>,
+    pub registry: Registry,
+    pub high_watermarks: HighWatermarks,
+}
+
+#[derive(Debug)]
+pub struct Gateway {
+    pub(crate) options: GatewayOptions,
+    pub(crate) producers: Producers,
+    pub(crate) watermarks: Watermarks,
+    /// Counts the writes, to spread those without keys over the partitions.
+    pub(crate) writes: AtomicUsize,
+    pub(crate) stopping: CancellationToken,
+}
+
+impl Gateway {
+    pub fn start(options: GatewayOptions, supervisor: &Supervisor) -> Arc<Self> {
+        let gateway = Arc::new(Self {
+            options,
+            producers: Producers::default(),
+            watermarks: Watermarks::default(),
+            writes: AtomicUsize::default(),
+            stopping: supervisor.stopping(Phase::Clients),
+        });
+        let this = Arc::clone(&gateway);
+        supervisor.spawn("http_watermarks", Phase::Clients, async move {
+            this.watermarks.run(&this.options.metadata, &this.options.high_watermarks).await;
+        });
+        gateway
+    }
+}

@@ -1,0 +1,79 @@
+//! `GET /v1/topics/TOPIC/records`.
+
+use std::time::Duration;
+
+use axum::response::Response;
+use tokio::time::{Instant, timeout_at};
+
+use super::POLL_PARAMETERS;
+use super::backlog::Page;
+use super::reader::Reader;
+use crate::caller::Caller;
+use crate::error::{Error, Result};
+use crate::memory::Memory;
+use crate::query::Query;
+use crate::response::{JSON, respond};
+
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// The size of a fetch, and of a response that gets no further one.
+const FETCH_BYTES: usize = 1 << 20;
+
+/// Far above [`FETCH_BYTES`], because what does not fit is fetched and billed again.
+const PAGE_BYTES_MAX: usize = 8 << 20;
+
+/// What is fetched for each record of a `limit`.
+const BYTES_PER_RECORD: usize = 256;
+
+/// How long further fetches are added to a response that is not full.
+const GATHER_TIME: Duration = Duration::from_millis(500);
+
+pub(crate) async fn poll(caller: Caller, name: &str, query: Option<&str>) -> Result<Response> {
+    let query = Query::parse(query, POLL_PARAMETERS)?;
+    let records_max = query.number("limit", 1)?.unwrap_or(usize::MAX);
+    let wait = query.get("wait", |text| {
+        let wait = humantime::parse_duration(text).ok().filter(|wait| *wait <= WAIT_MAX);
+        wait.ok_or("expected a time such as 500ms or 30s, and at most 60s")
+    })?;
+    let mut memory = Memory::new(caller.shares().memory.responses());
+    let mut reader = Reader::open(caller, name, &query, None).await?;
+    let began = Instant::now();
+    let deadline = began + wait.unwrap_or_default();
+    let bytes = br#"{"records":["#.to_vec();
+    let mut page = Page { records_max, bytes_max: PAGE_BYTES_MAX, bytes, ..Page::default() };
+    loop {
+        let wanted = (records_max - page.records).saturating_mul(BYTES_PER_RECORD);
+        let has_batches = match reader.fetch(wanted.min(FETCH_BYTES)).await {
+            // The next request gets the error.
+            Err(_) if page.records > 0 => break,
+            fetched => fetched?,
+        };
+        reader.caller.check_login().await?;
+        if has_batches {
+            page = reader.fill(page).await?;
+            memory.adjust(page.bytes.len())?;
+        }
+        let has_room = !page.is_full() && page.bytes.len() < FETCH_BYTES;
+        if has_batches && has_room && !reader.is_at_end() && began.elapsed() < GATHER_TIME {
+            continue;
+        }
+        if page.records > 0 || (Instant::now() >= deadline && !reader.is_stalled()) {
+            break;
+        }
+        if reader.caller.login.gateway.stopping.is_cancelled() {
+            return Err(Error::stopping());
+        }
+        if reader.is_stalled() {
+            reader.wait().await;
+        } else if !has_batches {
+            let _ = timeout_at(deadline, reader.wait()).await;
+        }
+    }
+    let end = format!(
+        "],\"cursor\":\"{}\",\"at_end\":{}}}\n",
+        reader.cursor().text(),
+        reader.is_at_end()
+    );
+    page.bytes.extend_from_slice(end.as_bytes());
+    Ok(respond(200, JSON, memory.attach(page.bytes)?))
+}

@@ -1,0 +1,292 @@
+//! Fetches the records after a cursor, and waits for more.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_client::{Fetched, Isolation};
+use strandline_metadata::{NO_BROKER, Topic};
+use strandline_protocol::ErrorCode;
+use strandline_protocol::messages::FetchRequest;
+use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use strandline_protocol::messages::fetch_response::PartitionData;
+use strandline_schema::Part;
+use strandline_security::Operation;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::backlog::{Backlog, Decoding, Page};
+use super::cursor::Cursor;
+use super::start::Start;
+use super::watermarks::Marks;
+use crate::caller::{Caller, Effort};
+use crate::error::{Kind, Result};
+use crate::leaders::{BY_TOPIC_ID, RETRY_PAUSE};
+use crate::memory::{Memory, SMALL_BYTES};
+use crate::query::Query;
+
+/// How often a waiting reader checks its login, its rights and its topic.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long fetches may fail before the client is told. Longer than a failover.
+const STALL_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a leader waits for the object store in one fetch.
+const STORE_WAIT_MS: i32 = 2_000;
+
+/// A batch that decompresses to more than this does so on another thread.
+const INLINE_BATCH_BYTES: usize = 128 << 10;
+
+/// The end of a partition at its last fetch.
+#[derive(Debug, Clone, Copy)]
+struct End {
+    /// Below the high watermark while a transaction is open.
+    readable: i64,
+    high_watermark: i64,
+}
+
+pub(super) struct Reader {
+    pub(super) caller: Arc<Caller>,
+    topic: Arc<Topic>,
+    isolation: Isolation,
+    decoded: &'static [Part],
+    backlog: Backlog,
+    memory: Memory,
+    /// Without the partitions that have grown since.
+    ends: BTreeMap<i32, End>,
+    marks: Option<watch::Receiver<Marks>>,
+    stalled_since: Option<Instant>,
+}
+
+impl Reader {
+    pub(super) async fn open(
+        caller: Caller,
+        name: &str,
+        query: &Query,
+        last_event_id: Option<String>,
+    ) -> Result<Self> {
+        caller.require(Operation::Read, name).await?;
+        let start = Start::parse(query, last_event_id)?;
+        let decoded = query.schema()?;
+        let isolation = start.isolation;
+        let cursor = Box::pin(start.cursor(&caller, name)).await?;
+        let topic = caller.topic(name, |topic| cursor.check(topic)).await?;
+        Ok(Self {
+            memory: Memory::new(caller.shares().memory.responses()),
+            caller: Arc::new(caller),
+            topic,
+            isolation,
+            decoded,
+            backlog: Backlog::new(cursor),
+            ends: BTreeMap::new(),
+            marks: None,
+            stalled_since: None,
+        })
+    }
+
+    pub(super) fn cursor(&self) -> &Cursor {
+        &self.backlog.cursor
+    }
+
+    /// The partitions that may have records after the cursor, with its offsets.
+    fn unread(&self) -> impl Iterator<Item = (i32, i64)> {
+        let offsets = self.cursor().offsets.iter().map(|(partition, offset)| (*partition, *offset));
+        offsets.filter(|(partition, offset)| {
+            self.ends.get(partition).is_none_or(|end| *offset < end.readable)
+        })
+    }
+
+    pub(super) fn is_at_end(&self) -> bool {
+        self.unread().next().is_none()
+    }
+
+    /// Whether the last fetch has brought nothing although there may be records.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.stalled_since.is_some()
+    }
+
+    /// Fetches about `bytes`, unless batches are left from the last time. Returns whether there are any.
+    pub(super) async fn fetch(&mut self, bytes: usize) -> Result<bool> {
+        self.caller.require(Operation::Read, &self.topic.name).await?;
+        let cursor = &self.backlog.cursor;
+        self.topic = self.caller.topic(&self.topic.name, |topic| cursor.check(topic)).await?;
+        self.backlog.cursor.extend(&self.topic)?;
+        // Many readers wake at once, and usually for a few records.
+        let bytes = if self.is_at_end() { bytes.min(SMALL_BYTES) } else { bytes };
+        if let Some(marks) = &mut self.marks {
+            let marks = marks.borrow_and_update();
+            self.ends.retain(|partition, end| {
+                marks.get(partition).is_none_or(|mark| *mark <= end.high_watermark)
+            });
+        }
+        if self.backlog.is_empty() && !self.is_at_end() {
+            self.memory.reserve(bytes).await?;
+            Box::pin(self.ask_leaders(bytes)).await?;
+            self.memory.adjust(self.backlog.bytes())?;
+        }
+        Ok(!self.backlog.is_empty())
+    }
+
+    async fn ask_leaders(&mut self, bytes: usize) -> Result<()> {
+        let leaders = self.caller.leaders();
+        let mut asking = Vec::new();
+        for (leader, request) in self.requests(bytes) {
+            asking.push(async move { leaders.ask(leader, &request, BY_TOPIC_ID).await });
+        }
+        let responses = join_all(asking).await;
+        let mut is_throttled = false;
+        for response in responses.into_iter().flatten() {
+            is_throttled |= response.throttle_time_ms > 0;
+            for data in response.responses.into_iter().flat_map(|topic| topic.partitions) {
+                self.receive(data)?;
+            }
+        }
+        let waiting = self.unread().next().filter(|_| self.backlog.is_empty() && !is_throttled);
+        if !self.is_at_end() {
+            self.backlog.cursor.turn = self.backlog.cursor.turn.wrapping_add(1);
+        }
+        let Some((partition, offset)) = waiting else {
+            self.stalled_since = None;
+            return Ok(());
+        };
+        if self.stalled_since.get_or_insert_with(Instant::now).elapsed() < STALL_TIMEOUT {
+            return Ok(());
+        }
+        Err(Kind::Unavailable.because(format!(
+            "cannot read offset {offset} of partition {partition}: its leader or the object store is \
+             unavailable; try again"
+        )))
+    }
+
+    /// A request for each leader, beginning with the partition whose turn it is.
+    fn requests(&self, bytes: usize) -> Vec<(i32, FetchRequest)> {
+        let mut unread: Vec<_> = self.unread().collect();
+        let count = unread.len().max(1);
+        unread.rotate_left(usize::from(self.cursor().turn) % count);
+        let mut requests: Vec<(i32, FetchRequest)> = Vec::new();
+        for (partition, fetch_offset) in unread {
+            let Some(led) = self.topic.partition(partition).filter(|led| led.leader != NO_BROKER)
+            else {
+                continue;
+            };
+            let known = requests.iter().position(|(leader, _)| *leader == led.leader);
+            let index = known.unwrap_or_else(|| {
+                requests.push((led.leader, self.empty_request()));
+                requests.len() - 1
+            });
+            requests[index].1.topics[0].partitions.push(FetchPartition {
+                partition,
+                // A leader in another epoch may have another history than the cursor was checked against.
+                current_leader_epoch: led.leader_epoch,
+                fetch_offset,
+                partition_max_bytes: i32::try_from(bytes / count).unwrap_or(i32::MAX),
+                ..Default::default()
+            });
+        }
+        requests
+    }
+
+    fn empty_request(&self) -> FetchRequest {
+        FetchRequest {
+            replica_id: -1,
+            isolation_level: self.isolation as i8,
+            max_wait_ms: STORE_WAIT_MS,
+            min_bytes: 0,
+            max_bytes: i32::MAX,
+            session_epoch: -1,
+            topics: vec![FetchTopic { topic_id: self.topic.id, ..Default::default() }],
+            ..Default::default()
+        }
+    }
+
+    fn receive(&mut self, data: PartitionData) -> Result<()> {
+        let partition = data.partition_index;
+        let Some(&offset) = self.cursor().offsets.get(&partition) else { return Ok(()) };
+        let failed = |kind: Kind, reason: &str| {
+            kind.because(format!("cannot read offset {offset} of partition {partition}: {reason}"))
+        };
+        match ErrorCode::from_code(data.error_code) {
+            ErrorCode::None => {}
+            ErrorCode::OffsetOutOfRange => {
+                let reason =
+                    "it was deleted, or is beyond the end; start again with `offset` or `time`";
+                return Err(failed(Kind::Gone, reason));
+            }
+            ErrorCode::CorruptMessage => return Err(failed(Kind::Unreadable, "it is damaged")),
+            code if code.is_retriable() => return Ok(()),
+            code => return Err(failed(code.into(), code.message())),
+        }
+        let fetched = Fetched::of(data, self.isolation);
+        self.ends.insert(
+            partition,
+            End { readable: fetched.end, high_watermark: fetched.high_watermark },
+        );
+        self.backlog
+            .add(partition, &fetched)
+            .map_err(|error| failed(Kind::Unreadable, &error.to_string()))
+    }
+
+    /// Adds fetched records to `page`. A batch that cannot be read fails only a page without records.
+    pub(super) async fn fill(&mut self, mut page: Page) -> Result<Page> {
+        let is_small = self.decoded.is_empty() && self.backlog.bytes() <= SMALL_BYTES;
+        if !is_small || self.backlog.fill(&mut page, None, INLINE_BATCH_BYTES).is_err() {
+            page = Box::pin(self.fill_elsewhere(page)).await?;
+        }
+        if !self.memory.try_reserve(self.backlog.bytes()) {
+            self.backlog.forget_decompressed();
+        }
+        Ok(page)
+    }
+
+    async fn fill_elsewhere(&mut self, mut page: Page) -> Result<Page> {
+        let mut effort = Effort::Linear(self.backlog.bytes());
+        let mut decoding = None;
+        if !self.decoded.is_empty() {
+            // A record can arrive here before its schema does.
+            self.caller.broker().metadata.catch_up().await;
+            decoding =
+                Some(Decoding { decoder: self.caller.decoder(&self.topic), parts: self.decoded });
+            effort = Effort::Schemas;
+        }
+        let mut batch_bytes_max = usize::MAX;
+        if self.backlog.is_compressed() {
+            effort = Effort::Decompression;
+            batch_bytes_max = self.caller.shares().decompression.batch_max();
+        }
+        let mut backlog = std::mem::take(&mut self.backlog);
+        let work = move || {
+            if let Err(error) = backlog.fill(&mut page, decoding, batch_bytes_max) {
+                if page.records == 0 {
+                    return Err(error);
+                }
+                page.records_max = page.records;
+            }
+            Ok((backlog, page))
+        };
+        let (backlog, page) = self.caller.compute(effort, work).await?;
+        self.backlog = backlog;
+        Ok(page)
+    }
+
+    /// Waits until another fetch is worthwhile, but at most for [`CHECK_INTERVAL`].
+    pub(super) async fn wait(&mut self) {
+        let is_at_end = self.is_at_end();
+        let marks = self.subscribe();
+        if !is_at_end {
+            sleep(RETRY_PAUSE).await;
+        } else if timeout(CHECK_INTERVAL, marks.changed()).await.is_err() {
+            // The high watermark does not show when a transaction becomes readable.
+            self.ends.retain(|_, end| end.readable >= end.high_watermark);
+        }
+    }
+
+    /// From now on, fetches include the partitions that have grown after they were read to the end.
+    pub(super) fn subscribe(&mut self) -> &mut watch::Receiver<Marks> {
+        self.marks.get_or_insert_with(|| {
+            let mut marks = self.caller.login.gateway.watermarks.subscribe(self.topic.id);
+            marks.mark_changed();
+            marks
+        })
+    }
+}

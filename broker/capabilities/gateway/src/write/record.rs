@@ -1,0 +1,69 @@
+//! A record to be written, from any of the routes.
+
+use strandline_admin::json_record::{Data, JsonRecord};
+use strandline_schema::Part;
+
+use crate::error::{Kind, Result};
+
+pub(crate) const RECORDS_MAX: usize = 10_000;
+
+/// The most that lengths, deltas and attributes add to a record and to a header in a batch.
+const RECORD_OVERHEAD: usize = 36;
+const HEADER_OVERHEAD: usize = 10;
+
+pub(crate) type Header = (Vec<u8>, Option<Vec<u8>>);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Record {
+    pub(crate) partition: Option<i32>,
+    pub(crate) timestamp: Option<i64>,
+    pub(crate) key: Option<Vec<u8>>,
+    pub(crate) value: Option<Vec<u8>>,
+    pub(crate) headers: Vec<Header>,
+}
+
+impl Record {
+    pub(crate) fn part(&mut self, part: Part) -> &mut Option<Vec<u8>> {
+        match part {
+            Part::Key => &mut self.key,
+            Part::Value => &mut self.value,
+        }
+    }
+
+    /// An upper bound of its bytes in a batch.
+    pub(crate) fn size(&self) -> usize {
+        let len = |bytes: &Option<Vec<u8>>| bytes.as_ref().map_or(0, Vec::len);
+        let headers =
+            self.headers.iter().map(|(name, value)| HEADER_OVERHEAD + name.len() + len(value));
+        RECORD_OVERHEAD + len(&self.key) + len(&self.value) + headers.sum::<usize>()
+    }
+
+    /// The memory of the record and of its copy in a batch.
+    pub(super) fn memory(&self) -> usize {
+        size_of::<Self>() + self.headers.len() * size_of::<Header>() + 2 * self.size()
+    }
+}
+
+impl From<JsonRecord> for Record {
+    fn from(record: JsonRecord) -> Self {
+        let headers = record.headers.into_iter();
+        Self {
+            partition: record.partition,
+            timestamp: record.timestamp,
+            key: record.key.map(Data::into_bytes),
+            value: record.value.map(Data::into_bytes),
+            headers: headers
+                .map(|(name, value)| (name.into_bytes(), value.map(Data::into_bytes)))
+                .collect(),
+        }
+    }
+}
+
+pub(crate) fn check_count(records: usize) -> Result<()> {
+    match records {
+        0 => Err(Kind::WrongShape.because("the body has no records")),
+        1..=RECORDS_MAX => Ok(()),
+        _ => Err(Kind::TooLarge
+            .because(format!("a request can have at most {RECORDS_MAX} records; split it"))),
+    }
+}

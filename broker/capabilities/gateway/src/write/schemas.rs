@@ -1,0 +1,92 @@
+//! Encodes keys and values from JSON, with the registry's client and so with the caller's rights.
+
+use std::sync::Arc;
+
+use strandline_metadata::Topic;
+use strandline_registry::Document;
+use strandline_registry::client::{Client, Encoder};
+use strandline_schema::Part;
+
+use super::Record;
+use crate::body::check_size;
+use crate::caller::{Caller, Effort};
+use crate::error::{Kind, Result};
+
+/// How a request names a schema. The default is the latest version of the topic's subject.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct SchemaChoice {
+    pub(crate) id: Option<i32>,
+    pub(crate) subject: Option<String>,
+    pub(crate) version: Option<i32>,
+    /// A schema that is registered if it is new.
+    pub(crate) text: Option<String>,
+    /// The registry's name for the format of `text`.
+    pub(crate) format: Option<&'static str>,
+}
+
+impl SchemaChoice {
+    pub(crate) async fn encoder(
+        self,
+        caller: &Caller,
+        topic: &Topic,
+        part: Part,
+    ) -> Result<Arc<Encoder>> {
+        let registry = Client::new(&caller.login.admin, None);
+        let schemas = registry.decoder(&topic.name, &caller.config(topic).schemas.context);
+        if let Some(id) = self.id {
+            return Ok(Arc::new(schemas.encoder_of_id(part, id).await?));
+        }
+        let subject = match self.subject {
+            Some(subject) => subject,
+            None => schemas.subject(part).await?,
+        };
+        let mut version = self.version;
+        if let Some(schema) = self.text {
+            let document = Document {
+                schema,
+                schema_type: self.format.map(str::to_owned),
+                ..Document::default()
+            };
+            // A known schema needs no right to register.
+            version = match registry.look_up(&subject, &document).await {
+                Ok(Some(known)) => known.version,
+                _ => registry.register(&subject, &document, false).await?.version,
+            };
+        }
+        let version = version.map_or_else(|| "latest".to_owned(), |number| number.to_string());
+        Ok(Arc::new(schemas.encoder(part, (&subject, &version), None).await?))
+    }
+}
+
+/// Replaces the JSON in one part of all records with its encoding. Null stays null.
+pub(crate) async fn encode(
+    caller: &Caller,
+    encoder: Arc<Encoder>,
+    part: Part,
+    mut records: Vec<Record>,
+) -> Result<Vec<Record>> {
+    let work = move || {
+        let mut total = 0;
+        for (number, record) in (1..).zip(&mut records) {
+            let Some(bytes) = record.part(part) else { continue };
+            let mut encoded = encoder.encode(bytes);
+            // A key such as `order-1` is a string without its quotes.
+            if let (Err(_), Part::Key, Ok(text)) = (&encoded, part, str::from_utf8(bytes)) {
+                encoded = encoder.encode(&serde_json::to_vec(text)?).or(encoded);
+            }
+            *bytes = encoded.map_err(|error| {
+                let part = part.name();
+                Kind::Conversion.because(format!(
+                    "the {part} of record {number} does not match its schema: {error}"
+                ))
+            })?;
+            // A schema's defaults can make a record much larger than its JSON.
+            total += bytes.len();
+            check_size(total)?;
+            // Deserializers would prefer an id that the record had before it was decoded.
+            record.headers.retain(|(name, _)| **name != *part.header());
+        }
+        Ok(records)
+    };
+    caller.compute(Effort::Schemas, work).await
+}
