@@ -274,6 +274,17 @@ impl FileIndex {
         fits.then_some(index)
     }
 
+    /// A footer with only what is needed to read these runs of one partition.
+    pub(crate) fn excerpt(first_sequence: i64, tp: TopicPartition, runs: Bytes) -> Self {
+        let count = u32::try_from(runs.len() / RUN_LEN).expect("a footer's length has 32 bits");
+        let mut row = vec![0; DIRECTORY_ROW_LEN];
+        row[..16].copy_from_slice(&tp.topic_id.0);
+        row[16..20].copy_from_slice(&tp.partition.to_be_bytes());
+        row[24..28].copy_from_slice(&count.to_be_bytes());
+        let directory = row.into();
+        Self { footer: FileFooter { first_sequence, directory, runs, ..FileFooter::default() } }
+    }
+
     /// The record.
     #[must_use]
     pub fn footer(&self) -> &FileFooter {
@@ -345,7 +356,7 @@ impl FileIndex {
 /// Runs in the form in which a footer holds them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Runs<'a> {
-    bytes: &'a [u8],
+    pub(crate) bytes: &'a [u8],
 }
 
 impl<'a> Runs<'a> {

@@ -19,6 +19,7 @@ use crate::format::footer::FileIndex;
 use crate::format::run::Run;
 use crate::store::counters::Counters;
 use crate::store::files::FilePin;
+use crate::store::footer_outline::WantedRuns;
 
 /// A read of sealed files. They are not used again before the plan is dropped.
 #[derive(Debug)]
@@ -96,7 +97,7 @@ impl ReadPlan {
         let mut collector = self.collector.clone();
         for (extent, _) in &self.pieces {
             let index = self.core.store.footers.cached(extent.file)?;
-            for run in runs_of(&index, &self.topic_partition, extent, &collector) {
+            for run in runs_of(&index, &self.wanted(extent, &collector)) {
                 let at = run.payload_position();
                 let payload = self.core.store.tail.get(extent.file, at, run.length as usize)?;
                 add_cut(&mut collector, &payload, &run, extent);
@@ -134,17 +135,24 @@ impl ReadPlan {
         let mut rest = self.collector.clone();
         rest.bytes_left = rest.bytes_left.saturating_mul(2);
         for (extent, pin) in &self.pieces {
-            let Ok(index) = self.core.store.footer(pin) else {
+            let wanted = self.wanted(extent, &rest);
+            let Ok(index) = self.core.store.footer_with(pin, &wanted) else {
                 return;
             };
             let (_, ranges) = files.entry(pin.0.number).or_insert_with(|| (pin, Vec::new()));
-            for run in runs_of(&index, &self.topic_partition, extent, &rest) {
+            for run in runs_of(&index, &wanted) {
                 let end = run.payload_position() + u64::from(run.length);
                 ranges.push(run.position()..end);
                 rest.offset = run.end_offset();
                 rest.bytes_left = rest.bytes_left.saturating_sub(run.length as usize);
             }
         }
+    }
+
+    fn wanted(&self, extent: &Extent, collector: &Collector) -> WantedRuns {
+        let start = collector.offset.max(extent.base_offset);
+        let offsets = start..collector.limit.min(extent.end_offset);
+        WantedRuns { tp: self.topic_partition, offsets, bytes: collector.bytes_left }
     }
 
     fn collect(mut self) -> Result<Records, ReadError> {
@@ -169,8 +177,9 @@ impl ReadPlan {
     }
 
     fn read_piece(&mut self, extent: &Extent, pin: &FilePin) -> Result<(), ReadError> {
-        let index = self.core.store.footer(pin)?;
-        let runs = runs_of(&index, &self.topic_partition, extent, &self.collector);
+        let wanted = self.wanted(extent, &self.collector);
+        let index = self.core.store.footer_with(pin, &wanted)?;
+        let runs = runs_of(&index, &wanted);
         if runs.is_empty() {
             return Err(damaged(extent, "the footer has no run for these offsets"));
         }
@@ -218,29 +227,23 @@ fn announce(plans: &[ReadPlan]) {
 }
 
 /// Runs of a file that a read goes through.
-fn runs_of(
-    index: &FileIndex,
-    tp: &TopicPartition,
-    extent: &Extent,
-    collector: &Collector,
-) -> Vec<Run> {
-    let Some(row) = index.find(tp) else {
+fn runs_of(index: &FileIndex, wanted: &WantedRuns) -> Vec<Run> {
+    let Some(row) = index.find(&wanted.tp) else {
         return Vec::new();
     };
     let runs = index.runs(&row);
-    let from = runs.first_ending_above(collector.offset.max(extent.base_offset));
-    let limit = collector.limit.min(extent.end_offset);
+    let from = runs.first_ending_above(wanted.offsets.start);
     let mut bytes = 0;
-    let mut wanted = Vec::new();
+    let mut found = Vec::new();
     for i in from..runs.len() {
         let run = runs.at(i);
-        if bytes > collector.bytes_left || run.base_offset >= limit {
+        if bytes > wanted.bytes || run.base_offset >= wanted.offsets.end {
             break;
         }
         bytes += run.length as usize;
-        wanted.push(run);
+        found.push(run);
     }
-    wanted
+    found
 }
 
 fn add_cut(collector: &mut Collector, payload: &Bytes, run: &Run, extent: &Extent) {

@@ -5,6 +5,7 @@
 pub(crate) mod counters;
 pub(crate) mod files;
 pub(crate) mod footer_cache;
+pub(crate) mod footer_outline;
 mod residue;
 pub(crate) mod slots;
 pub(crate) mod space;
@@ -21,6 +22,7 @@ use strandline_protocol::clock::Clock;
 use self::counters::Counters;
 use self::files::{FilePin, Files, JournalFile};
 use self::footer_cache::FooterCache;
+use self::footer_outline::WantedRuns;
 use self::slots::Refusals;
 use self::space::{DiskLevel, Space};
 use self::tail::TailCache;
@@ -117,6 +119,15 @@ impl Store {
     /// The footer of a sealed file, which is pinned.
     pub(crate) fn footer(&self, pin: &FilePin) -> Result<Arc<FileIndex>, ReadError> {
         self.load_footer(&pin.0)
+    }
+
+    /// As [`Self::footer`], but the result may lack everything except the wanted runs.
+    pub(crate) fn footer_with(
+        &self,
+        pin: &FilePin,
+        wanted: &WantedRuns,
+    ) -> Result<Arc<FileIndex>, ReadError> {
+        self.footers.excerpt(&*self.disk, &pin.0, wanted).map_or_else(|| self.footer(pin), Ok)
     }
 
     pub(crate) fn load_footer(&self, file: &JournalFile) -> Result<Arc<FileIndex>, ReadError> {

@@ -57,7 +57,7 @@ fn tagged(tag: u64) -> bytes::Bytes {
     batch(Spec { tag, payload: 600, ..Spec::default() })
 }
 
-fn files(disk: &SimDisk) -> Vec<PathBuf> {
+pub(crate) fn files(disk: &SimDisk) -> Vec<PathBuf> {
     let names = disk.list(std::path::Path::new(DIR)).unwrap();
     names.iter().map(|name| std::path::Path::new(DIR).join(name)).collect()
 }

@@ -4,6 +4,7 @@
 
 mod basics;
 mod damage;
+mod footer_reads;
 mod leadership;
 mod producer_limit;
 mod purge;
