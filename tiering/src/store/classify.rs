@@ -1,7 +1,7 @@
 //! Classifies errors of the store's client as [`StoreFaultClass`].
 //!
-//! object_store keeps the HTTP status and the XML body only as text in the error chain, so this
-//! module searches that text for the error code. All such knowledge is in the table below.
+//! object_store does not parse the error codes of stores, so this module searches the text of the
+//! error chain for them. All such knowledge is in the table below.
 
 use std::sync::Arc;
 
@@ -52,6 +52,7 @@ const PHRASES: &[(&str, StoreFaultClass)] = &[
     ("HTTP error: request or response body error", StoreFaultClass::Truncated),
     ("error decoding response body", StoreFaultClass::Truncated),
     ("end of file before message length reached", StoreFaultClass::Truncated),
+    ("Generic GetResult error", StoreFaultClass::Truncated),
     ("dns error", StoreFaultClass::Unreachable),
     ("Connection refused", StoreFaultClass::Unreachable),
     ("connection closed", StoreFaultClass::Unreachable),
@@ -80,12 +81,14 @@ pub fn classify(
     if chain_text(&error).contains("416 Range Not Satisfiable") {
         return TierError::corrupt("length", key, "the object is shorter than it was written");
     }
-    TierError::Store(StoreFault {
-        class: class_of(&error),
-        operation,
-        key: key.to_string(),
-        source: Arc::new(error),
-    })
+    let class = match class_of(&error) {
+        // A listing names no object. Its 404, such as that of a proxy, must not count as lost data.
+        StoreFaultClass::NotFound | StoreFaultClass::Exists if operation == "list" => {
+            StoreFaultClass::Other
+        }
+        class => class,
+    };
+    TierError::Store(StoreFault { class, operation, key: key.to_string(), source: Arc::new(error) })
 }
 
 /// As [`classify`], for a request that did not go through `object_store`.
@@ -168,6 +171,25 @@ mod tests {
             class_of(&StoreError::AlreadyExists { path: "k".into(), source: source() }),
             StoreFaultClass::Exists
         );
+    }
+
+    #[test]
+    fn a_listing_that_is_not_found_is_not_a_missing_object() {
+        let listing = |text: &str| {
+            classify("list", "p", StoreError::NotFound { path: "p".into(), source: text.into() })
+        };
+        assert_eq!(listing("404 Not Found").kind(), crate::ErrorKind::Retriable);
+        assert_eq!(listing("NoSuchBucket").store_class(), Some(StoreFaultClass::BucketMissing));
+    }
+
+    #[tokio::test]
+    async fn a_short_body_is_truncated() {
+        use object_store::ObjectStoreExt as _;
+        let store = object_store::memory::InMemory::new();
+        store.put(&"k".into(), "body".into()).await.unwrap();
+        let mut result = store.get(&"k".into()).await.unwrap();
+        result.range.end += 1;
+        assert_eq!(class_of(&result.bytes().await.unwrap_err()), StoreFaultClass::Truncated);
     }
 
     #[test]

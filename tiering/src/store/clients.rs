@@ -129,6 +129,8 @@ fn google_store(
     let builder = GoogleCloudStorageBuilder::from_env()
         .with_bucket_name(&location.bucket)
         .with_base_url(url)
+        // The client does not retry a deletion that fails inside a batch, and most of ours are single.
+        .with_disable_bulk_delete(true)
         .with_client_options(client_options(options, url))
         .with_http_connector(Connector)
         .with_retry(retry_config(options));
