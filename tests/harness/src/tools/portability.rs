@@ -51,6 +51,10 @@ pub fn actionlint() -> Result<PathBuf> {
 /// When they cannot be installed.
 pub fn image_builder() -> Result<(PathBuf, PathBuf)> {
     let mmdebstrap = debian::program("mmdebstrap", "mmdebstrap")?;
+    // On Ubuntu, mmdebstrap does not bring the keys that sign Debian's packages.
+    if !std::fs::exists("/usr/share/keyrings/debian-archive-keyring.gpg")? {
+        debian::install("debian-keys")?;
+    }
     let base = folder("debian-base", "bookworm", |folder| {
         let minimal = || Cmd::new(&mmdebstrap).args(["--quiet", "--variant=essential", "bookworm"]);
         download(|| minimal().arg(folder.join("base.tar"))).map(drop)
