@@ -8,7 +8,7 @@ use strandline_metadata::{Metadata, NO_BROKER};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::clock::Clock;
 use strandline_replica::Partitions;
-use strandline_resources::{MemoryBudget, Pool, PoolName, ProcessMemory};
+use strandline_resources::{Charge, MemoryBudget, Pool, PoolName, ProcessMemory};
 use strandline_tiering::Tier;
 use strandline_transport::{Lane, Link};
 
@@ -18,12 +18,14 @@ use crate::stages::{Joined, Stages};
 pub(crate) struct JournalMetrics {
     journal: Arc<Journal>,
     memory: MemoryBudget,
+    footers: Charge,
     data_dir: PathBuf,
 }
 
 impl JournalMetrics {
     pub(crate) fn new(journal: Arc<Journal>, memory: &MemoryBudget, data_dir: PathBuf) -> Self {
-        Self { journal, memory: memory.clone(), data_dir }
+        let footers = memory.pool(PoolName::Indexes).charge();
+        Self { journal, memory: memory.clone(), footers, data_dir }
     }
 }
 
@@ -32,6 +34,7 @@ impl MetricsSource for JournalMetrics {
         let stats = self.journal.stats();
         self.memory.pool(PoolName::TailCache).report(stats.tail_bytes as u64);
         self.memory.pool(PoolName::Producers).report(stats.producer_bytes as u64);
+        self.footers.set(stats.footer_bytes);
         let level = match stats.level {
             DiskLevel::Normal => 0,
             DiskLevel::ProduceRefused => 1,

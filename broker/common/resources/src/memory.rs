@@ -30,7 +30,7 @@ pub enum PoolName {
     Coordinators,
     /// The last batches of idempotent producers, by partition.
     Producers,
-    /// The index of tail objects and the samples of lag.
+    /// The footers of journal files, the index of tail objects and the samples of lag.
     Indexes,
 }
 

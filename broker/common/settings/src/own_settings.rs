@@ -152,6 +152,7 @@ settings! {
     BROKER_HELD: bool = BrokerDynamic "broker.held",
         "Whether a new broker gets no partitions or groups yet. `strandline cluster add --hold` sets \
          it before the broker joins; it has no effect in a file." {
+            since: "0.7",
             default: Fallback::Text("false"),
         };
     CLUSTER_ADVERTISED: Option<String> = BrokerStatic "cluster.advertised.listener",
@@ -221,6 +222,7 @@ settings! {
         "Which followers get records compressed with zstd, from level 7 on: `all`, those in other \
          `zones` (`broker.rack`), or `none`. Batches that producers have compressed are sent as they \
          are, and every replica stores the original bytes." {
+            since: "0.7",
             default: Fallback::Text("all"),
             validator: Validator::OneOf(&["all", "zones", "none"]),
         };
@@ -286,6 +288,7 @@ settings! {
     SUPER_USER_NETWORKS: Vec<String> = BrokerStatic "super.user.networks",
         "Addresses or ranges from which the users in super.users can log in, on all listeners and \
          the admin port. If it is empty, they can log in from anywhere." {
+            since: "0.7",
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
         };
@@ -300,6 +303,7 @@ settings! {
     ADVERTISED_ADMIN: Option<String> = BrokerStatic "advertised.admin",
         "The HOST:PORT at which tenants reach the admin port of any broker. Their client properties \
          name it for commands, the schema registry and the table catalog." {
+            since: "0.7",
             validator: ADDRESS,
         };
     ADVERTISED_BOOTSTRAP: Option<String> = BrokerStatic "advertised.bootstrap",
@@ -393,9 +397,9 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     MEMORY: i64 = BrokerStatic "memory",
-        "Maximum memory for requests, responses, caches, read-ahead, replication, coordinators \
-         and producer state together. Divided into named pools; the newest records use memory that no other pool or program \
-         needs." {
+        "Maximum memory for requests, responses, caches, read-ahead, indexes, replication buffers, \
+         coordinators and producer state together. Divided into named pools; the newest records use \
+         memory that no other pool or program needs. Network buffers are not included." {
             default: Fallback::Derived(
                 "a quarter of the machine's or control group's memory, 128 MiB to 8 GiB (1 GiB in `dev`)",
                 memory,
@@ -478,6 +482,7 @@ settings! {
     TENANT_LISTENER: Option<String> = BrokerStatic "tenant.listener",
         "The listener whose address tenants are given. By default it is the first that accepts \
          passwords, preferably one with its own advertised.bootstrap, and then one with TLS." {
+            since: "0.7",
             validator: Validator::NonEmpty,
         };
     TENANT_USAGE_INTERVAL: Duration = BrokerStatic "tenant.usage.interval",

@@ -102,6 +102,7 @@ settings! {
         "The claim of a token that lists the user's groups, such as `groups` or \
          `realm_access.roles`. ACLs for Group:NAME then apply to their members. Set it on all \
          brokers." {
+            since: "0.7",
             validator: Validator::NonEmpty,
             per_listener: true,
         };
