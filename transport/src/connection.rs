@@ -23,13 +23,10 @@ use crate::certificates::{Certificates, Loaded, Name, cluster_name};
 use crate::error::LinkError;
 use crate::frame::{self, Receiver, Sender, Stream};
 use crate::handshake::{self, Identity};
-use crate::link::{Incoming, Lane, LaneStatistics, NodeId, Peer, Service};
-use crate::services::Services;
+use crate::link::{Incoming, Lane, LaneStatistics, NodeId, Peer};
+use crate::services::{Service, Services};
 use crate::socket;
 use crate::threads::LaneRuntime;
-
-/// The stream that carries the handshake.
-const HELLO: Service = Service(0);
 
 /// Time for a handshake and the first frames.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -362,7 +359,7 @@ impl Endpoint {
                 return Err(LinkError::Refused(reason));
             }
             let introduced = async {
-                let stream = frame::begin(&connection, HELLO).await?;
+                let stream = frame::begin(&connection, Service::Hello).await?;
                 handshake::introduce(stream, cluster_id, &self.shared.identity, name.node).await
             };
             match introduced.await {
@@ -417,7 +414,7 @@ impl Endpoint {
             let connection = connecting.await.map_err(|error| refused(address, error))?;
             let name = peer_name(&connection, loaded.name.cluster_id)?;
             let (sender, mut receiver) = connection.accept_bi().await.map_err(LinkError::lost)?;
-            if frame::service(&mut receiver).await? != HELLO {
+            if frame::service(&mut receiver).await? != Service::Hello as u16 {
                 return Err(LinkError::Frame("the first stream is not a handshake".to_owned()));
             }
             let stream =

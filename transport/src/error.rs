@@ -14,6 +14,9 @@ pub enum LinkError {
     /// The node does not answer, or the connection broke.
     #[error("{0}")]
     Lost(String),
+    /// The response did not arrive in time.
+    #[error("the request timed out")]
+    TimedOut,
     /// One of the two nodes refused the other, because certificate, cluster or version do not
     /// match.
     #[error("{0}")]
@@ -49,7 +52,13 @@ impl From<CodecError> for LinkError {
 }
 
 impl LinkError {
-    pub(crate) fn lost(error: impl std::fmt::Display) -> Self {
+    /// A malformed frame, with its cause.
+    pub fn frame(error: impl std::fmt::Display) -> Self {
+        Self::Frame(error.to_string())
+    }
+
+    /// A request that gets no response, with its cause.
+    pub fn lost(error: impl std::fmt::Display) -> Self {
         Self::Lost(error.to_string())
     }
 }

@@ -13,7 +13,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
 use crate::error::LinkError;
-use crate::link::Service;
+use crate::services::Service;
 
 /// Maximum frame size, large enough for the largest record batch.
 pub const FRAME_BYTES_MAX: usize = 136 << 20;
@@ -187,13 +187,13 @@ pub(crate) async fn begin(
     service: Service,
 ) -> Result<Stream, LinkError> {
     let (mut sender, receiver) = connection.open_bi().await.map_err(LinkError::lost)?;
-    sender.write_all(&service.0.to_be_bytes()).await.map_err(LinkError::lost)?;
+    sender.write_all(&(service as u16).to_be_bytes()).await.map_err(LinkError::lost)?;
     Ok(Stream { sender: Sender::quic(sender), receiver: Receiver::quic(receiver) })
 }
 
-/// The service of a stream that a peer has begun.
-pub(crate) async fn service(receiver: &mut quinn::RecvStream) -> Result<Service, LinkError> {
+/// The service number of a stream that a peer has begun, which this version may not know.
+pub(crate) async fn service(receiver: &mut quinn::RecvStream) -> Result<u16, LinkError> {
     let mut number = [0; 2];
     receiver.read_exact(&mut number).await.map_err(LinkError::lost)?;
-    Ok(Service(u16::from_be_bytes(number)))
+    Ok(u16::from_be_bytes(number))
 }

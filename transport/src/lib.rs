@@ -3,6 +3,7 @@
 //!
 //! The entry point is the trait [`Link`]: a node opens a [`Stream`] of frames to a [`Service`] of
 //! another node. There are two implementations: [`QuicLink`], and [`MemoryNetwork`] for tests.
+//! A service with one response to each request is declared, called and served as an [`Rpc`].
 //!
 //! Each [`Lane`] has its own connections and its own UDP socket: what a lane carries never waits
 //! for the other one. Each lane has its own threads, too. The bulk lane can have several
@@ -26,6 +27,7 @@ mod numbered;
 mod process_watch;
 mod quic;
 mod records;
+mod rpc;
 mod services;
 mod socket;
 mod threads;
@@ -35,9 +37,9 @@ pub use certificates::Certificates;
 pub use error::LinkError;
 pub use frame::{FRAME_BYTES_MAX, Receiver, Sender, Stream};
 pub use handshake::Identity;
-pub use link::{
-    Incoming, Lane, LaneStatistics, Link, NodeId, Peer, ProcessEvent, Service, answer, call,
-};
+pub use link::{Incoming, Lane, LaneStatistics, Link, NodeId, Peer, ProcessEvent, call};
 pub use memory::{MemoryLink, MemoryNetwork};
 pub use quic::{QuicLink, QuicOptions};
+pub use rpc::{Encoding, Json, Raw, Rpc};
+pub use services::Service;
 pub use socket::listen;

@@ -7,12 +7,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use strandline_protocol::Uuid;
-use strandline_supervisor::spawn_owned;
 use tokio::runtime::Handle;
 use tokio::sync::{broadcast, mpsc};
 
 use crate::error::LinkError;
 use crate::frame::Stream;
+use crate::services::Service;
 
 /// The id of a node in its cluster.
 pub type NodeId = u64;
@@ -25,10 +25,6 @@ pub enum Lane {
     /// Data: snapshots and replication.
     Bulk,
 }
-
-/// The number of a service. A number is never reused for another protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Service(pub u16);
 
 /// The other end of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,8 +101,10 @@ pub trait Link: Debug + Send + Sync {
         Handle::current()
     }
 
-    /// Streams that peers open to `service` from now on. A second call takes them from the first
-    /// receiver.
+    /// Streams that peers open to `service` from now on.
+    ///
+    /// # Panics
+    /// If the receiver of an earlier call for this service still exists.
     fn serve(&self, service: Service) -> mpsc::Receiver<Incoming>;
 
     /// Connects to an address and returns the id of the node there, which can be reached from then
@@ -141,7 +139,7 @@ pub trait Link: Debug + Send + Sync {
     fn close(&self);
 }
 
-/// Sends one request and returns the answer.
+/// Sends one frame and returns the answer. [`Rpc`](crate::Rpc) adds types and a timeout.
 ///
 /// # Errors
 /// As [`Link::open`], or if the service ends the stream without an answer.
@@ -157,29 +155,4 @@ pub async fn call(
     stream.sender.finish();
     let answer = stream.receiver.receive().await?;
     answer.ok_or_else(|| LinkError::Lost("the request was not answered".to_owned()))
-}
-
-/// Answers each request frame to a service with one response frame: the server side of [`call`].
-/// Returns when the link is closed.
-pub async fn answer<A, F>(link: &Arc<dyn Link>, service: Service, answer: A)
-where
-    A: Fn(Bytes) -> F + Clone + Send + Sync + 'static,
-    F: Future<Output = Result<Bytes, LinkError>> + Send,
-{
-    let mut requests = link.serve(service);
-    while let Some(Incoming { peer, mut stream, .. }) = requests.recv().await {
-        let answer = answer.clone();
-        spawn_owned(async move {
-            let answered = async {
-                if let Some(request) = stream.receiver.receive().await? {
-                    stream.sender.send(answer(request).await?).await?;
-                    stream.sender.finish();
-                }
-                Ok::<(), LinkError>(())
-            };
-            if let Err(error) = answered.await {
-                tracing::debug!(peer = peer.node, ?service, %error, "a request was not answered");
-            }
-        });
-    }
 }

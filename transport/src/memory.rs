@@ -15,8 +15,8 @@ use tokio::sync::{broadcast, mpsc};
 
 use crate::error::LinkError;
 use crate::frame::{MemoryFrame, Receiver, Sender, Stream};
-use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, Peer, ProcessEvent, Service};
-use crate::services::Services;
+use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, Peer, ProcessEvent};
+use crate::services::{Service, Services};
 
 /// Frames on their way in one direction of a stream.
 const FRAMES_MAX: usize = 64;
@@ -200,7 +200,7 @@ impl Link for MemoryLink {
         let (answers, receiver) = network.pipe(node, own);
         let stream = Stream { sender: answers, receiver: requests };
         services.deliver(
-            service,
+            service as u16,
             Incoming { peer: self.own, stream, runtime: tokio::runtime::Handle::current() },
         );
         Ok(Stream { sender, receiver })

@@ -11,6 +11,18 @@ macro_rules! numbered_records {
             $($record($record),)*
         }
 
+        impl $crate::Encoding for $name {
+            type Value = Self;
+
+            fn to_frame(value: &Self) -> Result<::bytes::Bytes, $crate::LinkError> {
+                Ok(value.encode().into_bytes())
+            }
+
+            fn from_frame(frame: ::bytes::Bytes) -> Result<Self, $crate::LinkError> {
+                Ok(Self::decode(frame)?)
+            }
+        }
+
         impl $name {
             /// The frame; shared bytes in it are not copied.
             $visibility fn encode(&self) -> ::strandline_protocol::codec::Writer {

@@ -26,9 +26,9 @@ use crate::connection::{Addresses, Connections, Endpoint, Shared};
 use crate::error::LinkError;
 use crate::frame::Stream;
 use crate::handshake::Identity;
-use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, ProcessEvent, Service};
+use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, ProcessEvent};
 use crate::process_watch::{ProcessWatch, refuses};
-use crate::services::Services;
+use crate::services::{Service, Services};
 use crate::threads::LaneThread;
 
 /// How long a stopping process waits until its peers have acknowledged the close.

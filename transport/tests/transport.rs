@@ -14,11 +14,12 @@ use bytes::Bytes;
 use strandline_protocol::Uuid;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{
-    Authority, Certificates, FRAME_BYTES_MAX, Identity, Lane, Link, LinkError, ProcessEvent,
-    QuicLink, QuicOptions, Service, call,
+    Authority, Certificates, FRAME_BYTES_MAX, Identity, Json, Lane, Link, LinkError, MemoryNetwork,
+    ProcessEvent, QuicLink, QuicOptions, Rpc, Service, call,
 };
 
-const ECHO: Service = Service(9);
+/// The transport treats all services alike.
+const ECHO: Service = Service::Replication;
 
 fn cluster(number: u8) -> Uuid {
     Uuid([number; 16])
@@ -298,4 +299,39 @@ async fn second_node() {
     let incarnation = incarnation.parse().unwrap();
     let _link = start_at(address.parse().unwrap(), Path::new(dir), incarnation, 1);
     std::future::pending::<()>().await;
+}
+
+fn memory_links() -> [Arc<dyn Link>; 2] {
+    let network = MemoryNetwork::new(1, Duration::from_millis(1));
+    [1, 2].map(|node| Arc::new(network.link(node, Uuid::ZERO)) as _)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_typed_call_returns_the_response_or_the_cause_of_its_failure() {
+    const ADD: Rpc<Json<u8>, Json<u8>> = Rpc::new(Service::Usage, Lane::Bulk);
+    const MISTYPED: Rpc<Json<u8>, Json<bool>> = Rpc::new(Service::Usage, Lane::Bulk);
+    const TIMEOUT: Duration = Duration::from_secs(1);
+    let [one, two] = memory_links();
+    spawn_owned(ADD.serve(Some(two), 10, |step: u8, number| async move {
+        if number == 0 {
+            std::future::pending::<()>().await;
+        }
+        number.checked_add(step).ok_or_else(|| LinkError::lost("too large"))
+    }));
+    tokio::task::yield_now().await;
+    assert_eq!(call(&one, 2, Lane::Control, Service::Usage, "5".into()).await.unwrap(), "15");
+    let link = Some(&one);
+    assert_eq!(ADD.call(link, 2, &5, TIMEOUT).await.unwrap(), 15);
+    assert!(matches!(ADD.call(link, 2, &0, TIMEOUT).await, Err(LinkError::TimedOut)));
+    assert!(matches!(ADD.call(link, 2, &255, TIMEOUT).await, Err(LinkError::Lost(_))));
+    assert!(matches!(ADD.call(None, 2, &5, TIMEOUT).await, Err(LinkError::Lost(_))));
+    assert!(matches!(MISTYPED.call(link, 2, &5, TIMEOUT).await, Err(LinkError::Frame(_))));
+}
+
+#[test]
+#[should_panic(expected = "the service Health is served twice")]
+fn a_service_has_one_server() {
+    let [link, _] = memory_links();
+    let _first = link.serve(Service::Health);
+    link.serve(Service::Health);
 }

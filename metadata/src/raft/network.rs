@@ -19,11 +19,6 @@ use super::types::{Member, Snapshot, StoredMembership, TypeConfig, Vote};
 use super::vote_filter::VoteFilter;
 use crate::records::{self, AppendAnswer, SnapshotOffer, VoteAnswer};
 
-/// Requests between members, one a stream.
-pub(super) const REQUESTS: Service = Service(1);
-/// Snapshots, on the bulk lane.
-pub(super) const SNAPSHOTS: Service = Service(2);
-
 /// Pause before an unreachable member is tried again.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -71,7 +66,7 @@ pub(crate) async fn ask<A: strandline_protocol::codec::Message>(
     request: &Request,
 ) -> Result<A, LinkError> {
     let request = request.encode().into_bytes();
-    Ok(records::decode(call(link, node_id, Lane::Control, REQUESTS, request).await?)?)
+    Ok(records::decode(call(link, node_id, Lane::Control, Service::Metadata, request).await?)?)
 }
 
 impl PeerClient {
@@ -164,7 +159,7 @@ async fn send_snapshot(
     let file = tokio::task::spawn_blocking(move || std::fs::File::open(path)).await;
     let file = Arc::new(file.map_err(|e| LinkError::Lost(e.to_string()))?.map_err(failed)?);
     let bytes = file.metadata().map_err(failed)?.len();
-    let mut stream = link.open(target, Lane::Bulk, SNAPSHOTS).await?;
+    let mut stream = link.open(target, Lane::Bulk, Service::Snapshots).await?;
     let vote = messages::vote_record(&vote);
     let offer = SnapshotOffer { vote, bytes: i64::try_from(bytes).unwrap_or(i64::MAX) };
     stream.sender.send(records::encode(&offer)).await?;

@@ -7,14 +7,13 @@ use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use parking_lot::Mutex;
 use strandline_supervisor::spawn_owned;
-use strandline_transport::{Incoming, Link, LinkError, Stream};
+use strandline_transport::{Incoming, Link, LinkError, Service, Stream};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::active_controller::ActiveController;
 use super::leader_contact::LeaderContact;
 use super::messages::{self, Request};
-use super::network::{REQUESTS, SNAPSHOTS};
 use super::state_machine;
 use super::types::{Raft, TypeConfig};
 use crate::fatal::fatal;
@@ -44,8 +43,8 @@ pub(super) struct PeerService {
 impl PeerService {
     /// Takes requests from now on, on tasks of the current runtime.
     pub(super) fn start(&self, link: &Arc<dyn Link>) {
-        let requests = self.clone().serve(link.serve(REQUESTS));
-        let snapshots = self.clone().receive(link.serve(SNAPSHOTS));
+        let requests = self.clone().serve(link.serve(Service::Metadata));
+        let snapshots = self.clone().receive(link.serve(Service::Snapshots));
         drop((spawn_owned(requests), spawn_owned(snapshots)));
     }
 

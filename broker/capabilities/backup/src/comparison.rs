@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_protocol::TopicPartition;
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::record_batch::{BatchHeader, batch_headers};
-use strandline_replica::{Partition, Partitions, request};
-use strandline_transport::{Lane, LinkError, Service, answer};
+use strandline_replica::{Partition, Partitions};
+use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use crate::records::{CompareAnswer, CompareRequest, Sample};
 use crate::store_service::StoreService;
 
-const COMPARE_SERVICE: Service = Service(12);
+const COMPARE: Rpc<CompareRequest, CompareAnswer> = Rpc::new(Service::Compare, Lane::Bulk);
 
 /// How long a leader may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -58,14 +57,11 @@ impl Sample {
 impl Comparison {
     /// Answers the requests of other brokers. Returns when the link is closed.
     pub(crate) async fn serve(self: Arc<Self>) {
-        if let Some(link) = self.service.link.clone() {
-            answer(&link, COMPARE_SERVICE, move |frame| Arc::clone(&self).answer(frame)).await;
-        }
+        COMPARE.serve(self.service.link.clone(), self, Self::answer).await;
     }
 
-    async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
-        let request: CompareRequest = decode_versioned(frame)?;
-        Ok(encode_versioned(&CompareAnswer { results: self.results(&request.samples).await }))
+    async fn answer(self: Arc<Self>, request: CompareRequest) -> Result<CompareAnswer, LinkError> {
+        Ok(CompareAnswer { results: self.results(&request.samples).await })
     }
 
     /// Samples whose leaders do not answer, or whose records are deleted, count for nothing.
@@ -91,11 +87,9 @@ impl Comparison {
         }
     }
 
-    async fn ask(&self, leader: i32, samples: Vec<Sample>) -> Option<Vec<i8>> {
-        let frame = encode_versioned(&CompareRequest { samples });
-        let asked = request(self.service.link.as_ref(), leader, Lane::Bulk, COMPARE_SERVICE, frame);
-        let frame = tokio::time::timeout(TIMEOUT, asked).await.ok()?.ok()?;
-        decode_versioned::<CompareAnswer>(frame).ok().map(|answer| answer.results)
+    async fn ask(&self, leader: i32, samples: Vec<Sample>) -> Result<Vec<i8>, LinkError> {
+        let request = CompareRequest { samples };
+        Ok(COMPARE.call(self.service.link.as_ref(), leader, &request, TIMEOUT).await?.results)
     }
 
     async fn results(&self, samples: &[Sample]) -> Vec<i8> {

@@ -4,17 +4,15 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use futures::FutureExt as _;
 use futures::future::{join_all, try_join_all};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use futures::{FutureExt as _, TryFutureExt as _};
 use strandline_metadata::Metadata;
-use strandline_protocol::codec::{StrBytes, decode_versioned, encode_versioned};
+use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_replica::request;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::{Tier, TierError};
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 
 use crate::error::RestorePointError;
 use crate::operations::Operations;
@@ -22,7 +20,7 @@ use crate::records::{StoreAnswer, StoreRequest, StoredEnd};
 use crate::tail_uploads::TailUploads;
 
 /// The service through which a broker is asked to upload its newest records.
-const STORE_SERVICE: Service = Service(7);
+const STORE: Rpc<StoreRequest, StoreAnswer> = Rpc::new(Service::Store, Lane::Bulk);
 
 /// How long a broker may take to answer.
 const STORE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -60,18 +58,15 @@ impl StoreService {
 
     /// Answers the requests of other brokers.
     pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
-        let Some(link) = self.link.clone() else { return };
-        supervisor.spawn("store_requests", Phase::Background, async move {
-            answer(&link, STORE_SERVICE, move |request| Arc::clone(&self).answer(request)).await;
-        });
+        let serving = STORE.serve(self.link.clone(), self, Self::answer);
+        supervisor.spawn("store_requests", Phase::Background, serving);
     }
 
-    async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
-        let answer = match self.handle(&decode_versioned(frame)?).await {
+    async fn answer(self: Arc<Self>, request: StoreRequest) -> Result<StoreAnswer, LinkError> {
+        Ok(match self.handle(&request).await {
             Ok(ends) => StoreAnswer { failure: StrBytes::default(), ends },
             Err(error) => StoreAnswer { failure: error.explain().into(), ends: Vec::new() },
-        };
-        Ok(encode_versioned(&answer))
+        })
     }
 
     /// Has all brokers upload their newest records before topics are deleted, so that an undelete
@@ -155,14 +150,13 @@ impl StoreService {
         if broker == self.metadata.broker_id() {
             return Ok(self.handle(asked).boxed().await?);
         }
-        let frame = encode_versioned(asked);
-        let send = |lane| request(self.link.as_ref(), broker, lane, STORE_SERVICE, frame.clone());
+        let began = tokio::time::Instant::now();
+        let mut answer = STORE.call(self.link.as_ref(), broker, asked, STORE_TIMEOUT).await;
         // A broker whose second port is blocked stays live, and may lead partitions.
-        let asked = send(Lane::Bulk).or_else(|_| send(Lane::Control)).boxed();
-        let asked = tokio::time::timeout(STORE_TIMEOUT, asked).await;
-        let answer = asked.map_err(|_| failed("the request timed out".to_owned()))?;
-        let answer: Result<StoreAnswer, LinkError> =
-            answer.and_then(|frame| Ok(decode_versioned(frame)?));
+        let left = STORE_TIMEOUT.saturating_sub(began.elapsed());
+        if answer.is_err() && !left.is_zero() {
+            answer = STORE.on(Lane::Control).call(self.link.as_ref(), broker, asked, left).await;
+        }
         let answer = answer.map_err(|error| failed(error.to_string()))?;
         if answer.failure.is_empty() {
             Ok(answer.ends)

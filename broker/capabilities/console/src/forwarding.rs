@@ -3,6 +3,7 @@
 //! A load balancer sends each connection to another broker. Sessions, notices and submitted forms
 //! stay in the memory of one, so nothing of them is ever stored, and a logout has one place to end.
 
+use std::marker::PhantomData;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -16,8 +17,7 @@ use bytes::{Buf as _, Bytes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strandline_security::Principal;
-use strandline_transport::{FRAME_BYTES_MAX, Lane, Link, LinkError, Service, answer};
-use tokio::time::timeout;
+use strandline_transport::{Encoding, FRAME_BYTES_MAX, Json, Lane, Link, LinkError, Rpc, Service};
 
 use crate::error::{Error, Result};
 use crate::html::layout;
@@ -26,7 +26,7 @@ use crate::port::{AdminPort, Peer};
 use crate::request::Incoming;
 use crate::server::{self, CHANGE_TIMEOUT, FORM_BYTES_MAX, LOGIN_BYTES_MAX};
 
-const PAGES: Service = Service(24);
+const PAGES: Rpc<WithBody<Question>, WithBody<Answer>> = Rpc::new(Service::Pages, Lane::Bulk);
 
 /// What the other broker gets beyond its own timeout.
 const MARGIN: Duration = Duration::from_secs(5);
@@ -73,11 +73,13 @@ impl Forwarding {
     }
 
     pub(crate) async fn serve(self: Arc<Self>, link: Arc<dyn Link>) {
-        let respond = move |frame| {
-            let port = self.port.get().and_then(Weak::upgrade);
-            async move { respond(port, frame).await.map_err(|error| LinkError::Lost(error.to_string())) }
-        };
-        answer(&link, PAGES, respond).await;
+        let serving = PAGES.serve(Some(link), self, |this, (question, body)| async move {
+            match this.port.get().and_then(Weak::upgrade) {
+                Some(port) => respond(port, question, body).await.map_err(LinkError::lost),
+                None => Ok((None, Bytes::new())),
+            }
+        });
+        serving.await;
     }
 }
 
@@ -106,7 +108,7 @@ pub(crate) async fn forward(
         Ok(body) => body,
         Err(error) => return Ok(layout::failure(&error)),
     };
-    match ask(incoming, home, &question, &body).await {
+    match ask(incoming, home, question, body.clone()).await {
         Ok(Some(response)) => Ok(response),
         // The browser forgets the session that cannot be ended now.
         Err(_) if incoming.is_post && incoming.path == "/console/logout" => {
@@ -129,12 +131,11 @@ pub(crate) async fn forward(
 async fn ask(
     incoming: &Incoming<'_>,
     home: i32,
-    question: &Question,
-    body: &[u8],
+    question: Question,
+    body: Bytes,
 ) -> anyhow::Result<Option<Response>> {
     let link = incoming.console.options.usages.link.as_ref();
-    let asking = strandline_replica::request(link, home, Lane::Bulk, PAGES, pack(question, body)?);
-    let (answer, body): (Answer, _) = unpack(timeout(CHANGE_TIMEOUT + MARGIN, asking).await??)?;
+    let (answer, body) = PAGES.call(link, home, &(question, body), CHANGE_TIMEOUT + MARGIN).await?;
     let Some((status, headers)) = answer else { return Ok(None) };
     let mut response = Response::new(Body::from(body));
     *response.status_mut() = StatusCode::from_u16(status)?;
@@ -155,7 +156,7 @@ async fn form_bytes_max(
         return Ok(Some(LOGIN_BYTES_MAX));
     }
     let login_page = Question { is_post: false, uri: login::PATH.to_owned(), ..form.clone() };
-    let page = ask(incoming, home, &login_page, &[]).await?;
+    let page = ask(incoming, home, login_page, Bytes::new()).await?;
     Ok(page
         .map(|page| if page.status().is_redirection() { FORM_BYTES_MAX } else { LOGIN_BYTES_MAX }))
 }
@@ -171,10 +172,12 @@ async fn question(incoming: &mut Incoming<'_>, uri: String) -> Result<Question> 
     Ok(Question { is_post, uri, headers, host, principal, has_tls, needs_login })
 }
 
-async fn respond(port: Option<Arc<AdminPort>>, frame: Bytes) -> anyhow::Result<Bytes> {
-    let Some(port) = port else { return pack(&Answer::None, &[]) };
-    let (Question { is_post, uri, headers, host, principal, has_tls, needs_login }, body) =
-        unpack(frame)?;
+async fn respond(
+    port: Arc<AdminPort>,
+    question: Question,
+    body: Bytes,
+) -> anyhow::Result<(Answer, Bytes)> {
+    let Question { is_post, uri, headers, host, principal, has_tls, needs_login } = question;
     let method = if is_post { Method::POST } else { Method::GET };
     let mut request = Request::builder().method(method).uri(uri).body(Body::from(body))?;
     *request.headers_mut() = header_map(headers)?;
@@ -186,10 +189,8 @@ async fn respond(port: Option<Arc<AdminPort>>, frame: Bytes) -> anyhow::Result<B
     let (head, body) = server::answer(port, (peer, Arrival::Forwarded { needs_login }), request)
         .await
         .into_parts();
-    pack(
-        &Some((head.status.as_u16(), listed(&head.headers))),
-        &to_bytes(body, FRAME_BYTES_MAX).await?,
-    )
+    let body = to_bytes(body, FRAME_BYTES_MAX).await?;
+    Ok((Some((head.status.as_u16(), listed(&head.headers))), body))
 }
 
 fn listed(headers: &HeaderMap) -> Headers {
@@ -204,15 +205,22 @@ fn header_map(headers: Headers) -> anyhow::Result<HeaderMap> {
 }
 
 /// The length of the head, the head as JSON, and the body.
-fn pack(head: &impl Serialize, body: &[u8]) -> anyhow::Result<Bytes> {
-    let head = serde_json::to_vec(head)?;
-    Ok([&u32::try_from(head.len())?.to_be_bytes()[..], &head, body].concat().into())
-}
+struct WithBody<T>(PhantomData<T>);
 
-fn unpack<T: DeserializeOwned>(mut frame: Bytes) -> anyhow::Result<(T, Bytes)> {
-    let len = frame.try_get_u32()? as usize;
-    Ok((
-        serde_json::from_slice(frame.get(..len).context("the frame is too short")?)?,
-        frame.slice(len..),
-    ))
+impl<T: Serialize + DeserializeOwned + Send + 'static> Encoding for WithBody<T> {
+    type Value = (T, Bytes);
+
+    fn to_frame((head, body): &Self::Value) -> Result<Bytes, LinkError> {
+        let head = Json::<T>::to_frame(head)?;
+        let len = u32::try_from(head.len()).map_err(LinkError::frame)?;
+        Ok([&len.to_be_bytes()[..], &head[..], &body[..]].concat().into())
+    }
+
+    fn from_frame(mut frame: Bytes) -> Result<Self::Value, LinkError> {
+        let len = frame.try_get_u32().map_err(LinkError::frame)? as usize;
+        if len > frame.len() {
+            return Err(LinkError::frame("it is too short"));
+        }
+        Ok((Json::<T>::from_frame(frame.split_to(len))?, frame))
+    }
 }

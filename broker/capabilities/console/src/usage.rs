@@ -7,20 +7,19 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use strandline_metadata::Metadata;
 use strandline_metrics::Metrics;
 use strandline_protocol::Uuid;
-use strandline_replica::{Partition, Partitions, request};
+use strandline_replica::{Partition, Partitions};
 use strandline_security::Audit;
 use strandline_tiering::Tier;
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Json, Lane, Link, Rpc, Service};
 
 use crate::node::Node;
 
-const USAGE: Service = Service(21);
+const USAGE: Rpc<Json<Question>, Json<Usage>> = Rpc::new(Service::Usage, Lane::Bulk);
 
 /// A broker that takes longer to respond is left out of the page.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -94,15 +93,8 @@ pub struct Usages {
 impl Usages {
     /// Serves requests from other brokers until the link closes.
     pub async fn serve(self) {
-        let Some(link) = self.link.clone() else { return };
-        let respond = move |frame: Bytes| {
-            let question = serde_json::from_slice(&frame);
-            let usage = question.and_then(|question| serde_json::to_vec(&self.local(&question)));
-            std::future::ready(
-                usage.map(Bytes::from).map_err(|error| LinkError::Lost(error.to_string())),
-            )
-        };
-        answer(&link, USAGE, respond).await;
+        let answer = |this: Self, question: Question| async move { Ok(this.local(&question)) };
+        USAGE.serve(self.link.clone(), self, answer).await;
     }
 
     /// The answers of the live brokers that give one.
@@ -138,10 +130,7 @@ impl Usages {
         if broker == self.metadata.broker_id() {
             return Some(self.local(question));
         }
-        let frame = serde_json::to_vec(question).ok()?.into();
-        let asking = request(self.link.as_ref(), broker, Lane::Bulk, USAGE, frame);
-        serde_json::from_slice(&tokio::time::timeout(RESPONSE_TIMEOUT, asking).await.ok()?.ok()?)
-            .ok()
+        USAGE.call(self.link.as_ref(), broker, question, RESPONSE_TIMEOUT).await.ok()
     }
 
     fn local(&self, question: &Question) -> Usage {

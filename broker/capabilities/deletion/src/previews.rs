@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use strandline_admin_api::types::Loss;
@@ -13,19 +12,19 @@ use strandline_metadata::{Metadata, Topic};
 use strandline_metrics::topic_label;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
+use strandline_replica::Partitions;
 use strandline_replica::tier::lacks_store;
-use strandline_replica::{Partitions, request};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_TRASH_RETENTION;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::Tier;
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Json, Lane, Link, Rpc, Service};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::deletion::Deletion;
 use crate::leader::{PartitionLoss, measure};
 
-const PREVIEWS: Service = Service(23);
+const PREVIEWS: Rpc<Json<Question>, Json<Answer>> = Rpc::new(Service::Previews, Lane::Bulk);
 
 /// How long a leader may measure. The partitions that it has not reached by then are unknown.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -77,8 +76,12 @@ pub struct Previews {
 impl Previews {
     /// Begins to answer the other brokers.
     pub fn start(options: PreviewOptions, supervisor: &Supervisor) -> Arc<Self> {
+        let link = options.link.clone();
         let previews = Arc::new(Self { options, last_point: tokio::sync::Mutex::default() });
-        supervisor.spawn("preview_requests", Phase::Background, Arc::clone(&previews).serve());
+        let serving = PREVIEWS.serve(link, Arc::clone(&previews), |this, asked| async move {
+            Ok(this.measure_led(&asked).await)
+        });
+        supervisor.spawn("preview_requests", Phase::Background, serving);
         previews
     }
 
@@ -190,23 +193,7 @@ impl Previews {
         if broker == self.options.metadata.broker_id() {
             return Some(self.measure_led(question).await);
         }
-        let frame = serde_json::to_vec(question).ok()?.into();
-        let asking = request(self.options.link.as_ref(), broker, Lane::Bulk, PREVIEWS, frame);
-        serde_json::from_slice(&timeout(RESPONSE_TIMEOUT, asking).await.ok()?.ok()?).ok()
-    }
-
-    async fn serve(self: Arc<Self>) {
-        let Some(link) = self.options.link.clone() else { return };
-        let lost = |error: serde_json::Error| LinkError::Lost(error.to_string());
-        let respond = move |frame: Bytes| {
-            let previews = Arc::clone(&self);
-            async move {
-                let losses =
-                    previews.measure_led(&serde_json::from_slice(&frame).map_err(lost)?).await;
-                serde_json::to_vec(&losses).map(Bytes::from).map_err(lost)
-            }
-        };
-        answer(&link, PREVIEWS, respond).await;
+        PREVIEWS.call(self.options.link.as_ref(), broker, question, RESPONSE_TIMEOUT).await.ok()
     }
 
     async fn measure_led(&self, question: &Question) -> Answer {

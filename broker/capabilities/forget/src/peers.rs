@@ -4,20 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::{Holder, HolderKind};
 use strandline_protocol::Uuid;
-use strandline_replica::request;
 use strandline_supervisor::{Phase, Supervisor};
-use strandline_transport::{Lane, LinkError, Service, answer};
+use strandline_transport::{Json, Lane, LinkError, Rpc, Service};
 
 use crate::forgetter::{Forgetter, Lag};
 use crate::marks::Marks;
 
-const FORGET: Service = Service(25);
+const FORGET: Rpc<Json<Question>, Json<Result<Answer, String>>> =
+    Rpc::new(Service::Forget, Lane::Bulk);
 
 /// For every step but the purge, which takes as long as the journal needs.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -47,16 +46,10 @@ pub(crate) struct Answer {
 
 impl Forgetter {
     pub(crate) fn serve(self: Arc<Self>, supervisor: &Supervisor) {
-        let Some(link) = self.parts.link.clone() else { return };
-        supervisor.spawn("forget_requests", Phase::Background, async move {
-            answer(&link, FORGET, move |frame| Arc::clone(&self).answer(frame).boxed()).await;
+        let serving = FORGET.serve(self.parts.link.clone(), self, |this, asked| async move {
+            Ok(this.handle(&asked).boxed().await)
         });
-    }
-
-    async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
-        let invalid = |error: serde_json::Error| LinkError::Lost(error.to_string());
-        let answer = self.handle(&serde_json::from_slice(&frame).map_err(invalid)?).await;
-        Ok(serde_json::to_vec(&answer).map_err(invalid)?.into())
+        supervisor.spawn("forget_requests", Phase::Background, serving);
     }
 
     async fn handle(&self, question: &Question) -> Result<Answer, String> {
@@ -85,7 +78,6 @@ impl Forgetter {
 
     /// Asks the brokers without a replica too, because they may have had one.
     pub(crate) async fn ask_all(&self, topic_id: Uuid, step: Step) -> Vec<Result<Answer, Holder>> {
-        let timeout = if matches!(step, Step::Purge { .. }) { Duration::MAX } else { TIMEOUT };
         let question = &Question { topic_id: topic_id.0, step };
         let ask = |broker: i32| async move {
             let answer = tokio::select! {
@@ -93,9 +85,7 @@ impl Forgetter {
                 () = self.down(broker) => {
                     Err("it is down. Start it, or remove it and wipe its disk".to_owned())
                 }
-                answer = tokio::time::timeout(timeout, self.ask(broker, question).boxed()) => {
-                    answer.unwrap_or_else(|_| Err("it does not answer".to_owned()))
-                }
+                answer = self.ask(broker, question).boxed() => answer,
             };
             answer
                 .map_err(|reason| HolderKind::Broker.because(format!("broker {broker}: {reason}")))
@@ -105,13 +95,15 @@ impl Forgetter {
     }
 
     async fn ask(&self, broker: i32, question: &Question) -> Result<Answer, String> {
-        if broker == self.parts.metadata.broker_id() {
-            return self.handle(question).await;
-        }
-        let frame = serde_json::to_vec(question).map_err(|error| error.to_string())?.into();
-        let answer = request(self.parts.link.as_ref(), broker, Lane::Bulk, FORGET, frame).await;
-        let answer = answer.map_err(|error| format!("it does not answer: {error}"))?;
-        serde_json::from_slice(&answer).map_err(|error| error.to_string())?
+        let is_purge = matches!(question.step, Step::Purge { .. });
+        let timeout = if is_purge { Duration::MAX } else { TIMEOUT };
+        let answer = if broker == self.parts.metadata.broker_id() {
+            let answering = tokio::time::timeout(timeout, self.handle(question));
+            answering.await.map_err(|_| LinkError::TimedOut)
+        } else {
+            FORGET.call(self.parts.link.as_ref(), broker, question, timeout).await
+        };
+        answer.map_err(|error| format!("it does not answer: {error}"))?
     }
 
     /// Returns once a broker is fenced.

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
@@ -13,16 +12,15 @@ use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_metadata::{Metadata, NO_BROKER, level};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::Uuid;
-use strandline_replica::request;
 use strandline_replica::tier::RecoveryPointMeter;
 use strandline_settings::Settings;
 use strandline_supervisor::{Phase, Supervisor};
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Json, Lane, Link, LinkError, Rpc, Service};
 
 use crate::report::Report;
 use crate::{cluster, jobs, partitions};
 
-const HEALTH: Service = Service(31);
+const HEALTH: Rpc<Json<Question>, Json<Report>> = Rpc::new(Service::Health, Lane::Bulk);
 
 /// The time between two reports that nobody has asked for.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -83,12 +81,8 @@ impl HealthMonitor {
         let (sources, restore_point_ms, meter, last) = Default::default();
         let monitor = Self(Arc::new(Inner { options, sources, restore_point_ms, meter, last }));
         let HealthOptions { supervisor, link, .. } = &monitor.0.options;
-        if let Some(link) = link.clone() {
-            let this = monitor.clone();
-            let serving =
-                async move { answer(&link, HEALTH, move |it| this.clone().answer(it)).await };
-            supervisor.spawn("health_requests", Phase::Background, serving);
-        }
+        let serving = HEALTH.serve(link.clone(), monitor.clone(), Self::answer);
+        supervisor.spawn("health_requests", Phase::Background, serving);
         let this = monitor.clone();
         supervisor.spawn("health", Phase::Clients, async move {
             loop {
@@ -129,11 +123,12 @@ impl HealthMonitor {
     }
 
     async fn renew(&self, question: Question) -> Arc<Report> {
-        let metadata = &self.0.options.metadata;
+        let HealthOptions { metadata, link, .. } = &self.0.options;
         let controller = metadata.controller_id();
         if controller != metadata.broker_id()
             && self.can_answer(controller)
-            && let Some(report) = self.ask(controller, question, CONTROLLER_TIMEOUT).await
+            && let Ok(report) =
+                HEALTH.call(link.as_ref(), controller, &question, CONTROLLER_TIMEOUT).await
         {
             let report = Arc::new(report);
             *self.0.last.lock() = Arc::clone(&report);
@@ -149,13 +144,14 @@ impl HealthMonitor {
     }
 
     async fn make_report(&self) -> Arc<Report> {
-        let HealthOptions { metadata, settings, .. } = &self.0.options;
+        let HealthOptions { metadata, settings, link, .. } = &self.0.options;
         let (own, has_leader) = (metadata.broker_id(), metadata.controller_id() != NO_BROKER);
         let others = metadata.topology().live_brokers().map(|it| it.broker_id).collect::<Vec<_>>();
         let others = others.into_iter().filter(|id| *id != own && self.can_answer(*id));
-        let answers = join_all(
-            others.map(async |id| self.ask(id, Question::Local, BROKER_TIMEOUT).await.ok_or(id)),
-        );
+        let answers = join_all(others.map(|id| async move {
+            let answer = HEALTH.call(link.as_ref(), id, &Question::Local, BROKER_TIMEOUT).await;
+            answer.map_err(|error| (id, Some(error.to_string())))
+        }));
         let reachable =
             async { if has_leader { BTreeSet::new() } else { metadata.reachable_members().await } };
         let asked = tokio::time::Instant::now();
@@ -168,17 +164,20 @@ impl HealthMonitor {
             report.join_recovery_points(answers.iter().flatten(), leaders, asked.elapsed());
         }
         let fenced =
-            topology.brokers.values().filter(|it| it.is_fenced).map(|it| Err(it.broker_id));
+            topology.brokers.values().filter(|it| it.is_fenced).map(|it| Err((it.broker_id, None)));
         for answer in answers.into_iter().chain(fenced) {
             match answer {
                 Ok(part) => {
                     report.findings.extend(part.findings);
                     report.restore_point_ms = report.restore_point_ms.max(part.restore_point_ms);
                 }
-                Err(id) => {
+                Err((id, cause)) => {
                     let is_live =
                         has_leader && topology.is_live(id, None) && !metadata.is_suspected(id);
-                    report.findings.push(cluster::broker_down(id, is_live));
+                    let down = cluster::broker_down(id, is_live);
+                    report
+                        .findings
+                        .push(HealthFinding { cause: cause.filter(|_| is_live), ..down });
                 }
             }
         }
@@ -224,21 +223,14 @@ impl HealthMonitor {
         }
     }
 
-    async fn ask(&self, broker: i32, question: Question, timeout: Duration) -> Option<Report> {
-        let frame = serde_json::to_vec(&question).ok()?.into();
-        let asking = request(self.0.options.link.as_ref(), broker, Lane::Bulk, HEALTH, frame);
-        serde_json::from_slice(&tokio::time::timeout(timeout, asking).await.ok()?.ok()?).ok()
-    }
-
-    async fn answer(self, frame: Bytes) -> Result<Bytes, LinkError> {
-        let lost = |error: serde_json::Error| LinkError::Lost(error.to_string());
+    async fn answer(self, question: Question) -> Result<Report, LinkError> {
         let (last, metadata) = (self.last(), &self.0.options.metadata);
-        let report = match serde_json::from_slice(&frame).map_err(lost)? {
+        let report = match question {
             Question::Local => Arc::new(self.local().consolidated(&Report::default())),
             Question::LastReport if last.broker == metadata.broker_id() && last.time_ms > 0 => last,
             Question::LastReport | Question::NewReport => self.make_report().boxed().await,
         };
-        serde_json::to_vec(&*report).map(Bytes::from).map_err(lost)
+        Ok(Arc::unwrap_or_clone(report))
     }
 }
 

@@ -4,18 +4,16 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use strandline_log::{LocalRead, ReadError};
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_replica::{Partition, request};
-use strandline_transport::{Lane, LinkError, Service};
+use strandline_replica::Partition;
+use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use crate::records::{CheckRequest, CopyAnswer, CopyRequest, DamageReport, Question};
 use crate::repairer::Repairer;
 
-pub(crate) const REPAIR: Service = Service(14);
+pub(crate) const REPAIR: Rpc<Question, CopyAnswer> = Rpc::new(Service::Repair, Lane::Bulk);
 
 /// The bytes of one answer, unless a single batch is larger.
 pub(crate) const READ_BYTES: usize = 4 << 20;
@@ -76,8 +74,7 @@ impl Repairer {
         if broker == self.options.metadata.broker_id() {
             return read_own(&self.replica(asked.topic_id, asked.partition)?, asked).await;
         }
-        let answer = self.ask(broker, Question::CopyRequest(asked.clone()), TIMEOUT).await?;
-        decode_versioned(answer).map_err(|error| error.to_string())
+        self.ask(broker, Question::CopyRequest(asked.clone()), TIMEOUT).await
     }
 
     /// Tells the leader of damage in the store, which only it can repair.
@@ -107,8 +104,7 @@ impl Repairer {
 
     async fn check_follower(&self, broker: i32, check: CheckRequest) -> Result<(), String> {
         let answer = self.ask(broker, Question::CheckRequest(check), CHECK_TIMEOUT).await?;
-        let CopyAnswer { failure, .. } =
-            decode_versioned(answer).map_err(|error| error.to_string())?;
+        let failure = answer.failure;
         if failure.is_empty() {
             Ok(())
         } else {
@@ -128,22 +124,20 @@ impl Repairer {
         broker: i32,
         question: Question,
         timeout: Duration,
-    ) -> Result<Bytes, String> {
+    ) -> Result<CopyAnswer, String> {
         if !self.options.metadata.topology().is_live(broker, None) {
             return Err(format!("broker {broker} is down"));
         }
-        let frame = question.encode().into_bytes();
-        let asking = request(self.options.link.as_ref(), broker, Lane::Bulk, REPAIR, frame);
-        let answer = tokio::time::timeout(timeout, asking).await.ok().and_then(Result::ok);
-        answer.ok_or_else(|| format!("broker {broker} does not answer"))
+        let answer = REPAIR.call(self.options.link.as_ref(), broker, &question, timeout).await;
+        answer.map_err(|error| format!("broker {broker} does not answer: {error}"))
     }
 
-    pub(crate) async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
-        match Question::decode(frame)? {
+    pub(crate) async fn answer(self: Arc<Self>, asked: Question) -> Result<CopyAnswer, LinkError> {
+        match asked {
             Question::CopyRequest(asked) => {
                 let partition =
                     self.replica(asked.topic_id, asked.partition).map_err(LinkError::Lost)?;
-                Ok(encode_versioned(&read_own(&partition, &asked).await.map_err(LinkError::Lost)?))
+                read_own(&partition, &asked).await.map_err(LinkError::Lost)
             }
             Question::CheckRequest(CheckRequest {
                 topic_id,
@@ -160,17 +154,17 @@ impl Repairer {
                 let is_suspect = self.schedule.lock().cases.contains_key(&tp);
                 let failure =
                     if is_suspect { self.repair(tp, None).await.unfinished() } else { None };
-                Ok(encode_versioned(&CopyAnswer {
+                Ok(CopyAnswer {
                     failure: failure.unwrap_or_default().into(),
                     ..CopyAnswer::default()
-                }))
+                })
             }
             Question::DamageReport(DamageReport { topic_id, partition, object_ids }) => {
                 let tier = self.options.tier.iter();
                 tier.for_each(|tier| {
                     tier.suspect(TopicPartition { topic_id, partition }, object_ids.clone())
                 });
-                Ok(encode_versioned(&CopyAnswer::default()))
+                Ok(CopyAnswer::default())
             }
         }
     }

@@ -16,7 +16,7 @@ use strandline_replica::{Partition, Partitions};
 use strandline_supervisor::{Job, JobSpec, Phase, Supervisor, spawn_owned};
 use strandline_tiering::store::CurrentBucket;
 use strandline_tiering::{ScrubSchedule, StoreJob, Tier};
-use strandline_transport::{Link, answer};
+use strandline_transport::Link;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -82,12 +82,8 @@ impl Repairer {
         self.options.journal.on_damage(move |tp, offset| {
             Weak::upgrade(&this).inspect(|this| this.suspect_log(tp, offset));
         });
-        if let Some(link) = self.options.link.clone() {
-            let this = Arc::clone(self);
-            supervisor.spawn("repair_requests", Phase::Background, async move {
-                answer(&link, REPAIR, move |frame| Arc::clone(&this).answer(frame)).await;
-            });
-        }
+        let serving = REPAIR.serve(self.options.link.clone(), Arc::clone(self), Self::answer);
+        supervisor.spawn("repair_requests", Phase::Background, serving);
         supervisor.spawn_job(JOB, |job| Arc::clone(self).run(job));
         self.start_scrub(scrub, supervisor);
     }

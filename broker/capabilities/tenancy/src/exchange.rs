@@ -1,15 +1,14 @@
 //! Asks the other brokers what tenants use there, and answers them.
 
 use std::collections::HashMap;
+use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
-use strandline_replica::request;
 use strandline_security::Tenant;
-use strandline_transport::{Lane, LinkError, Service, answer};
+use strandline_transport::{Json, Lane, Rpc, Service};
 use tokio::time::Instant;
 
 use crate::account::Account;
@@ -17,7 +16,7 @@ use crate::allowance::{Allowance, CONNECTIONS, LIFETIME, LOCAL, STORED};
 use crate::messages::{Amount, Question, Report};
 use crate::tenancy::Tenancy;
 
-const TENANTS: Service = Service(22);
+const TENANTS: Rpc<Json<Vec<Question>>, Json<Vec<Report>>> = Rpc::new(Service::Tenants, Lane::Bulk);
 
 /// Interval of the exchanges for an active tenant.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -38,16 +37,8 @@ pub(crate) type Answers = HashMap<i32, Option<Vec<Report>>>;
 impl Tenancy {
     /// Answers other brokers until the link closes.
     pub(crate) async fn serve(self: &Arc<Self>) {
-        let Some(link) = &self.link else { return };
-        let tenancy = Arc::clone(self);
-        let respond = move |frame: Bytes| {
-            let questions = serde_json::from_slice::<Vec<Question>>(&frame);
-            let reports = questions.and_then(|asked| serde_json::to_vec(&tenancy.reports(&asked)));
-            std::future::ready(
-                reports.map(Bytes::from).map_err(|error| LinkError::Lost(error.to_string())),
-            )
-        };
-        answer(link, TENANTS, respond).await;
+        let answer = |this: Arc<Self>, asked: Vec<Question>| ready(Ok(this.reports(&asked)));
+        TENANTS.serve(self.link.clone(), Arc::clone(self), answer).await;
     }
 
     /// Runs the exchanges of this broker's accounts.
@@ -106,13 +97,8 @@ impl Tenancy {
         if self.metadata.is_suspected(id) {
             return None;
         }
-        let frame = serde_json::to_vec(questions).ok()?.into();
-        let asking = request(self.link.as_ref(), id, Lane::Bulk, TENANTS, frame);
-        let answer = tokio::time::timeout(timeout, asking).await.ok()?;
-        let answer = answer.inspect_err(|error| {
-            tracing::debug!(broker = id, %error, "cannot read what tenants use on another broker");
-        });
-        let reports: Vec<Report> = serde_json::from_slice(&answer.ok()?).ok()?;
+        let reports =
+            TENANTS.call(self.link.as_ref(), id, &questions.to_vec(), timeout).await.ok()?;
         (reports.len() == questions.len()).then_some(reports)
     }
 

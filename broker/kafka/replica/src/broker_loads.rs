@@ -6,20 +6,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use strandline_log::{DiskLevel, Journal};
 use strandline_metadata::Metadata;
 use strandline_metadata::controller::Disk;
 use strandline_protocol::TopicPartition;
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 
 use super::partitions::Partitions;
 use super::records::{LoadAnswer, LoadQuestion, LoadRequest, PartitionLoad, RefusedPartition};
-use super::request::request;
 
-const LOADS: Service = Service(6);
+const LOADS: Rpc<LoadQuestion, LoadAnswer> = Rpc::new(Service::Loads, Lane::Bulk);
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -73,18 +70,15 @@ impl BrokerLoads {
 
     /// Serves requests from other brokers until the link closes.
     pub async fn serve(self) {
-        if let Some(link) = self.link.clone() {
-            answer(&link, LOADS, move |request| self.clone().answer(request)).await;
-        }
+        LOADS.serve(self.link.clone(), self, Self::answer).await;
     }
 
-    async fn answer(self, frame: Bytes) -> Result<Bytes, LinkError> {
-        let LoadQuestion::LoadRequest(_) = LoadQuestion::decode(frame)?;
+    async fn answer(self, _: LoadQuestion) -> Result<LoadAnswer, LinkError> {
         let load = self.local();
         let bytes = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
         let partitions = load.partitions.into_iter();
         let refused = load.refused.into_iter();
-        let answer = LoadAnswer {
+        Ok(LoadAnswer {
             disk_bytes: bytes(load.disk_bytes),
             free_bytes: bytes(load.free_bytes),
             is_full: load.is_full,
@@ -98,8 +92,7 @@ impl BrokerLoads {
             refused: refused
                 .map(|tp| RefusedPartition { topic_id: tp.topic_id, partition: tp.partition })
                 .collect(),
-        };
-        Ok(encode_versioned(&answer))
+        })
     }
 
     /// The loads of all live brokers that answer.
@@ -110,16 +103,14 @@ impl BrokerLoads {
             if id == self.node_id {
                 return Some((id, self.local()));
             }
-            let answer = tokio::time::timeout(RESPONSE_TIMEOUT, self.ask(id)).await;
-            Some((id, answer.ok()?.ok()?))
+            Some((id, self.ask(id).await.ok()?))
         });
         join_all(asked).await.into_iter().flatten().collect()
     }
 
     async fn ask(&self, broker: i32) -> Result<BrokerLoad, LinkError> {
-        let frame = LoadQuestion::LoadRequest(LoadRequest::default()).encode().into_bytes();
-        let answer = request(self.link.as_ref(), broker, Lane::Bulk, LOADS, frame).await?;
-        let answer: LoadAnswer = decode_versioned(answer)?;
+        let question = LoadQuestion::LoadRequest(LoadRequest::default());
+        let answer = LOADS.call(self.link.as_ref(), broker, &question, RESPONSE_TIMEOUT).await?;
         let bytes = |bytes: i64| u64::try_from(bytes).unwrap_or(0);
         let partition = |load: PartitionLoad| {
             (

@@ -4,19 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use strandline_metadata::Topology;
 use strandline_protocol::TopicPartition;
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 
 use super::partitions::Partitions;
 use super::records::{EndOf, EndsAnswer, EndsRequest};
-use super::request::request;
 
 /// The service that leaders answer with.
-const ENDS: Service = Service(5);
+const ENDS: Rpc<EndsRequest, EndsAnswer> = Rpc::new(Service::Ends, Lane::Control);
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -34,17 +31,13 @@ impl HighWatermarks {
 
     /// Serves requests from other brokers until the link closes.
     pub async fn serve(self) {
-        if let Some(link) = self.link.clone() {
-            answer(&link, ENDS, move |request| self.clone().answer(request)).await;
-        }
+        ENDS.serve(self.link.clone(), self, Self::answer).await;
     }
 
-    async fn answer(self, frame: Bytes) -> Result<Bytes, LinkError> {
-        let request: EndsRequest = decode_versioned(frame)?;
+    async fn answer(self, request: EndsRequest) -> Result<EndsAnswer, LinkError> {
         let key = |p: &EndOf| TopicPartition { topic_id: p.topic_id, partition: p.partition };
         let ends = request.partitions.iter().map(|p| self.local(&key(p)).unwrap_or(-1));
-        let answer = EndsAnswer { ends: ends.collect() };
-        Ok(encode_versioned(&answer))
+        Ok(EndsAnswer { ends: ends.collect() })
     }
 
     /// Partitions whose leaders do not answer are left out.
@@ -62,11 +55,7 @@ impl HighWatermarks {
         let answers = by_leader.into_iter().map(|(leader, partitions)| async move {
             let ends = match leader == self.broker_id {
                 true => partitions.iter().map(|tp| self.local(tp).unwrap_or(-1)).collect(),
-                false => {
-                    let answer = self.ask_leader(leader, &partitions);
-                    let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
-                    answer.ok().and_then(Result::ok).unwrap_or_default()
-                }
+                false => self.ask_leader(leader, &partitions).await.unwrap_or_default(),
             };
             partitions.into_iter().zip(ends).filter(|(_, end)| *end >= 0).collect::<Vec<_>>()
         });
@@ -80,10 +69,7 @@ impl HighWatermarks {
     ) -> Result<Vec<i64>, LinkError> {
         let key = |tp: &TopicPartition| EndOf { topic_id: tp.topic_id, partition: tp.partition };
         let wanted = EndsRequest { partitions: partitions.iter().map(key).collect() };
-        let (link, frame) = (self.link.as_ref(), encode_versioned(&wanted));
-        let answer = request(link, leader, Lane::Control, ENDS, frame).await?;
-        let answer: EndsAnswer = decode_versioned(answer)?;
-        Ok(answer.ends)
+        Ok(ENDS.call(self.link.as_ref(), leader, &wanted, RESPONSE_TIMEOUT).await?.ends)
     }
 
     fn local(&self, tp: &TopicPartition) -> Option<i64> {

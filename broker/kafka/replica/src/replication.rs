@@ -33,7 +33,7 @@ use super::push_compression::Saving;
 use super::throttle::Throttles;
 
 /// The service that followers open a stream to.
-pub(super) const REPLICATION: Service = Service(3);
+pub(super) const REPLICATION: Service = Service::Replication;
 
 const PREFERRED_LEADERS: JobSpec = JobSpec {
     phase: Phase::Replication,

@@ -3,20 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use strandline_log::{ProducerState, TransactionEnd};
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 
 use super::partition::Partition;
 use super::partitions::Partitions;
 use super::purgatory::DelayedProduce;
 use super::records::{CoordinatorRequest, MarkedPartition, MarkerAnswer, MarkerRequest};
-use super::request::request;
 
 /// The service that coordinators send markers to.
-const MARKERS: Service = Service(4);
+const MARKERS: Rpc<CoordinatorRequest, MarkerAnswer> = Rpc::new(Service::Markers, Lane::Control);
 
 /// The coordinator sends a marker again that takes longer.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,13 +33,11 @@ impl TransactionMarkers {
 
     /// Writes the markers that other brokers send, until the link closes.
     pub async fn serve(self) {
-        if let Some(link) = self.link.clone() {
-            answer(&link, MARKERS, move |request| self.clone().answer(request)).await;
-        }
+        MARKERS.serve(self.link.clone(), self, Self::answer).await;
     }
 
-    async fn answer(self, frame: Bytes) -> Result<Bytes, LinkError> {
-        let CoordinatorRequest::MarkerRequest(request) = CoordinatorRequest::decode(frame)?;
+    async fn answer(self, request: CoordinatorRequest) -> Result<MarkerAnswer, LinkError> {
+        let CoordinatorRequest::MarkerRequest(request) = request;
         let end = TransactionEnd {
             producer_id: request.producer_id,
             producer_epoch: request.producer_epoch,
@@ -55,8 +50,7 @@ impl TransactionMarkers {
             .map(|p| TopicPartition { topic_id: p.topic_id, partition: p.partition })
             .collect();
         let errors = self.write_local(&end, &partitions).await;
-        let answer = MarkerAnswer { errors: errors.into_iter().map(ErrorCode::code).collect() };
-        Ok(encode_versioned(&answer))
+        Ok(MarkerAnswer { errors: errors.into_iter().map(ErrorCode::code).collect() })
     }
 
     /// Writes a marker to partitions that `leader` leads, and returns when it is committed in each or has failed there.
@@ -69,9 +63,7 @@ impl TransactionMarkers {
         if leader == self.broker_id {
             return self.write_local(end, partitions).await;
         }
-        let sent =
-            tokio::time::timeout(2 * COMMIT_TIMEOUT, self.send(leader, end, partitions)).await;
-        let answered = sent.ok().and_then(Result::ok);
+        let answered = self.send(leader, end, partitions).await.ok();
         let answered = answered.filter(|errors| errors.len() == partitions.len());
         answered.unwrap_or_else(|| vec![ErrorCode::NetworkException; partitions.len()])
     }
@@ -94,10 +86,7 @@ impl TransactionMarkers {
             decision_index: end.decision_index.unwrap_or(-1),
             partitions: partitions.iter().map(partition).collect(),
         });
-        let frame = markers.encode().into_bytes();
-        let link = self.link.as_ref();
-        let answer = request(link, leader, Lane::Control, MARKERS, frame).await?;
-        let answer: MarkerAnswer = decode_versioned(answer)?;
+        let answer = MARKERS.call(self.link.as_ref(), leader, &markers, 2 * COMMIT_TIMEOUT).await?;
         Ok(answer.errors.into_iter().map(ErrorCode::from_code).collect())
     }
 

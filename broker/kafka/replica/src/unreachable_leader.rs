@@ -9,20 +9,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
 use strandline_metadata::records::{AlterPartition, HandOver, InSyncReplica};
 use strandline_metadata::{PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
-use strandline_transport::{Lane, LinkError, Service, answer};
+use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use super::leadership_transfer::CONCURRENT_TRANSFERS;
 use super::records::{ReachAnswer, ReachRequest};
 use super::replication::Replication;
-use super::request::request;
 
-const REACH: Service = Service(8);
+const REACH: Rpc<ReachRequest, ReachAnswer> = Rpc::new(Service::Reach, Lane::Control);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a follower waits for another broker, and how long the leader waits for that follower.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,30 +28,18 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 impl Replication {
     /// Tells leaders which brokers this one can replicate with.
     pub(super) async fn serve_reach_requests(self: Arc<Self>) {
-        let link = Arc::clone(self.link());
-        answer(&link, REACH, move |frame| Arc::clone(&self).reach(frame)).await;
+        REACH.serve(Some(Arc::clone(self.link())), self, Self::reach).await;
     }
 
-    async fn reach(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
-        let (asked, this): (ReachRequest, _) = (decode_versioned(frame)?, &self);
+    async fn reach(self: Arc<Self>, asked: ReachRequest) -> Result<ReachAnswer, LinkError> {
+        let this = &self;
+        let probe = &ReachRequest::default();
         let probes = asked.brokers.into_iter().map(|id| async move {
-            let probe =
-                tokio::time::timeout(PROBE_TIMEOUT, this.ask_reach(id, Lane::Bulk, Vec::new()));
-            matches!(probe.await, Ok(Ok(_))).then_some(id)
+            let answer = REACH.on(Lane::Bulk).call(Some(this.link()), id, probe, PROBE_TIMEOUT);
+            answer.await.is_ok().then_some(id)
         });
         let reached = join_all(probes).await.into_iter().flatten().collect();
-        Ok(encode_versioned(&ReachAnswer { reached }))
-    }
-
-    async fn ask_reach(
-        &self,
-        broker: i32,
-        lane: Lane,
-        brokers: Vec<i32>,
-    ) -> Result<Vec<i32>, LinkError> {
-        let frame = encode_versioned(&ReachRequest { brokers });
-        let answer = request(Some(self.link()), broker, lane, REACH, frame).await?;
-        Ok(decode_versioned::<ReachAnswer>(answer)?.reached)
+        Ok(ReachAnswer { reached })
     }
 
     pub(super) async fn hand_over_while_unreachable(self: Arc<Self>) {
@@ -84,9 +69,9 @@ impl Replication {
                 if !reached.contains_key(candidate) {
                     let others =
                         topology.live_brokers().map(|it| it.broker_id).filter(|id| id != candidate);
-                    let asking = self.ask_reach(*candidate, Lane::Control, others.collect());
-                    let answer = tokio::time::timeout(ANSWER_TIMEOUT, asking).await;
-                    reached.insert(*candidate, answer.ok().and_then(Result::ok));
+                    let asked = ReachRequest { brokers: others.collect() };
+                    let answer = REACH.call(Some(self.link()), *candidate, &asked, ANSWER_TIMEOUT);
+                    reached.insert(*candidate, answer.await.ok().map(|answer| answer.reached));
                 }
             }
         }

@@ -3,20 +3,19 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use strandline_admin_api::{Client, Code, Name, Page, Paged, Result, Route, Transport};
 use strandline_supervisor::Phase;
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Json, Lane, Link, LinkError, Rpc, Service};
 
 use super::guard::Introduction;
 use super::handlers;
 use super::session::Session;
 use crate::stages::Process;
 
-const ADMIN: Service = Service(30);
+const ADMIN: Rpc<Json<Question>, Json<Result<Value>>> = Rpc::new(Service::Admin, Lane::Bulk);
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Question {
@@ -42,19 +41,13 @@ impl Transport for Peer {
             if !session.metadata()?.topology().brokers.contains_key(broker) {
                 return Err(Code::NotFound.because(format!("there is no broker {broker}")));
             }
-            let silent = |reason: String| {
+            let silent = |reason: LinkError| {
                 Code::Unavailable.because(format!("broker {broker} does not respond: {reason}"))
             };
             let visitor = session.visitor.introduction();
-            let question = serde_json::to_vec(&Question { visitor, name: route.name, request });
-            let frame = question.map_err(|error| Code::Invalid.because(error))?.into();
+            let question = Question { visitor, name: route.name, request };
             let link = session.joined()?.link.as_ref();
-            let asking = strandline_replica::request(link, *broker, Lane::Bulk, ADMIN, frame);
-            let answer = tokio::time::timeout(route.timeout, asking).await;
-            let answer = answer.map_err(|error| silent(error.to_string()))?;
-            let answer = answer.map_err(|error| silent(error.to_string()))?;
-            let answer = serde_json::from_slice::<Result<Value>>(&answer);
-            answer.map_err(|error| silent(error.to_string()))?
+            ADMIN.call(link, *broker, &question, route.timeout).await.map_err(silent)?
         })
     }
 }
@@ -85,19 +78,11 @@ impl Session {
 /// Answers the requests of other brokers.
 pub(super) fn start(process: Arc<Process>, link: Arc<dyn Link>) {
     let supervisor = process.supervisor.clone();
-    let respond = move |frame: Bytes| {
-        let process = Arc::clone(&process);
-        async move {
-            let lost = |error: serde_json::Error| LinkError::Lost(error.to_string());
-            let Question { visitor, name, request } =
-                serde_json::from_slice(&frame).map_err(lost)?;
-            let visitor = visitor.visitor(&process.stages);
-            let visitor = visitor.ok_or_else(|| LinkError::Lost("invalid principal".to_owned()))?;
-            let answer = handlers::handle(&Session { process, visitor }, name, request).await;
-            serde_json::to_vec(&answer).map(Bytes::from).map_err(lost)
-        }
+    let answer = |process: Arc<Process>, Question { visitor, name, request }| async move {
+        let visitor = visitor.visitor(&process.stages);
+        let visitor = visitor.ok_or_else(|| LinkError::lost("invalid principal"))?;
+        let session = Session { process, visitor };
+        Ok(handlers::handle(&session, name, request).await)
     };
-    supervisor.spawn("admin_requests", Phase::Background, async move {
-        answer(&link, ADMIN, respond).await
-    });
+    supervisor.spawn("admin_requests", Phase::Background, ADMIN.serve(Some(link), process, answer));
 }

@@ -4,22 +4,22 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_client::{Client, ClientError, ClientOptions, ForwardedResponse, Forwarder};
 use strandline_coordinator::share::DeadLetterWriter;
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
 use strandline_protocol::messages::EnvelopeRequest;
 use strandline_resources::MEMORY_TIMEOUT;
 use strandline_security::{Principal, Tenant, refusal_of_tenant};
 use strandline_supervisor::{Phase, Supervisor};
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Lane, Link, LinkError, Raw, Rpc, Service};
 
 use super::dispatch::{self, Reply, StartedRequest};
 use super::request::Incoming;
 use super::{Broker, Listener, RequestContext};
 
-const FORWARDED: Service = Service(20);
+const FORWARDED: Rpc<EnvelopeRequest, Raw> = Rpc::new(Service::Forwarded, Lane::Bulk);
 
 /// The connection id of forwarded requests, which no connection has.
 pub(super) const NO_CONNECTION: u64 = u64::MAX;
@@ -68,7 +68,10 @@ impl Forwarding {
 
     /// Answers other brokers, and writes the dead letters of share groups.
     pub fn start(&self, supervisor: &Supervisor) {
-        supervisor.spawn("forwarded_requests", Phase::Background, self.clone().serve());
+        let serving = FORWARDED.serve(self.link.clone(), self.clone(), |this, asked| async move {
+            this.handle(asked).await.map_err(LinkError::lost)
+        });
+        supervisor.spawn("forwarded_requests", Phase::Background, serving);
         let (broker, forwarding) = (&self.broker, self.clone());
         let writer = DeadLetterWriter {
             metadata: broker.metadata.clone(),
@@ -84,15 +87,6 @@ impl Forwarding {
         if !broker.is_read_only {
             writer.start(supervisor);
         }
-    }
-
-    async fn serve(self) {
-        let Some(link) = self.link.clone() else { return };
-        let respond = move |frame| {
-            let forwarding = self.clone();
-            async move { forwarding.handle(decode_versioned(frame)?).await.map_err(lost) }
-        };
-        answer(&link, FORWARDED, respond).await;
     }
 
     async fn handle(&self, envelope: EnvelopeRequest) -> io::Result<Bytes> {
@@ -156,10 +150,6 @@ impl Forwarding {
     }
 }
 
-fn lost(error: io::Error) -> LinkError {
-    LinkError::Lost(error.to_string())
-}
-
 /// Puts the requests of one client into envelopes.
 #[derive(Debug)]
 struct Sender {
@@ -175,8 +165,8 @@ impl Forwarder for Sender {
             let Some(other) = broker.filter(|id| *id != forwarding.broker.node_id) else {
                 return forwarding.handle(envelope).await;
             };
-            let (link, frame) = (forwarding.link.as_ref(), encode_versioned(&envelope));
-            let answer = strandline_replica::request(link, other, Lane::Bulk, FORWARDED, frame);
+            // The client has a timeout of its own.
+            let answer = FORWARDED.call(forwarding.link.as_ref(), other, &envelope, Duration::MAX);
             answer.await.map_err(io::Error::other)
         })
     }

@@ -17,18 +17,16 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::join_all;
 use strandline_log::Journal;
 use strandline_metadata::{Metadata, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
-use strandline_protocol::codec::{decode_versioned, encode_versioned};
-use strandline_replica::{Partitions, request};
+use strandline_replica::Partitions;
 use strandline_supervisor::{Job, JobSpec, Phase, Supervisor, spawn_owned};
 use strandline_tiering::Tier;
-use strandline_transport::{Lane, Link, LinkError, Service, answer};
+use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 
 use self::plan::Policy;
 use crate::point_reader::partition_name;
@@ -41,7 +39,7 @@ const JOB: JobSpec = JobSpec {
     ..JobSpec::new("partition_recovery", "Partitions stay without a leader.")
 };
 
-const RECOVERY_SERVICE: Service = Service(13);
+const RECOVERY: Rpc<RecoveryRequest, RecoveryAnswer> = Rpc::new(Service::Recovery, Lane::Bulk);
 
 /// How long a replica may take to describe its logs. That includes its wait for the store.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -95,10 +93,9 @@ impl PartitionRecovery {
 
     /// In a cluster, answers other brokers, and recovers the partitions that need no operator.
     pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
-        let (Some(link), this) = (self.options.link.clone(), Arc::clone(&self)) else { return };
-        supervisor.spawn("recovery_requests", JOB.phase, async move {
-            answer(&link, RECOVERY_SERVICE, move |frame| Arc::clone(&this).answer(frame)).await;
-        });
+        let Some(link) = self.options.link.clone() else { return };
+        let serving = RECOVERY.serve(Some(link), Arc::clone(&self), Self::answer);
+        supervisor.spawn("recovery_requests", JOB.phase, serving);
         supervisor.spawn_job(JOB, |job| self.recover_when_due(job));
     }
 
@@ -200,12 +197,9 @@ impl PartitionRecovery {
                 is_availability_first: policy == Policy::AvailabilityFirst,
                 partitions,
             };
-            let timeout = if leads { RECOVERY_TIMEOUT } else { SURVEY_TIMEOUT };
-            let answer = tokio::time::timeout(timeout, self.ask(broker, &request)).await;
-            let (logs, missing) = match answer {
-                Ok(Ok(answer)) => (answer.logs, "its answer is incomplete".to_owned()),
-                Ok(Err(error)) => (Vec::new(), error.to_string()),
-                Err(_) => (Vec::new(), "it does not respond".to_owned()),
+            let (logs, missing) = match self.ask(broker, request).await {
+                Ok(answer) => (answer.logs, "its answer is incomplete".to_owned()),
+                Err(error) => (Vec::new(), error.to_string()),
             };
             keys.into_iter().zip(logs.into_iter().chain(std::iter::repeat(failed(missing))))
         };
@@ -216,22 +210,19 @@ impl PartitionRecovery {
     async fn ask(
         self: &Arc<Self>,
         broker: i32,
-        asked: &RecoveryRequest,
+        asked: RecoveryRequest,
     ) -> Result<RecoveryAnswer, LinkError> {
-        let (link, frame) = (self.options.link.as_ref(), encode_versioned(asked));
-        let answer = if broker == self.options.metadata.broker_id() {
-            // A log must not be given back while it is being written, even if the caller gives up.
-            let answering = spawn_owned(Arc::clone(self).answer(frame));
-            answering.await.map_err(|error| LinkError::Lost(error.to_string()))?
-        } else {
-            request(link, broker, Lane::Bulk, RECOVERY_SERVICE, frame).await
-        };
-        Ok(decode_versioned(answer?)?)
+        let timeout = if asked.leads { RECOVERY_TIMEOUT } else { SURVEY_TIMEOUT };
+        if broker != self.options.metadata.broker_id() {
+            return RECOVERY.call(self.options.link.as_ref(), broker, &asked, timeout).await;
+        }
+        // A log must not be given back while it is being written, even if the caller gives up.
+        let answering = tokio::time::timeout(timeout, spawn_owned(Arc::clone(self).answer(asked)));
+        answering.await.map_err(|_| LinkError::TimedOut)?.map_err(LinkError::lost)?
     }
 
-    async fn answer(self: Arc<Self>, frame: Bytes) -> Result<Bytes, LinkError> {
-        let logs = self.handle(&decode_versioned(frame)?).boxed().await;
-        Ok(encode_versioned(&RecoveryAnswer { logs }))
+    async fn answer(self: Arc<Self>, asked: RecoveryRequest) -> Result<RecoveryAnswer, LinkError> {
+        Ok(RecoveryAnswer { logs: self.handle(&asked).boxed().await })
     }
 }
 
