@@ -1,4 +1,4 @@
-//! The README must state the commands that CI runs.
+//! What documents repeat from the code must agree with it.
 
 use anyhow::{Context, Result};
 use strandline_harness::workspace;
@@ -28,6 +28,34 @@ pub(crate) fn contents() -> Result<Vec<String>> {
             && !contents.contains(&format!("({page}.md)"))
     };
     Ok(pages.filter(is_missing).map(|page| format!("add {page}.md to docs/SUMMARY.md")).collect())
+}
+
+/// The description of the protocol between brokers has a row for every service.
+pub(crate) fn services() -> Result<Vec<String>> {
+    let page = std::fs::read_to_string(workspace::root().join("docs/formats/transport.md"))?;
+    let code = std::fs::read_to_string(workspace::root().join("transport/src/services.rs"))?;
+    let (_, list) = code.split_once("pub enum Service {").context("no list of services")?;
+    let lines = list.lines().take_while(|line| *line != "}");
+    let services = lines.filter_map(|line| line.trim_matches([' ', ',']).split_once(" = "));
+    let rows = services.map(|(name, number)| format!("| {number} `{name}` |"));
+    let missing = rows.filter(|row| !page.contains(row));
+    Ok(missing.map(|row| format!("add the row {row} to docs/formats/transport.md")).collect())
+}
+
+/// The chart and the compose files name the image of this version.
+pub(crate) fn version() -> Result<Vec<String>> {
+    let mut complaints = Vec::new();
+    for (path, before) in [
+        ("packaging/helm/strandline/Chart.yaml", "appVersion: "),
+        ("packaging/compose/compose.yaml", "strandline:"),
+        ("packaging/compose/cluster.yaml", "strandline:"),
+    ] {
+        let wanted = format!("{before}{}", env!("CARGO_PKG_VERSION"));
+        if !std::fs::read_to_string(workspace::root().join(path))?.contains(&wanted) {
+            complaints.push(format!("{path} lacks `{wanted}`"));
+        }
+    }
+    Ok(complaints)
 }
 
 /// Lines within fenced blocks, without prompts and comments.

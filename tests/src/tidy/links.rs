@@ -42,7 +42,7 @@ fn problem(file: &Path, target: &str) -> Result<Option<&'static str>> {
 }
 
 /// The lines outside fenced code blocks, with their numbers.
-fn unfenced_lines(markdown: &str) -> Vec<(usize, &str)> {
+pub(super) fn unfenced_lines(markdown: &str) -> Vec<(usize, &str)> {
     let mut lines = Vec::new();
     let mut is_fenced = false;
     for (index, line) in markdown.lines().enumerate() {

@@ -10,6 +10,7 @@ mod links;
 pub(crate) mod metadata;
 mod modules;
 mod sizes;
+mod source_paths;
 mod text;
 mod user_text;
 mod wording;
@@ -39,6 +40,9 @@ pub(crate) const RULES: &[Rule] = &[
     Rule { name: "unfinished work", check: text::unfinished },
     Rule { name: "machine paths", check: text::machine_paths },
     Rule { name: "links", check: links::check },
+    Rule { name: "source paths", check: source_paths::check },
+    Rule { name: "services between brokers", check: documents::services },
+    Rule { name: "version", check: documents::version },
     Rule { name: "wording", check: wording::check },
     Rule { name: "README commands", check: documents::commands },
     Rule { name: "table of contents", check: documents::contents },
