@@ -174,10 +174,9 @@ impl HealthMonitor {
                 Err((id, cause)) => {
                     let is_live =
                         has_leader && topology.is_live(id, None) && !metadata.is_suspected(id);
-                    let down = cluster::broker_down(id, is_live);
-                    report
-                        .findings
-                        .push(HealthFinding { cause: cause.filter(|_| is_live), ..down });
+                    let mut down = cluster::broker_down(id, is_live);
+                    down.cause = cause.filter(|_| is_live);
+                    report.findings.push(down);
                 }
             }
         }
