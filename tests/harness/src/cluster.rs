@@ -274,6 +274,29 @@ impl Cluster {
         Ok(std::fs::write(self.settings_file(node), settings.to_string())?)
     }
 
+    /// Removes a setting from those of a broker that was killed.
+    ///
+    /// # Errors
+    /// When its file lacks the setting, or cannot be written.
+    pub fn unset(&self, node: i32, name: &str) -> Result<()> {
+        let mut settings = self.settings(node)?;
+        settings.remove(name).with_context(|| format!("{name} is not set"))?;
+        Ok(std::fs::write(self.settings_file(node), settings.to_string())?)
+    }
+
+    /// Restarts each broker in a zone of its own.
+    ///
+    /// # Errors
+    /// When one does not stop, or does not become ready.
+    pub fn spread_over_zones(&mut self) -> Result<()> {
+        NODES.into_iter().try_for_each(|node| {
+            self.stop_one(node)?;
+            self.set(node, "broker.rack", &format!("zone-{node}"))?;
+            self.start_again(node)?;
+            self.wait_for_live(NODES.len())
+        })
+    }
+
     /// Starts a broker that was killed.
     ///
     /// # Errors
@@ -337,6 +360,22 @@ impl Cluster {
     /// When it does not answer.
     pub fn admin(&self, node: i32, path: &str) -> Result<String> {
         http::get_ok(self.admin_address(node)?, path)
+    }
+
+    /// The text of `/metrics` of all live brokers.
+    ///
+    /// # Errors
+    /// When one does not answer.
+    pub fn metrics(&self) -> Result<String> {
+        self.live().map(|node| self.admin(node, "/metrics")).collect()
+    }
+
+    /// What all brokers have logged.
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn log(&self) -> Result<String> {
+        Ok(std::fs::read_to_string(self.data.join(LOG))?)
     }
 
     /// The admin port of a broker.
@@ -418,7 +457,7 @@ impl Cluster {
     /// An error when a broker has panicked, or has said an error that the test does not expect. Warnings are what faults
     /// lead to.
     fn check_diagnostics(&self) -> Result<()> {
-        let text = std::fs::read_to_string(self.data.join(LOG))?;
+        let text = self.log()?;
         let is_allowed = |line: &str| self.allowed.iter().any(|part| line.contains(part.as_str()));
         let errors: Vec<&str> =
             text.lines().filter(|line| is_error(line) && !is_allowed(line)).collect();

@@ -17,6 +17,19 @@ pub struct LatencyProxy {
     delay: Arc<Delay>,
 }
 
+/// The bytes of one read from a client or from the server.
+#[derive(Debug)]
+pub struct Chunk {
+    /// Identifies the connection.
+    pub client_port: u16,
+    /// Whether they come from the client.
+    pub is_request: bool,
+    /// What is forwarded.
+    pub bytes: Vec<u8>,
+}
+
+type Filter = dyn Fn(&mut Chunk) -> io::Result<()> + Send + Sync;
+
 #[derive(Debug, Default)]
 struct Delay {
     ms: AtomicU64,
@@ -59,13 +72,26 @@ impl LatencyProxy {
     /// # Errors
     /// When there is no free port.
     pub fn start(server: SocketAddr) -> Result<Self> {
+        Self::with_filter(server, |_| Ok(()))
+    }
+
+    /// The same with a `filter` that may change each chunk. Its error closes the connection.
+    ///
+    /// # Errors
+    /// When there is no free port.
+    pub fn with_filter(
+        server: SocketAddr,
+        filter: impl Fn(&mut Chunk) -> io::Result<()> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        let filter: Arc<Filter> = Arc::new(filter);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, free_port()?))?;
         let proxy = Self { address: listener.local_addr()?, delay: Arc::default() };
         let delay = Arc::clone(&proxy.delay);
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let delay = Arc::clone(&delay);
-                std::thread::spawn(move || serve(&client, server, &delay));
+                let filter = Arc::clone(&filter);
+                std::thread::spawn(move || serve(&client, server, &delay, &*filter));
             }
         });
         Ok(proxy)
@@ -100,20 +126,26 @@ impl LatencyProxy {
     }
 }
 
-fn serve(client: &TcpStream, server: SocketAddr, delay: &Delay) -> io::Result<()> {
+fn serve(client: &TcpStream, server: SocketAddr, delay: &Delay, filter: &Filter) -> io::Result<()> {
     let server = TcpStream::connect(server)?;
+    let client_port = client.peer_addr()?.port();
+    let forward = |mut from: &TcpStream, mut to: &TcpStream, is_request: bool| {
+        to.set_nodelay(true)?;
+        let mut buffer = vec![0; 1 << 20];
+        while let Ok(length @ 1..) = from.read(&mut buffer) {
+            if is_request {
+                delay.wait(length);
+            }
+            let mut chunk = Chunk { client_port, is_request, bytes: buffer[..length].to_vec() };
+            if filter(&mut chunk).is_err() {
+                break;
+            }
+            to.write_all(&chunk.bytes)?;
+        }
+        to.shutdown(Shutdown::Write)
+    };
     std::thread::scope(|scope| {
-        scope.spawn(|| forward(&server, client, &Delay::default()));
-        forward(client, &server, delay)
+        scope.spawn(|| forward(&server, client, false));
+        forward(client, &server, true)
     })
-}
-
-fn forward(mut from: &TcpStream, mut to: &TcpStream, delay: &Delay) -> io::Result<()> {
-    to.set_nodelay(true)?;
-    let mut buffer = vec![0; 1 << 20];
-    while let Ok(length @ 1..) = from.read(&mut buffer) {
-        delay.wait(length);
-        to.write_all(&buffer[..length])?;
-    }
-    to.shutdown(Shutdown::Write)
 }

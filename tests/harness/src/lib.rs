@@ -18,6 +18,7 @@ pub mod apache_kafka;
 pub mod batch;
 pub mod broker;
 pub mod bulk;
+pub mod carriers;
 mod cgroup;
 pub mod clients;
 pub mod clouds;

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
+use crate::carriers::{self, Route};
 use crate::cluster::{Cluster, NODES};
 use crate::http::metric_sum;
 
@@ -24,6 +25,8 @@ pub enum Reads {
     Bucket,
     /// From [`NEARBY`], which follows most partitions.
     Followers,
+    /// From leaders that have replicated them to other zones through a bucket.
+    Zones,
 }
 
 impl Reads {
@@ -32,10 +35,15 @@ impl Reads {
     /// # Errors
     /// When they do not become ready.
     pub fn start(self, data: &Path, settings: &[(&str, &str)]) -> Result<Cluster> {
+        let bucket = data.with_extension("carriers");
+        let url = format!("file://{}", bucket.display());
+        let path = [(carriers::URL, &*url), ("default.replication.path", "store")];
+        let zones = [path, carriers::SETTINGS].concat();
         let own: &[_] = match self {
             Self::Leaders => &[],
             Self::Bucket => &[("tier.seal.max.age", "1000"), ("log.local.retention.bytes", "0")],
             Self::Followers => &[("replica.selector.class", RACK_AWARE), ("broker.rack", "other")],
+            Self::Zones => &zones,
         };
         let mut cluster = Cluster::start(data, &[settings, own].concat())?;
         if self == Self::Followers {
@@ -43,6 +51,9 @@ impl Reads {
             cluster.set(NEARBY, "broker.rack", CLIENT_RACK)?;
             cluster.start_again(NEARBY)?;
             cluster.wait_for_live(NODES.len())?;
+        }
+        if self == Self::Zones {
+            cluster.spread_over_zones()?;
         }
         Ok(cluster)
     }
@@ -52,14 +63,14 @@ impl Reads {
     /// # Errors
     /// When a broker does not answer, or the share is below `least`.
     pub fn share(self, cluster: &Cluster, least: f64) -> Result<f64> {
-        let all = cluster.live().map(|node| cluster.admin(node, "/metrics"));
-        let metrics = all.collect::<Result<String>>()?;
+        let metrics = cluster.metrics()?;
         let sum = |name| metric_sum(&metrics, name, &[]);
         let sent = sum("strandline_topic_out_bytes_total");
         let bytes = match self {
             Self::Leaders => sent - sum("strandline_follower_out_bytes_total"),
             Self::Bucket => sum("strandline_tier_read_bytes_total"),
             Self::Followers => sum("strandline_follower_out_bytes_total"),
+            Self::Zones => sent * Route::Store.bytes(&metrics) / Route::Any.bytes(&metrics),
         };
         ensure!(bytes > 0.0 && bytes >= least * sent, "{self:?} supplied {bytes} of {sent} bytes");
         Ok(bytes / sent)

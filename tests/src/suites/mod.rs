@@ -64,6 +64,7 @@ mod tutorial;
 mod unit;
 mod upgrade;
 mod witnesses;
+mod zones;
 
 use anyhow::{Result, anyhow};
 
@@ -85,6 +86,7 @@ pub(crate) const SUITES: &[Suite] = &[
     clients::SUITE,
     clients::BUCKET_SUITE,
     clients::FOLLOWERS_SUITE,
+    clients::ZONES_SUITE,
     security::SUITE,
     security::RIGHTS_SUITE,
     security::QUOTAS_SUITE,
@@ -120,6 +122,7 @@ pub(crate) const SUITES: &[Suite] = &[
     large_batches::SUITE,
     chaos::SUITE,
     chaos::PAUSES_SUITE,
+    zones::SUITE,
     stall::SUITE,
     panics::SUITE,
     operations::SUITE,
@@ -129,11 +132,13 @@ pub(crate) const SUITES: &[Suite] = &[
     streams::RESTORE_SUITE,
     streams::BUCKET_SUITE,
     streams::FOLLOWERS_SUITE,
+    streams::ZONES_SUITE,
     connect::SUITE,
     mirror::SUITE,
     link::SUITE,
     link::INVENTORY_SUITE,
     eos::SUITE,
+    eos::ZONES_SUITE,
     faults::SUITE,
     fixtures::SUITE,
     minio::SUITE,

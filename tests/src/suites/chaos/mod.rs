@@ -1,6 +1,7 @@
 //! `chaos`: three brokers with replicated partitions on small disks and a MinIO. They are killed, frozen, cut off from
 //! each other, taken for dead, run out of space and lose their store, two faults at a time now and then, and several lose
 //! power at once, while Java and librdkafka write and read: nothing that was acknowledged is lost, doubled or out of order.
+//! The topic is replicated directly and through a bucket in turns.
 
 mod deliveries;
 mod fault;
@@ -50,6 +51,9 @@ pub(crate) const PAUSES_SUITE: Suite = Suite {
 /// Milliseconds without a fault, so that clients are served in between.
 const CALM: std::ops::Range<u64> = 200..4_000;
 
+/// With this number, both kinds of power cut meet both paths in the short form.
+const EPISODES_PER_PATH: usize = 3;
+
 /// Local data goes soon after its upload, so that readers need the store.
 const CONFIGS: [(&str, &str); 2] = [("retention.ms", "-1"), ("local.retention.ms", "2000")];
 
@@ -64,6 +68,11 @@ fn run(run: &mut Run) -> Result<()> {
     let mut random = run.rng(1);
     let episodes = run.amount(20, 60);
     let faults = (0..episodes).try_for_each(|number| {
+        if number % EPISODES_PER_PATH == 0 {
+            let path = ["direct", "store"][number / EPISODES_PER_PATH % 2];
+            run.note(format_args!("replication.path={path}"));
+            stage.replicate("chaos", path)?;
+        }
         pause(random.random_range(CALM));
         if number % 20 == 10 {
             run.note("a broker loses its journal");

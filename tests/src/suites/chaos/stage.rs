@@ -6,12 +6,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use strandline_harness::batch::batch;
+use strandline_harness::carriers::{self, Route};
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::minio::Minio;
 use strandline_harness::network::Network;
+use strandline_harness::tools;
 use strandline_harness::wire::Wire;
 
 use crate::suites::crash::image::Image;
+use crate::suites::tenants::eventually;
+use crate::suites::zones::set_path;
 
 /// Bytes of each disk.
 const DISK_BYTES: u64 = 512 << 20;
@@ -30,6 +34,7 @@ pub(super) struct Stage {
     // After the cluster, which is to end first.
     disks: BTreeMap<i32, Image>,
     power_cuts: usize,
+    has_carriers: bool,
 }
 
 /// The topic that fills the disk of a broker.
@@ -51,21 +56,24 @@ impl Stage {
             disks.insert(broker, disk);
         }
         let tier = store.tier("chaos", "cluster");
-        let settings = [
+        let bucket = store.tier("carriers", "cluster");
+        let mut settings = vec![
             ("tier.url", &*tier),
             ("tier.seal.max.age", "2s"),
             ("metadata.reserve", "32MiB"),
             ("journal.prealloc", "64MiB"),
             ("cluster.replication.connections", "3"),
         ];
+        // The former release lacks the settings.
+        let has_carriers = tools::mixed_program()?.is_none();
+        if has_carriers {
+            eventually(|| store.request("PUT", "carriers", &[], ""))?;
+            settings.push((carriers::URL, &bucket));
+            settings.extend(carriers::SETTINGS);
+        }
         let mut cluster = Cluster::start(&data, &settings)?;
         // Between zones, even small amounts of records are compressed.
-        for broker in NODES {
-            cluster.stop_one(broker)?;
-            cluster.set(broker, "broker.rack", &format!("zone-{broker}"))?;
-            cluster.start_again(broker)?;
-            cluster.wait_for_live(NODES.len())?;
-        }
+        cluster.spread_over_zones()?;
         // Brokers need not agree: this one uses a single connection once it is restarted.
         cluster.set(NODES[2], "cluster.replication.connections", "1")?;
         let network = Network::of(&cluster)?;
@@ -79,7 +87,16 @@ impl Stage {
         for broker in NODES {
             wire.create_topic_on(&ballast(broker), &[broker], &configs)?;
         }
-        Ok(Self { cluster, network, store, disks, power_cuts: 0 })
+        Ok(Self { cluster, network, store, disks, power_cuts: 0, has_carriers })
+    }
+
+    /// Sets the path of a topic that is being written. Records take the bucket when this returns, if they should.
+    pub(super) fn replicate(&self, topic: &str, path: &str) -> Result<()> {
+        if !self.has_carriers {
+            return Ok(());
+        }
+        set_path(&self.cluster, topic, path)?;
+        if path == "store" { Route::Store.wait_for_more(&self.cluster) } else { Ok(()) }
     }
 
     fn wire(&self, broker: i32) -> Result<Wire> {

@@ -37,6 +37,14 @@ pub(crate) const FOLLOWERS_SUITE: Suite = Suite {
     ..SUITE
 };
 
+pub(crate) const ZONES_SUITE: Suite = Suite {
+    name: "clients-zones",
+    about: "the suite clients, replicating through a bucket",
+    when: When::Full,
+    run: |run| on_cluster(run, Reads::Zones),
+    ..SUITE
+};
+
 /// Half of the clients have a rack, and one of three partitions is led in it.
 const LEAST_SHARE: f64 = 0.15;
 

@@ -48,6 +48,14 @@ pub(crate) const FOLLOWERS_SUITE: Suite = Suite {
     ..SUITE
 };
 
+pub(crate) const ZONES_SUITE: Suite = Suite {
+    name: "streams-zones",
+    about: "the suite streams, replicating through a bucket",
+    when: When::Full,
+    run: |run| play(run, Reads::Zones),
+    ..SUITE
+};
+
 pub(crate) const RESTORE_SUITE: Suite = Suite {
     name: "streams-restore",
     about: "Kafka Streams with a repartition topic has exact counts after a total loss",

@@ -32,7 +32,9 @@ const BETA: &str = "beta/admin";
 const COMMIT_BY_NAME: i16 = 9;
 
 pub(super) fn run(run: &mut Run) -> Result<()> {
+    let bucket = run.dir().join("limits-replication").display().to_string();
     let settings = [
+        ("replication.store.url", &*bucket),
         ("memory", "64MiB"),
         ("offsets.memory.max", "256KiB"),
         ("auto.create.topics.enable", "true"),
@@ -44,6 +46,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     site.create_tenant("acme", Some("tight"))?;
     site.create_tenant("beta", None)?;
     run.check("the topic policy holds on every path", policy(&site));
+    run.check("a plan must allow replication through a bucket", replication_path(&site));
     run.check("topics, partitions, users and ACLs are limited", topics_and_users(&site));
     run.check("groups, offsets and transactional ids are limited", groups(&site));
     run.check("above a lowered limit a tenant keeps what it has", lowered(&mut site));
@@ -136,6 +139,21 @@ fn policy(site: &Site) -> Result<()> {
     let retention = config(site, ACME, "t", "retention.ms")?;
     ensure!(retention == "86400000", "a deleted retention.ms became {retention}");
     Ok(())
+}
+
+fn replication_path(site: &Site) -> Result<()> {
+    let create = "topic create carried --partitions 1 --set replication.path=store";
+    let alter = "topic alter t --set replication.path=store";
+    fails(site, ACME, create, "replication.path.forbidden")?;
+    fails(site, ACME, alter, "replication.path.forbidden")?;
+    // This tenant has no plan.
+    succeeds(site, BETA, create)?;
+    succeeds(site, BETA, "topic delete carried")?;
+    let allow = "plan set tight --policy replication.path.allowed=direct|store";
+    site.admin(OPERATOR, allow)?.output()?;
+    succeeds(site, ACME, alter)?;
+    ensure!(config(site, ACME, "t", "replication.path")? == "store");
+    succeeds(site, ACME, "topic alter t --unset replication.path")
 }
 
 fn topics_and_users(site: &Site) -> Result<()> {

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::cutover::delete_link;
 use super::delete::delete;
+use super::replication_path::wait_for_sweep;
 use super::transact::decide_all;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::common::files;
@@ -51,6 +52,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         }
         Ok(())
     })?;
+    wait_for_sweep(world)?;
     world.cluster.kill_all()?;
     world.cluster.nodes.iter().try_for_each(check_disk)?;
     Ok(Done::Yes)

@@ -56,6 +56,7 @@ mod reassign;
 mod rebuild_table;
 mod recover_bucket;
 mod replace_broker;
+mod replication_path;
 mod restore;
 mod restore_copy;
 mod restore_tables;
@@ -140,6 +141,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     damage::OPERATION,
     rot::OPERATION,
     small_disks::OPERATION,
+    replication_path::OPERATION,
     blocked_port::OPERATION,
     wrong_clock::OPERATION,
     older_disks::OPERATION,

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde_json::Value;
 use strandline_harness::command::Cmd;
+use strandline_harness::{carriers, tools};
 
 use super::node::{set, write_settings};
 use super::{Address, Node, OTHER_RETENTION, Ports, persist, strandline};
@@ -60,6 +61,7 @@ impl Cluster {
             turn: Cell::new(0),
         };
         std::fs::create_dir_all(&cluster.store)?;
+        std::fs::create_dir_all(cluster.carriers())?;
         write_settings(dir)?;
         cluster.found("cluster init")?;
         Ok(cluster)
@@ -147,6 +149,11 @@ impl Cluster {
         })
     }
 
+    /// The directory that is the bucket for replication.
+    pub(crate) fn carriers(&self) -> PathBuf {
+        self.dir.join("carriers")
+    }
+
     pub(crate) fn is_whole(&self) -> bool {
         self.nodes.iter().all(Node::is_up)
     }
@@ -200,6 +207,12 @@ impl Cluster {
             format!("tier.trash.retention={}", self.retention_ms),
         ];
         settings.extend(self.is_restored.then(|| OTHER_RETENTION.to_owned()));
+        // The former release lacks the settings.
+        if tools::mixed_program()?.is_none() {
+            settings.push(format!("{}=file://{}", carriers::URL, self.carriers().display()));
+            settings.push("replication.store.sweep.ms=3000".to_owned());
+            settings.extend(carriers::SETTINGS.map(|(name, value)| format!("{name}={value}")));
+        }
         if node.dir != self.founder {
             let others = self.nodes.iter().filter(|other| other.id != node.id);
             let others: Vec<_> = others.map(|other| other.ports.cluster()).collect();
