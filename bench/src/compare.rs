@@ -12,7 +12,7 @@ use crate::metrics::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
     headline, history, idle, latency, link, packet_loss, partitions, perf_test, produce,
     production, rebalance, recovery, recovery_point, replay, replication, schemas, soak, start,
-    tables, tails, tenants, tls, transactions, upsert,
+    tables, tails, tenants, tls, transactions, upsert, zones,
 };
 use crate::report;
 use crate::rounds::Rounds;
@@ -180,6 +180,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("soak", soak::rows),
     ("cluster", cluster::rows),
     ("replication", replication::rows),
+    ("zones", zones::rows),
     ("link", link::rows),
     ("failover", failover::rows),
     ("transactions", transactions::rows),

@@ -193,6 +193,21 @@ impl Strandline {
         start(command, &dir.join("diagnostics.txt"), bootstrap)
     }
 
+    /// Starts a broker of a cluster in a zone of its own, optionally with one more setting.
+    pub(crate) fn spawn_in_zone(
+        &self,
+        dir: &Path,
+        node: usize,
+        setting: Option<String>,
+    ) -> Result<Broker> {
+        let Node { bootstrap, mut settings, diagnostics, .. } = node_settings(dir, node)?;
+        settings.extend(setting);
+        settings.push(format!("broker.rack=zone-{node}"));
+        // As much as Kafka's heap.
+        settings.push("memory=1GiB".to_owned());
+        start(self.server(&settings), &diagnostics, bootstrap)
+    }
+
     fn server(&self, settings: &[String]) -> Command {
         let settings = settings.iter().flat_map(|setting| ["--set", setting]);
         self.command().arg("server").args(settings).into_std()
@@ -281,12 +296,7 @@ impl System for Strandline {
     }
 
     fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker> {
-        let Node { bootstrap, mut settings, diagnostics, .. } = node_settings(dir, node)?;
-        settings.extend(url.map(|url| format!("tier.url={url}")));
-        settings.push(format!("broker.rack=zone-{node}"));
-        // As much as Kafka's heap.
-        settings.push("memory=1GiB".to_owned());
-        start(self.server(&settings), &diagnostics, bootstrap)
+        self.spawn_in_zone(dir, node, url.map(|url| format!("tier.url={url}")))
     }
 
     fn spawn_tiered(&self, dir: &Path, disk: &SlowDisk, url: &str) -> Result<Broker> {

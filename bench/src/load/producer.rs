@@ -86,6 +86,18 @@ pub(crate) struct Produced {
 }
 
 impl Produced {
+    /// The total of producers that ran at the same time.
+    pub(super) fn sum(results: Vec<Result<Self>>, elapsed: Duration) -> Result<Self> {
+        let mut produced = Self { elapsed, ..Self::default() };
+        for result in results {
+            let part = result?;
+            produced.bytes += part.bytes;
+            produced.records += part.records;
+            produced.latencies.extend(part.latencies);
+        }
+        Ok(produced)
+    }
+
     /// Acknowledged batch bytes in 10^6 bytes a second.
     pub(crate) fn megabytes_per_second(&self) -> f64 {
         self.bytes as f64 / 1e6 / self.elapsed.as_secs_f64()
@@ -110,14 +122,7 @@ pub(crate) fn produce<'a>(
             .collect();
         threads.into_iter().map(|thread| thread.join().expect("a load thread panicked")).collect()
     });
-    let mut produced = Produced { elapsed: started.elapsed(), ..Produced::default() };
-    for result in results {
-        let part = result?;
-        produced.bytes += part.bytes;
-        produced.records += part.records;
-        produced.latencies.extend(part.latencies);
-    }
-    Ok(produced)
+    Produced::sum(results, started.elapsed())
 }
 
 /// Produces one small record and waits for its acknowledgement; an error while the broker is not

@@ -34,6 +34,7 @@ pub(crate) mod tenants;
 pub(crate) mod tls;
 pub(crate) mod transactions;
 pub(crate) mod upsert;
+pub(crate) mod zones;
 
 /// The topic that most metrics use.
 pub(crate) const TOPIC: &str = "bench";
