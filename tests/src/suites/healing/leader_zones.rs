@@ -17,7 +17,7 @@ pub(super) fn run(dir: &Path) -> Result<()> {
         site.restart(node, &[("broker.rack", zone)])?;
     }
     site.cluster.wait_for_live(NODES.len())?;
-    site.client(&format!("topic create {TOPIC} --partitions 6"))?.output()?;
+    site.client(&format!("topic create {TOPIC} --partitions 6 --set retention.ms=-1"))?.output()?;
     let alter =
         |zones: &str| site.client(&format!("topic alter {TOPIC} --set leader.zones={zones}"));
     if mixed_program()?.is_some() {
@@ -37,6 +37,8 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     site.write(10, 1_000)?;
     site.cluster.start_again(3)?;
     wait_for_leaders(&site, 3)?;
+    alter("a")?.output()?;
+    wait_for_leaders(&site, 1)?;
     site.read_all()?;
     site.wait_until_healthy()?;
     site.cluster.stop()
