@@ -187,6 +187,20 @@ impl Broker {
         &self.admin
     }
 
+    /// `HOST:PORT` of the port for records over HTTP.
+    ///
+    /// # Errors
+    /// When its `ready` line does not end with that.
+    pub fn http(&self) -> Result<String> {
+        let lines = self.process.lines();
+        let line = lines.iter().find(|line| ready(line).is_some()).context("no ready line")?;
+        let url = line.rsplit(' ').next().and_then(|word| word.strip_prefix("http="));
+        let (_, address) = url
+            .and_then(|url| url.split_once("://"))
+            .with_context(|| format!("no URL in `{line}`"))?;
+        Ok(address.to_owned())
+    }
+
     /// Its data directory.
     #[must_use]
     pub fn data(&self) -> &Path {

@@ -1,6 +1,6 @@
 //! The least of an HTTP client: one request per connection, to a server on loopback.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
@@ -77,6 +77,26 @@ pub fn send(
     body: &str,
     timeout: Duration,
 ) -> Result<Answer> {
+    let mut stream = open(address, line, headers, body, timeout)?;
+    let mut answer = Vec::new();
+    stream.read_to_end(&mut answer)?;
+    let answer = String::from_utf8_lossy(&answer).into_owned();
+    let (head, body) = answer.split_once("\r\n\r\n").context("an answer without a body")?;
+    let status = head.split(' ').nth(1).context("an answer without a status")?;
+    Ok(Answer { status: status.parse()?, head: head.to_owned(), body: body.to_owned() })
+}
+
+/// Sends a request as [`send`] does, and leaves the response to the caller.
+///
+/// # Errors
+/// When the request cannot be sent.
+pub fn open(
+    address: &str,
+    line: &str,
+    headers: &[&str],
+    body: &str,
+    timeout: Duration,
+) -> Result<TcpStream> {
     let mut stream =
         TcpStream::connect(address).with_context(|| format!("failed to connect to `{address}`"))?;
     stream.set_read_timeout(Some(timeout))?;
@@ -91,12 +111,16 @@ pub fn send(
     }
     head.extend(headers.iter().map(|header| format!("{header}\r\n")));
     stream.write_all(format!("{head}\r\n{body}").as_bytes())?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer)?;
-    let answer = String::from_utf8_lossy(&answer).into_owned();
-    let (head, body) = answer.split_once("\r\n\r\n").context("an answer without a body")?;
-    let status = head.split(' ').nth(1).context("an answer without a status")?;
-    Ok(Answer { status: status.parse()?, head: head.to_owned(), body: body.to_owned() })
+    Ok(stream)
+}
+
+/// Reads only the first line of a response, whose body may never end.
+///
+/// # Errors
+/// When that is not a status line.
+pub fn read_status(response: impl BufRead) -> Result<u16> {
+    let line = response.lines().next().context("no response")??;
+    Ok(line.split(' ').nth(1).context("an answer without a status")?.parse()?)
 }
 
 /// The body of a 200 answer.

@@ -25,6 +25,7 @@ pub mod clouds;
 pub mod cluster;
 pub mod command;
 pub mod connect;
+pub mod events;
 pub mod http;
 pub mod latency;
 pub mod lines;

@@ -37,6 +37,8 @@ pub enum Need {
     Go,
     /// The serializers of a schema registry in Python, Node and Go, and Apache Avro.
     Serializers,
+    /// A client of Confluent's REST Proxy.
+    RestProxyClient,
     /// PyIceberg and DuckDB.
     Tables,
     /// Apache Kafka's broker and tools.
@@ -109,6 +111,7 @@ impl Need {
             Self::Node => tools::node_client().map(drop),
             Self::Go => tools::go_client("franz-go").map(drop),
             Self::Serializers => tools::install_serializers(),
+            Self::RestProxyClient => tools::rest_proxy_client().map(drop),
             Self::Tables => tools::table_program("check", "pyiceberg").map(drop),
             Self::Kafka => tools::kafka_jars().map(drop),
             Self::Streams => tools::framework_classes().map(drop),

@@ -3,7 +3,7 @@
 //! The `sh` blocks run as written, the last one only in `quickstart`. Each program is saved under the
 //! name in its first line and run with the pinned client libraries. The `console` blocks, which install
 //! those libraries and start the programs, do not run; the suite only checks that they name the pinned
-//! versions.
+//! versions. The `bash` blocks have the `curl` commands, and run with the port of the suite's broker.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,6 +12,7 @@ use anyhow::{Context, Result, bail, ensure};
 use strandline_harness::broker::BrokerOptions;
 use strandline_harness::command::Cmd;
 use strandline_harness::process::Process;
+use strandline_harness::wait::wait_until;
 use strandline_harness::{tools, workspace};
 
 use crate::suite::{Class, Need, Run, Suite, When};
@@ -33,6 +34,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The record that the first `sh` block writes, as the consumers print it.
 const SHELL_GREETING: &str = "shell: Hello from the shell";
+
+const CURL_GREETING: &str = "curl: Hello from curl";
 
 /// Each language's tag on a code block, and the record that its producer writes.
 const LANGUAGES: [(&str, &str); 4] = [
@@ -69,6 +72,7 @@ fn run(run: &mut Run) -> Result<()> {
         }
         run.check(format!("{language} consumer"), terminal.consume(language, consumer, &greetings));
     }
+    run.check("curl", terminal.curl(&page, &broker.http()?, &greetings));
     run.check("see what happened", terminal.run_commands(last, &greetings));
     run.check("diagnostics", broker.check_diagnostics());
     run.check("clean stop", broker.stop());
@@ -138,6 +142,33 @@ impl Terminal {
         consumer.kill()
     }
 
+    /// Writes and reads, follows the topic, and writes again while it follows.
+    fn curl(&self, page: &str, address: &str, earlier: &[&str]) -> Result<()> {
+        tools::curl()?;
+        let page = page.replace("127.0.0.1:8082", address);
+        let [write, follow] = blocks(&page, "bash")[..] else {
+            bail!("{PAGE} must have two `bash` blocks");
+        };
+        let mut expected = [earlier, &[CURL_GREETING]].concat();
+        self.run_commands(write, &expected)?;
+        let shell = Cmd::new("bash").args(["-c", &format!("exec {} 2>/dev/null", follow.trim())]);
+        let mut follower = Process::start("curl", self.prepare(shell))?;
+        let wait_for = |expected: &mut [&str]| {
+            expected.sort_unstable();
+            wait_until(&format!("curl prints {expected:?}"), TIMEOUT, || {
+                let mut printed: Vec<_> =
+                    follower.lines().iter().filter_map(|line| greeting_in(line)).collect();
+                printed.sort_unstable();
+                Ok(printed == expected)
+            })
+        };
+        wait_for(&mut expected)?;
+        self.run_commands(write, &expected)?;
+        expected.push(CURL_GREETING);
+        wait_for(&mut expected)?;
+        follower.kill()
+    }
+
     /// The command that runs a program.
     fn program(&self, language: &str, source: &str) -> Result<Cmd> {
         let command = match language {
@@ -156,6 +187,12 @@ impl Terminal {
     fn prepare(&self, command: Cmd) -> Cmd {
         command.dir(&self.dir).env("BOOTSTRAP_SERVERS", &self.bootstrap).timeout(TIMEOUT)
     }
+}
+
+/// The record in a line of a stream of events.
+fn greeting_in(line: &str) -> Option<String> {
+    let record: serde_json::Value = serde_json::from_str(line.strip_prefix("data:")?).ok()?;
+    Some(format!("{}: {}", record["key"].as_str()?, record["value"].as_str()?))
 }
 
 /// Writes a program to the file that the comment in its first line names.

@@ -40,7 +40,7 @@ pub use portability::{actionlint, check_for_macos, image_builder};
 pub use previous::{PREVIOUS_LEVEL, mixed_program, previous_program};
 pub use scripts::{
     azurite, browser, cargo_fuzz, javascript_checker, node_client, openapi_tool, python,
-    python_client,
+    python_client, rest_proxy_client,
 };
 pub(crate) use serializers::install_serializers;
 pub use serializers::{SERIALIZERS, avro_oracle, serializer};

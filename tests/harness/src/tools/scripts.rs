@@ -26,6 +26,15 @@ pub fn openapi_tool(name: &str) -> Result<Cmd> {
     Ok(Cmd::new(environment("openapi")?.join("bin").join(name)))
 }
 
+/// The program `tests/clients/python/rest_proxy_client.py`.
+///
+/// # Errors
+/// When its library cannot be installed.
+pub fn rest_proxy_client() -> Result<Cmd> {
+    let script = workspace::root().join("tests/clients/python/rest_proxy_client.py");
+    Ok(Cmd::new(environment("rest-proxy")?.join("bin/python")).arg("-B").arg(script))
+}
+
 /// The folder with the Python packages of a section of the pins.
 pub(super) fn environment(section: &str) -> Result<PathBuf> {
     let pins = versions()?.section(section)?;
