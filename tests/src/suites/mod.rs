@@ -31,6 +31,7 @@ mod healing;
 mod health;
 mod history;
 mod hostile;
+mod http;
 mod kafka_tools;
 mod large_batches;
 mod link;
@@ -93,6 +94,7 @@ pub(crate) const SUITES: &[Suite] = &[
     logins::SUITE,
     console::SUITE,
     endpoint::SUITE,
+    http::SUITE,
     daily::SUITE,
     admin::SUITE,
     admin::APPLY_SUITE,

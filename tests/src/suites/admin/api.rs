@@ -1,5 +1,6 @@
-//! Requests to an admin port, as any HTTP client sends them.
+//! Requests to the HTTP ports of a broker, as any HTTP client sends them.
 
+use std::io::BufReader;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -7,6 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
 use strandline_harness::broker::Broker;
 use strandline_harness::command::Cmd;
+use strandline_harness::events::Events;
 use strandline_harness::http::{self, Answer};
 use strandline_harness::wait::wait_until;
 
@@ -42,8 +44,23 @@ impl Api {
 
     /// `line` is the method and the path.
     pub(crate) fn send(&self, line: &str, body: &str) -> Result<Answer> {
-        let headers: Vec<&str> = self.headers.iter().map(String::as_str).collect();
-        http::send(&self.address, line, &headers, body, TIMEOUT).context(line.to_owned())
+        http::send(&self.address, line, &self.headers(), body, TIMEOUT).context(line.to_owned())
+    }
+
+    fn headers(&self) -> Vec<&str> {
+        self.headers.iter().map(String::as_str).collect()
+    }
+
+    /// The status of a `GET`, without waiting for the body.
+    pub(crate) fn status_of(&self, path: &str) -> Result<u16> {
+        let response =
+            http::open(&self.address, &format!("GET {path}"), &self.headers(), "", TIMEOUT)?;
+        http::read_status(BufReader::new(response))
+    }
+
+    /// Opens a stream of server-sent events.
+    pub(crate) fn events(&self, path: &str) -> Result<Events> {
+        Events::open(&self.address, path, &self.headers())
     }
 
     /// The response to a request that must have this status.

@@ -1,12 +1,13 @@
 //! `hostile`: bad input against a broker with 256 MiB of memory. Each attack must end in Kafka's
 //! error or a closed connection; memory stays within bounds, a well-behaved client beside it is
 //! served, and afterwards open files and threads are where they were. Part of them come again without a login, at a
-//! listener with TLS and SASL.
+//! listener with TLS and SASL. Others are for the port that serves records over HTTP.
 
 mod attacks;
 mod bombs;
 mod bystander;
 mod crowds;
+mod http;
 mod latency;
 mod resources;
 mod secured;
@@ -32,7 +33,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "random bytes, bombs, idle crowds and slow readers against 256 MiB of memory",
     when: When::Changed,
     class: Class::Timed,
-    budget_seconds: 90,
+    budget_seconds: 120,
     needs: &[],
     inputs: &[],
     run: |run| attack(run, Rounds::Once),
@@ -146,6 +147,8 @@ fn attack(run: &mut Run, rounds: Rounds) -> Result<()> {
     wire.create_topic(bystander::TOPIC, 1, &[("retention.ms", "-1")])?;
     // Warm, so that the first attack is not compared with the first requests of all.
     Bystander::start(&bootstrap, WARMING)?.served()?;
+    secured.create_user()?;
+    let slow_body = http::SlowBody::begin(&broker.http()?)?;
     let before = Resources::of(&mut broker)?;
     let target = |run: &Run, at: usize, tls: Option<&Arc<ClientConfig>>| Target {
         address: if tls.is_some() { secured.address.clone() } else { bootstrap.clone() },
@@ -165,6 +168,11 @@ fn attack(run: &mut Run, rounds: Rounds) -> Result<()> {
         let name = format!("no login: {name}");
         withstands(run, &mut broker, &before, &name, attack, &mut target)?;
     }
+    for (at, (name, attack)) in (ATTACKS.len() + WITHOUT_LOGIN.len()..).zip(http::ATTACKS) {
+        let mut target = Target { address: broker.http()?, ..target(run, at, None) };
+        withstands(run, &mut broker, &before, &format!("HTTP: {name}"), attack, &mut target)?;
+    }
+    run.check("HTTP: a slow body is refused", slow_body.is_refused());
     // Not over the first connection: that may have been idle for longer than the broker allows.
     let served = Wire::connect(&bootstrap).and_then(|mut wire| still_serves(&mut wire));
     run.check("it still serves", served);

@@ -42,10 +42,13 @@ impl Secured {
             .set("ssl.keystore.location", self.certificates.join("broker.pem").display())
     }
 
-    /// Creates a user, who then lists the topics.
-    pub(super) fn log_in(&self) -> Result<()> {
+    pub(super) fn create_user(&self) -> Result<()> {
         let create = Broker::command_line()?.args(["user", "create", "alice", "-b"]);
-        create.arg(&self.bootstrap).input(PASSWORD).output()?;
+        create.arg(&self.bootstrap).input(PASSWORD).output().map(drop)
+    }
+
+    /// Lists the topics as that user.
+    pub(super) fn log_in(&self) -> Result<()> {
         let properties = self.certificates.join("alice.properties");
         let text = format!(
             "security.protocol=SASL_SSL\nssl.truststore.location={}\nsasl.mechanism=SCRAM-SHA-256\n\

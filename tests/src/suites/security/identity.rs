@@ -15,7 +15,7 @@ pub(crate) const ISSUER: &str = "https://identity.example";
 const KEY_ID: &str = "key-1";
 
 /// How long a token is valid.
-const LIFETIME: Duration = Duration::from_secs(3_600);
+pub(crate) const LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) struct IdentityProvider {
     dir: PathBuf,

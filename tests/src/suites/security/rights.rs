@@ -11,6 +11,7 @@ const SETTINGS: &[(&str, &str)] =
 
 pub(super) fn run(run: &mut Run) -> Result<()> {
     crate::suites::logins::rights_of_groups(run)?;
+    crate::suites::http::rights(run)?;
     let users = rights::user_names(run.is_full());
     let [ours, theirs] = Side::with_plain_users(run, "rights", SETTINGS, &[], &users)?;
     rights::compare(run, [theirs.bootstrap(), ours.bootstrap()], (ADMIN, PASSWORD))?;

@@ -19,12 +19,12 @@ pub(super) fn batch(codec: Codec, values: &[impl AsRef<[u8]>]) -> Result<Bytes> 
 
 impl Session {
     /// Appends a batch with `acks=all`, and returns its offset.
-    pub(super) fn produce(&self, topic: &str, partition: i32, batch: Bytes) -> Result<i64> {
+    pub(crate) fn produce(&self, topic: &str, partition: i32, batch: Bytes) -> Result<i64> {
         Ok(self.block_on(self.client().produce(topic, partition, batch))?)
     }
 
     /// The values of all committed records of a partition.
-    pub(super) fn values(&self, topic: &str, partition: i32) -> Result<Vec<String>> {
+    pub(crate) fn values(&self, topic: &str, partition: i32) -> Result<Vec<String>> {
         self.values_counting((topic, partition), &mut 0)
     }
 

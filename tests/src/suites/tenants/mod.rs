@@ -26,7 +26,7 @@ mod traces;
 use anyhow::{Result, ensure};
 
 pub(super) use self::search::search;
-pub(super) use self::site::eventually;
+pub(super) use self::site::{OPERATOR, Site, Store, TIMEOUT, eventually};
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {

@@ -17,11 +17,11 @@ use crate::suites::common::{self, audit_entries};
 use crate::suites::model::{PASSWORD, Session};
 
 /// The super user, who belongs to no tenant.
-pub(super) const OPERATOR: &str = "op";
+pub(crate) const OPERATOR: &str = "op";
 
 pub(super) const BUCKET: &str = "bucket";
 
-pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -47,15 +47,15 @@ const SETTINGS: [(&str, &str); 17] = [
 
 /// Where a [`Site`] keeps its objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Store {
+pub(crate) enum Store {
     Directory,
     /// A bucket of MinIO that keeps old versions.
     Versioned,
 }
 
 #[derive(Debug)]
-pub(super) struct Site {
-    pub(super) dir: PathBuf,
+pub(crate) struct Site {
+    pub(crate) dir: PathBuf,
     /// Declared before the store, so that they end first.
     nodes: Vec<Node>,
     pub(super) minio: Option<Minio>,
@@ -69,6 +69,7 @@ pub(super) struct Site {
 struct Node {
     kafka: String,
     admin: String,
+    http: String,
     cluster: String,
     process: Option<Process>,
 }
@@ -91,7 +92,7 @@ pub(super) fn strandline(words: &str) -> Result<Cmd> {
 
 impl Site {
     /// Starts brokers with the ids 1 to `brokers`. `settings` replace the defaults of this file.
-    pub(super) fn start(
+    pub(crate) fn start(
         dir: &Path,
         brokers: usize,
         store: Store,
@@ -124,16 +125,17 @@ impl Site {
     }
 
     /// Destroys all brokers and starts new ones. The command with `words` prepares the first.
-    pub(super) fn found(&mut self, brokers: usize, words: &[&str]) -> Result<()> {
+    pub(crate) fn found(&mut self, brokers: usize, words: &[&str]) -> Result<()> {
         // They end before their directories are removed.
         let ended = std::mem::take(&mut self.nodes).len();
         for id in 1..=ended {
             std::fs::remove_dir_all(self.data(id))?;
         }
         for _ in 0..brokers {
-            let [kafka, admin, cluster] =
-                [free_port()?, free_port()?, free_pair()?].map(|port| format!("127.0.0.1:{port}"));
-            self.nodes.push(Node { kafka, admin, cluster, process: None });
+            let [kafka, admin, http, cluster] =
+                [free_port()?, free_port()?, free_port()?, free_pair()?]
+                    .map(|port| format!("127.0.0.1:{port}"));
+            self.nodes.push(Node { kafka, admin, http, cluster, process: None });
         }
         let first = self.write_settings(1)?;
         strandline(words[0])?.args(&words[1..]).arg("--config").arg(&first).output()?;
@@ -153,7 +155,7 @@ impl Site {
     }
 
     /// Starts brokers that are down, and waits until they are ready.
-    pub(super) fn start_again(&mut self, ids: &[usize]) -> Result<()> {
+    pub(crate) fn start_again(&mut self, ids: &[usize]) -> Result<()> {
         for &id in ids {
             let command = strandline("server --config")?.arg(self.write_settings(id)?);
             let command = self.env.iter().fold(command, |it, (name, value)| it.env(name, value));
@@ -167,7 +169,7 @@ impl Site {
     }
 
     /// Ends a broker with SIGKILL.
-    pub(super) fn kill(&mut self, id: usize) -> Result<()> {
+    pub(crate) fn kill(&mut self, id: usize) -> Result<()> {
         self.nodes[id - 1].process.take().context("the broker is down")?.kill()
     }
 
@@ -180,7 +182,7 @@ impl Site {
     }
 
     /// Waits until all brokers are up and vote, so that any of them may be killed.
-    pub(super) fn wait_for_voters(&self) -> Result<()> {
+    pub(crate) fn wait_for_voters(&self) -> Result<()> {
         eventually(|| {
             let status = self.admin(OPERATOR, "cluster status --output json")?.output()?;
             let status: Value = serde_json::from_str(&status)?;
@@ -194,7 +196,7 @@ impl Site {
     }
 
     /// Creates a tenant whose administrator `NAME/admin` has the common password.
-    pub(super) fn create_tenant(&self, name: &str, plan: Option<&str>) -> Result<Value> {
+    pub(crate) fn create_tenant(&self, name: &str, plan: Option<&str>) -> Result<Value> {
         let tenant = json!({ "name": name, "plan": plan, "password": PASSWORD });
         let created = self.api(OPERATOR).expect(201, "POST /v1/tenants", &tenant)?;
         let admin = format!("{name}/admin");
@@ -205,33 +207,38 @@ impl Site {
     }
 
     /// The admin API of the first broker that is up, for a user with the common password.
-    pub(super) fn api(&self, user: &str) -> Api {
+    pub(crate) fn api(&self, user: &str) -> Api {
         self.api_at(self.first(), user)
     }
 
-    pub(super) fn api_at(&self, id: usize, user: &str) -> Api {
+    pub(crate) fn api_at(&self, id: usize, user: &str) -> Api {
         Api::new(self.admin_address(id)).login(user, PASSWORD)
     }
 
+    /// The same for the port that serves records.
+    pub(crate) fn http_at(&self, id: usize, user: &str) -> Api {
+        Api::new(self.http_address(id)).login(user, PASSWORD)
+    }
+
     /// A Kafka client of a user with the common password.
-    pub(super) fn kafka(&self, user: &str) -> Result<Session> {
+    pub(crate) fn kafka(&self, user: &str) -> Result<Session> {
         Session::connect(&self.bootstrap(), Some((user, PASSWORD)))
     }
 
     /// A command of a user for the admin port.
-    pub(super) fn admin(&self, user: &str, words: &str) -> Result<Cmd> {
+    pub(crate) fn admin(&self, user: &str, words: &str) -> Result<Cmd> {
         let command = strandline(words)?.args(["--admin", self.admin_address(self.first())]);
         Ok(command.arg("--command-config").arg(self.properties(user)?))
     }
 
     /// A command of a user that speaks the Kafka protocol.
-    pub(super) fn client(&self, user: &str, words: &str) -> Result<Cmd> {
+    pub(crate) fn client(&self, user: &str, words: &str) -> Result<Cmd> {
         let command = strandline(words)?.args(["--bootstrap", &self.bootstrap()]);
         Ok(command.arg("--command-config").arg(self.properties(user)?))
     }
 
     /// The client addresses of the brokers that are up.
-    pub(super) fn bootstrap(&self) -> String {
+    pub(crate) fn bootstrap(&self) -> String {
         self.live().map(|id| self.address(id)).collect::<Vec<_>>().join(",")
     }
 
@@ -239,8 +246,12 @@ impl Site {
         &self.nodes[id - 1].kafka
     }
 
-    pub(super) fn admin_address(&self, id: usize) -> &str {
+    pub(crate) fn admin_address(&self, id: usize) -> &str {
         &self.nodes[id - 1].admin
+    }
+
+    pub(crate) fn http_address(&self, id: usize) -> &str {
+        &self.nodes[id - 1].http
     }
 
     pub(super) fn data(&self, id: usize) -> PathBuf {
@@ -272,7 +283,7 @@ impl Site {
     }
 
     /// Fails if a broker has panicked, or has logged an error that contains nothing `allowed`.
-    pub(super) fn check_logs(&self, allowed: &[&str]) -> Result<()> {
+    pub(crate) fn check_logs(&self, allowed: &[&str]) -> Result<()> {
         for id in 1..=self.nodes.len() {
             for line in std::fs::read_to_string(self.data(id).with_extension("log"))?.lines() {
                 let is_error = line.contains(r#""level":"ERROR""#)
@@ -291,7 +302,7 @@ impl Site {
         self.live().next().unwrap_or(1)
     }
 
-    pub(super) fn properties(&self, user: &str) -> Result<PathBuf> {
+    pub(crate) fn properties(&self, user: &str) -> Result<PathBuf> {
         let file = self.dir.join(format!("{}.properties", user.replace('/', "-")));
         let text = format!(
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=\
@@ -311,6 +322,7 @@ impl Site {
             ("audit.file", data.with_extension("audit").display().to_string()),
             ("listeners", format!("SASL_PLAINTEXT://{}", node.kafka)),
             ("admin.listener", node.admin.clone()),
+            ("http.listener", node.http.clone()),
             ("cluster.listener", node.cluster.clone()),
         ];
         if id > 1 {

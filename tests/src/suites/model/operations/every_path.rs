@@ -1,5 +1,5 @@
 //! Reads everything from a read-only replica, from the local disks after a restart, through the
-//! admin API, and from the store alone.
+//! admin API, over HTTP, and from the store alone.
 
 use anyhow::{Context, Result};
 use rand::rngs::SmallRng;
@@ -25,10 +25,12 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     world.heal()?;
     world.compare().context("after a restart")?;
     world.compare_api()?;
+    world.compare_http()?;
     decide_all(world, random)?;
     let topics = world.reference().topics.iter();
     let tiered = topics.filter(|(_, topic)| topic.is_tiered() && !topic.is_linked);
     let names: Vec<_> = tiered.map(|(name, _)| name.clone()).collect();
     evict(world, &names).context("from the store alone")?;
+    world.compare_http().context("from the store alone")?;
     Ok(Done::Yes)
 }

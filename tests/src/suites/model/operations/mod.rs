@@ -31,6 +31,7 @@ mod follow;
 mod forget;
 mod grant;
 mod health;
+mod http;
 mod inherit_tails;
 mod inspect;
 mod kill;
@@ -130,6 +131,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     restore_tables::OPERATION,
     preview::OPERATION,
     load::OPERATION,
+    http::WRITE,
     protect::OPERATION,
     // Faults.
     kill::OPERATION,
@@ -154,6 +156,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     // Checks.
     follow::OPERATION,
     inspect::OPERATION,
+    http::READ,
     compare::OPERATION,
     table::EVERY_TABLE,
     health::HEALTHY,

@@ -200,6 +200,13 @@ impl Log {
         })
     }
 
+    /// Checks a `read_uncommitted` reader that has continued at `read.start`. A deletion excuses no
+    /// record after that, because the reader must get an error instead.
+    pub(crate) fn compare_continued(&self, read: &Read) -> Result<(), Mismatch> {
+        let log = Self { start: read.start, ..self.clone() };
+        log.check_present(read, false).and_then(|()| log.check_absent(read, false))
+    }
+
     fn first_open_from(&self, start: i64) -> Option<i64> {
         let mut entries = self.entries.range(start..);
         entries.find(|(_, (_, is))| matches!(is, Outcome::Open(_))).map(|(offset, _)| *offset)

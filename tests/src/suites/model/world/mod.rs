@@ -4,6 +4,7 @@ mod admin_api;
 mod certificates;
 mod cluster;
 mod consumer;
+mod http;
 mod node;
 mod observer;
 mod producer;
@@ -72,6 +73,8 @@ pub(crate) struct World {
     pub(crate) has_deleted_tenant: bool,
     /// The highest schema id that was ever given, by tenant.
     pub(crate) schema_ids: BTreeMap<String, i64>,
+    /// Where the last read over HTTP ended, by topic.
+    bookmarks: BTreeMap<String, http::Bookmark>,
     last_number: u64,
     trace: File,
 }
@@ -116,6 +119,7 @@ impl World {
             expects_errors: false,
             has_deleted_tenant: false,
             schema_ids: BTreeMap::new(),
+            bookmarks: BTreeMap::new(),
             last_number: 0,
         })
     }

@@ -33,7 +33,7 @@ threads = 1
 auto.create.topics.enable = false
 default.replication.factor = 3
 authorizer.class.name = "acl"
-super.users = "User:ANONYMOUS;User:acme/admin"
+super.users = "User:ANONYMOUS;User:operator;User:acme/admin"
 tenant.users = true
 connection.failed.authentication.delay.ms = 0
 console.enable = false
@@ -51,6 +51,7 @@ pub(crate) struct Ports {
     sasl: u16,
     tls: u16,
     admin: u16,
+    http: u16,
     cluster: u16,
 }
 
@@ -88,7 +89,14 @@ pub(super) fn write_settings(dir: &Path) -> Result<()> {
 impl Ports {
     pub(crate) fn take() -> Result<Self> {
         let (plain, sasl, admin) = (free_port()?, free_port()?, free_port()?);
-        Ok(Self { plain, sasl, tls: free_port()?, admin, cluster: free_pair()? })
+        Ok(Self {
+            plain,
+            sasl,
+            tls: free_port()?,
+            admin,
+            http: free_port()?,
+            cluster: free_pair()?,
+        })
     }
 
     pub(crate) fn address(self) -> Address {
@@ -102,6 +110,10 @@ impl Ports {
 
     pub(crate) fn admin(self) -> String {
         format!("127.0.0.1:{}", self.admin)
+    }
+
+    pub(crate) fn http(self) -> String {
+        format!("127.0.0.1:{}", self.http)
     }
 
     pub(crate) fn cluster_port(self) -> u16 {
@@ -145,6 +157,11 @@ impl Node {
         // The former release cannot confirm that it has no pins, so a tenant's name would need a flag.
         own.extend(
             tools::mixed_program()?.is_none().then(|| "ssl.client.auth=required".to_owned()),
+        );
+        own.extend(
+            self.former_program()?
+                .is_none()
+                .then(|| format!("http.listener={}", self.ports.http())),
         );
         let shared = self.dir.with_file_name(SETTINGS_FILE);
         let command = match self.former_program()?.filter(|_| words == "server") {

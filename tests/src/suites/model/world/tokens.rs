@@ -16,6 +16,7 @@ static TOKENS: OnceLock<Tokens> = OnceLock::new();
 
 struct Tokens {
     keys: PathBuf,
+    operator: String,
     by_user: BTreeMap<&'static str, PathBuf>,
 }
 
@@ -28,7 +29,8 @@ pub(crate) fn issue_tokens(dir: &Path) -> Result<()> {
     for user in ["alice", "acme/alice"] {
         by_user.insert(user, provider.member_token(user, &[ALLOWED_GROUP, DENIED_GROUP])?);
     }
-    TOKENS.get_or_init(|| Tokens { keys: provider.keys(), by_user });
+    let operator = std::fs::read_to_string(provider.member_token("operator", &[])?)?;
+    TOKENS.get_or_init(|| Tokens { keys: provider.keys(), operator, by_user });
     Ok(())
 }
 
@@ -43,6 +45,11 @@ pub(super) fn settings() -> String {
          sasl.oauthbearer.groups.claim.name = 'groups'\n",
         keys.display()
     )
+}
+
+/// That of a super user, for the port that admits nobody without a login.
+pub(super) fn of_operator() -> Option<&'static str> {
+    Some(&TOKENS.get()?.operator)
 }
 
 /// `None` for a user without a token.
