@@ -187,6 +187,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("rebalance", rebalance::rows),
     ("tenants", tenants::rows),
     ("passwords", tenants::passwords::rows),
+    ("http", tenants::http::rows),
 ];
 
 /// Groups that measure a new process or its timeouts, and so need no warm Kafka.

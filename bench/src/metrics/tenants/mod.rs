@@ -4,6 +4,7 @@
 //! alone, and then beside a tenant that does the worst that the plan `small` allows.
 
 mod abuse;
+pub(crate) mod http;
 pub(crate) mod passwords;
 mod site;
 

@@ -29,6 +29,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Site {
     broker: Broker,
     admin: String,
+    /// The port for records over HTTP.
+    pub(super) http: String,
 }
 
 impl Site {
@@ -40,11 +42,12 @@ impl Site {
     ) -> Result<Self> {
         let users = tenants.map(|tenant| format!("{tenant}/admin")).chain(["op".to_owned()]);
         let users: Vec<_> = users.map(|user| format!("user_{user}=\"{PASSWORD}\"")).collect();
-        let [bootstrap, admin] =
-            [free_port()?, free_port()?].map(|port| format!("127.0.0.1:{port}"));
+        let [bootstrap, admin, http] =
+            [free_port()?, free_port()?, free_port()?].map(|port| format!("127.0.0.1:{port}"));
         let settings = [
             format!("listeners=SASL_PLAINTEXT://{bootstrap}"),
             format!("admin.listener={admin}"),
+            format!("http.listener={http}"),
             format!("plain.sasl.jaas.config=PlainLoginModule required {};", users.join(" ")),
             "sasl.enabled.mechanisms=PLAIN".to_owned(),
             "sasl.plain.without.tls=true".to_owned(),
@@ -54,7 +57,7 @@ impl Site {
         ];
         let mut broker = strandline.spawn_with(dir, bootstrap, &settings)?;
         broker.wait_until_listening()?;
-        Ok(Self { broker, admin })
+        Ok(Self { broker, admin, http })
     }
 
     pub(super) fn pid(&self) -> u32 {
@@ -82,8 +85,7 @@ impl Site {
         password: &str,
         path: &str,
     ) -> Result<http::Answer> {
-        let login = BASE64_STANDARD.encode(format!("{tenant}/admin:{password}"));
-        let login = format!("Authorization: Basic {login}");
+        let login = authorization(tenant, password);
         http::send(&self.admin, &format!("GET {path}"), &[&login], "", TIMEOUT)
     }
 
@@ -114,6 +116,12 @@ impl Site {
         ensure!(answer.error_code == 0, "login to {tenant}: {:?}", answer.error_message);
         Ok(connection)
     }
+}
+
+/// The header with which the administrator of `tenant` logs in.
+pub(super) fn authorization(tenant: &str, password: &str) -> String {
+    let login = BASE64_STANDARD.encode(format!("{tenant}/admin:{password}"));
+    format!("Authorization: Basic {login}")
 }
 
 pub(super) fn create_topic(connection: &mut Connection, name: &str, partitions: i32) -> Result<()> {

@@ -1,0 +1,201 @@
+//! Records over HTTP, against Kafka's protocol on the same broker. Both have the same number of
+//! connections with one request in flight each, and log in as a tenant with a stored password.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use rand::SeedableRng as _;
+use rand::distr::{Alphanumeric, SampleString as _};
+use rand::rngs::SmallRng;
+use serde_json::json;
+use strandline_harness::events::Events;
+
+use super::site::{PASSWORD, Site, authorization, create_topic};
+use crate::compare::Run;
+use crate::connection::{Connection, Frame};
+use crate::load::{batch, check, frame};
+use crate::metrics::TOPIC;
+use crate::metrics::produce::PARTITIONS;
+use crate::process::usage;
+use crate::rounds::order;
+use crate::row::{Row, Target};
+
+const TENANT: &str = "web";
+const RECORD_BYTES: usize = 1024;
+const STREAMS: usize = 1_000;
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Long enough for every stream to poll several times, and to send a heartbeat.
+const IDLE: Duration = Duration::from_secs(12);
+
+struct Load {
+    metric: &'static str,
+    clients: usize,
+    records_per_request: usize,
+}
+
+/// As many requests are in flight as in the groups `produce` and `connections`.
+const LOADS: [Load; 2] = [
+    Load { metric: "HTTP, 1 KiB records in 64 KiB batches", clients: 20, records_per_request: 62 },
+    Load {
+        metric: "HTTP, single records, 64 clients with logins",
+        clients: 64,
+        records_per_request: 1,
+    },
+];
+
+/// A connection that repeats one request.
+trait Writer {
+    fn send(&mut self) -> Result<()>;
+
+    /// Fails unless all records were written.
+    fn receive(&mut self) -> Result<()>;
+}
+
+struct KafkaWriter {
+    connection: Connection,
+    frame: Frame,
+    correlation_id: i32,
+}
+
+struct HttpWriter {
+    stream: BufReader<TcpStream>,
+    request: String,
+}
+
+pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
+    let mut rows = LOADS.iter().map(|load| compare(run, load)).collect::<Result<Vec<_>>>()?;
+    let added = [idle_megabytes(run)?];
+    rows.push(Row::new(
+        "HTTP, 1,000 idle streams: memory added",
+        "MB",
+        &added,
+        &[],
+        Target::AtMost(100.0),
+    ));
+    Ok(rows)
+}
+
+fn start(run: &Run, dir: &Path) -> Result<Site> {
+    let site = Site::start(&run.strandline, dir, std::iter::empty())?;
+    let tenant = json!({ "name": TENANT, "password": PASSWORD });
+    site.administer("POST /v1/tenants", &tenant.to_string())?;
+    create_topic(&mut site.connect(TENANT)?, TOPIC, PARTITIONS)?;
+    Ok(site)
+}
+
+fn compare(run: &Run, load: &Load) -> Result<Row> {
+    let dir = run.empty_directory()?;
+    let site = start(run, dir.path())?;
+    let time = Duration::from_secs(if run.quick { 1 } else { 2 });
+    let mut writers: [Vec<Box<dyn Writer>>; 2] = Default::default();
+    for partition in (0..PARTITIONS).cycle().take(load.clients) {
+        let frame = frame(TOPIC, partition, &batch(RECORD_BYTES, load.records_per_request)?)?;
+        writers[0].push(Box::new(KafkaWriter {
+            connection: site.connect(TENANT)?,
+            frame,
+            correlation_id: 0,
+        }));
+        writers[1].push(Box::new(HttpWriter::connect(&site, load.records_per_request)?));
+    }
+    // A new broker first has to get its memory and files.
+    writers.iter_mut().try_for_each(|all| requests_per_second(all, time).map(drop))?;
+    let mut rates = [Vec::new(), Vec::new()];
+    for at in order(writers.len(), run.warm_rounds()) {
+        rates[at]
+            .push(requests_per_second(&mut writers[at], time)? * load.records_per_request as f64);
+    }
+    let [kafka, http] = rates;
+    Ok(Row::new(load.metric, "1/s", &http, &[], Target::OfLimitAtLeast(0.5, &kafka)))
+}
+
+/// One thread serves the writers in turn, because a thread for each would measure the scheduler.
+fn requests_per_second(writers: &mut [Box<dyn Writer>], time: Duration) -> Result<f64> {
+    let started = Instant::now();
+    writers.iter_mut().try_for_each(|writer| writer.send())?;
+    let mut sent = writers.len();
+    while started.elapsed() < time {
+        writers.iter_mut().try_for_each(|writer| writer.receive().and_then(|()| writer.send()))?;
+        sent += writers.len();
+    }
+    writers.iter_mut().try_for_each(|writer| writer.receive())?;
+    Ok(sent as f64 / started.elapsed().as_secs_f64())
+}
+
+/// What the streams add to a new broker, which has no freed memory to reuse. Afterwards each of
+/// them must deliver a record.
+fn idle_megabytes(run: &Run) -> Result<f64> {
+    let dir = run.empty_directory()?;
+    let site = start(run, dir.path())?;
+    let before = usage(site.pid())?.resident_bytes;
+    let login = authorization(TENANT, PASSWORD);
+    let open = |_| Events::open(&site.http, &format!("/v1/topics/{TOPIC}/events"), &[&login]);
+    let streams = (0..STREAMS).map(open).collect::<Result<Vec<_>>>()?;
+    std::thread::sleep(IDLE);
+    let added = usage(site.pid())?.resident_bytes.saturating_sub(before);
+    let mut writer = HttpWriter::connect(&site, 1)?;
+    writer.send()?;
+    writer.receive()?;
+    for mut stream in streams {
+        let event = stream.receive()?.context("a stream has ended")?;
+        ensure!(event.data["offset"] == 0, "expected the record, got {event:?}");
+    }
+    Ok(added as f64 / 1e6)
+}
+
+impl Writer for KafkaWriter {
+    fn send(&mut self) -> Result<()> {
+        self.correlation_id = self.connection.send(&mut self.frame)?;
+        Ok(())
+    }
+
+    fn receive(&mut self) -> Result<()> {
+        check(&mut self.connection, self.correlation_id, &self.frame)
+    }
+}
+
+impl HttpWriter {
+    fn connect(site: &Site, records: usize) -> Result<Self> {
+        let mut random = SmallRng::seed_from_u64(0);
+        let mut value = || Alphanumeric.sample_string(&mut random, RECORD_BYTES);
+        let (content_type, body) = match records {
+            1 => ("text/plain", value()),
+            _ => (
+                "application/x-ndjson",
+                (0..records).map(|_| json!({ "value": value() }).to_string() + "\n").collect(),
+            ),
+        };
+        let request = format!(
+            "POST /v1/topics/{TOPIC}/records HTTP/1.1\r\nHost: {}\r\n{}\r\n\
+             Content-Type: {content_type}\r\nContent-Length: {}\r\n\r\n{body}",
+            site.http,
+            authorization(TENANT, PASSWORD),
+            body.len()
+        );
+        let socket = TcpStream::connect(&site.http)?;
+        socket.set_nodelay(true)?;
+        socket.set_read_timeout(Some(TIMEOUT))?;
+        Ok(Self { stream: BufReader::new(socket), request })
+    }
+}
+
+impl Writer for HttpWriter {
+    fn send(&mut self) -> Result<()> {
+        Ok(self.stream.get_mut().write_all(self.request.as_bytes())?)
+    }
+
+    fn receive(&mut self) -> Result<()> {
+        let mut head = String::with_capacity(512);
+        while !head.ends_with("\r\n\r\n") {
+            ensure!(self.stream.read_line(&mut head)? > 0, "the broker closed the connection");
+        }
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+        let mut body = vec![0; length.context("a response without a length")?.parse()?];
+        self.stream.read_exact(&mut body)?;
+        ensure!(head.starts_with("HTTP/1.1 200"), "{head}{}", String::from_utf8_lossy(&body));
+        Ok(())
+    }
+}
