@@ -8,7 +8,7 @@ use strandline_broker::api::{SecurityProtocol, security_protocol};
 use strandline_metadata::{Acls, Metadata, level};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::AUTHORIZER_CLASS_NAME;
-use strandline_settings::listeners::ADMIN;
+use strandline_settings::listeners::{ADMIN, HTTP};
 use strandline_settings::security_settings::{
     SASL_ENABLED_MECHANISMS, SASL_OAUTHBEARER_GROUPS_CLAIM_NAME,
 };
@@ -32,7 +32,11 @@ impl IgnoredDenials {
                     .any(|it| it == Mechanism::OauthBearer.name())
                 && own.get(&SASL_OAUTHBEARER_GROUPS_CLAIM_NAME).is_none()
         };
-        let names = settings.listeners().into_iter().map(|it| it.name).chain([ADMIN.to_owned()]);
+        let names = settings
+            .listeners()
+            .into_iter()
+            .map(|it| it.name)
+            .chain([ADMIN, HTTP].map(str::to_owned));
         Self { metadata, listeners: names.filter(ignores_groups).collect() }
     }
 
