@@ -143,6 +143,7 @@ settings! {
          same value." {
             default: Fallback::Text(""),
             validator: super::topic_settings::ZONES,
+            since: "0.7",
         };
     BROKER_DRAIN: bool = BrokerDynamic "broker.drain",
         "Whether the replicas of this broker move to others, for example before it is removed. \
@@ -189,6 +190,7 @@ settings! {
         "The default of the topic setting replication.path." {
             default: Fallback::Text("direct"),
             validator: super::topic_settings::REPLICATION_PATHS,
+            since: "0.7",
         };
     REPLICATION_STORE_LINGER_MS: Duration = BrokerStatic "replication.store.linger.ms",
         "How long a leader gathers records for one object in replication.store.url, unless they \
@@ -196,6 +198,7 @@ settings! {
             default: Fallback::Text("200"),
             unit: Unit::Milliseconds,
             validator: Validator::Between(1, 1_000),
+            since: "0.7",
         };
     REPLICATION_STORE_MIN_BYTES: i32 = BrokerStatic "replication.store.min.bytes",
         "If a leader has gathered fewer bytes than this, it sends them directly, because that is \
@@ -204,6 +207,7 @@ settings! {
             default: Fallback::Text("290000"),
             unit: Unit::Bytes,
             validator: Validator::Between(0, 4 << 20),
+            since: "0.7",
         };
     REPLICATION_STORE_SWEEP_MS: Duration = BrokerStatic "replication.store.sweep.ms",
         "How often this broker deletes the objects that dead brokers have left in \
@@ -211,12 +215,14 @@ settings! {
             default: Fallback::Text("900000"),
             unit: Unit::Milliseconds,
             validator: Validator::Between(100, 86_400_000),
+            since: "0.7",
         };
     REPLICATION_STORE_URL: Option<String> = BrokerStatic "replication.store.url",
         "The bucket through which topics with replication.path=store are replicated between zones. \
          It must be the same on all brokers, and must not be the bucket of tier.url, whose forms and \
          credentials it shares." {
             validator: TIER_URL_RULE,
+            since: "0.7",
         };
     CLUSTER_REPLICATION_COMPRESSION: String = BrokerStatic "cluster.replication.compression",
         "Which followers get records compressed with zstd, from level 7 on: `all`, those in other \
@@ -357,18 +363,21 @@ settings! {
          as https://shop.example.com." {
             default: Fallback::Text(""),
             validator: ORIGINS,
+            since: "0.7",
         };
     HTTP_HOSTS: Vec<String> = BrokerStatic "http.hosts",
         "Further host names, without a port, under which http.listener answers if it has no TLS, for \
          example that of a proxy. It accepts passwords and tokens from other machines under these \
          names." {
             default: Fallback::Text(""),
+            since: "0.7",
         };
     HTTP_LISTENER: Option<String> = BrokerStatic "http.listener",
         "The address for writing and reading records over HTTP, as HOST:PORT. Its name in \
          listener.security.protocol.map is HTTP. `dev` uses 127.0.0.1:8082, or a free port if its \
          port is taken." {
             validator: ADDRESS,
+            since: "0.7",
         };
     JOURNAL_DIRECT_IO: bool = BrokerStatic "journal.direct.io",
         "Whether the journal bypasses the page cache (O_DIRECT, on Linux only). Otherwise, and where the file system does \
