@@ -23,7 +23,7 @@ pub(super) const ATTACKS: [(&str, Attack); 7] = [
     ("bodies that never end", unfinished_bodies),
     ("slow readers", |target| slow_readers(target, 1, || batch(64, 14 << 10, 1))),
     ("slow readers of a bomb", |target| {
-        slow_readers(target, 3, || bomb(Codec::Zstd, 32, 256 << 10))
+        slow_readers(target, 3, || bomb(Codec::Zstd, 24, 256 << 10))
     }),
 ];
 

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Done, Needs, Operation, Role};
 use crate::suites::http::Fate;
-use crate::suites::model::reference::{Outcome, Record, split};
+use crate::suites::model::reference::{Mismatch, Outcome, Record, split};
 use crate::suites::model::world::{World, draw_records, persist, pick_partition};
 
 pub(super) const WRITE: Operation = Operation {
@@ -43,7 +43,9 @@ fn write(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         let records = draw_records(random);
         let log =
             &mut world.timeline.change().topics.get_mut(&name).context("no topic")?.logs[index];
-        let fates = api.try_to_write(local, &records.iter().map(line).collect::<Vec<_>>())?;
+        let fates = api.try_to_write(local, &records.iter().map(line).collect::<Vec<_>>());
+        let fates = fates
+            .map_err(|it| Mismatch::wrong("a response contradicts itself", format!("{it:#}")))?;
         for (record, fate) in records.chunks(1).zip(&fates) {
             match fate {
                 Fate::Written(place) => {
