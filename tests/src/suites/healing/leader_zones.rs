@@ -37,7 +37,7 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     site.write(10, 1_000)?;
     site.cluster.start_again(3)?;
     wait_for_leaders(&site, 3)?;
-    alter("a")?.output()?;
+    site.client(&format!("topic alter {TOPIC} --set leader.zones=a"))?.output()?;
     wait_for_leaders(&site, 1)?;
     site.read_all()?;
     site.wait_until_healthy()?;
