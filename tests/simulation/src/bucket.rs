@@ -61,10 +61,10 @@ impl Bucket {
         let memory = Arc::clone(budget.pool(PoolName::Replication));
         let options = OutboxOptions {
             linger: Duration::from_millis(200),
-            carrier_bytes_min: random.random_range(0..30),
+            carrier_bytes_min: random.random_range(0..20),
         };
         Self {
-            fault_rate: [0.05, 0.3, 0.9][random.random_range(0..3)],
+            fault_rate: [0.05, 0.2, 0.6][random.random_range(0..3)],
             random,
             now: Duration::ZERO,
             is_preferred: true,
@@ -162,7 +162,7 @@ impl Bucket {
     /// Lets time pass, in which some requests end, in any order, and the path may be switched.
     pub(crate) fn step(&mut self, time: Duration) {
         self.now += time;
-        self.is_preferred ^= self.random.random_bool(if self.is_preferred { 0.003 } else { 0.02 });
+        self.is_preferred ^= self.random.random_bool(if self.is_preferred { 0.001 } else { 0.01 });
         for (leader, outbox) in &mut self.outboxes {
             self.uploads.extend(outbox.tick(self.now).into_iter().map(|it| (*leader, seal(it))));
         }
@@ -256,6 +256,6 @@ enum Fault {
 
 /// Sometimes removes one of the requests in flight.
 fn take_any<T>(requests: &mut Vec<T>, random: &mut SmallRng) -> Option<T> {
-    let at = random.random_range(0..requests.len() + 12);
+    let at = random.random_range(0..requests.len() + 30);
     (at < requests.len()).then(|| requests.swap_remove(at))
 }

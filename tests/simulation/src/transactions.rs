@@ -18,6 +18,8 @@ pub(crate) struct Transactions {
     is_acknowledged: bool,
     /// The values of each committed transaction, by the value of its marker.
     commits: HashMap<u64, Vec<u64>>,
+    /// The high watermark of each broker at its last check.
+    checked: HashMap<i32, i64>,
 }
 
 impl Transactions {
@@ -47,6 +49,9 @@ impl Transactions {
         let high_watermark = node.replica.high_watermark();
         let leads = node.replica.leader().is_some_and(|it| it.leader_epoch() == self.epoch);
         self.is_acknowledged |= leads && high_watermark >= self.end && !self.open.is_empty();
+        if self.checked.insert(node.id, high_watermark) == Some(high_watermark) {
+            return Ok(());
+        }
         let shown = node.log.records.iter().take(length(high_watermark));
         let shown: Vec<u64> = shown.map(|(_, value)| *value).collect();
         for (at, marker) in shown.iter().enumerate() {

@@ -323,9 +323,30 @@ impl World {
             450..600 => self.push(node),
             _ => self.deliver(node)?,
         }
-        self.step_bucket(Duration::from_millis(10))?;
+        if self.bucket.is_some() {
+            // Only followers in sync use the bucket, so they need more time between the faults.
+            (0..8).try_for_each(|_| self.work())?;
+        }
         let topology = self.images.last().expect("brokers are registered");
         self.clocks.step(&mut self.random, topology, self.sabotage == Some(Sabotage::OneClock))?;
+        self.check()
+    }
+
+    /// One random step in which only the bucket can fail.
+    fn work(&mut self) -> Result<(), String> {
+        let node = self.random.random_range(0..NODES);
+        match self.random.random_range(0..40) {
+            _ if !self.nodes[node].is_alive => {}
+            0 => self.write(node)?,
+            1 => self.come_back(node),
+            2 => self.change_isr(node),
+            3..5 => self.ask(node),
+            5..8 => self.follow_metadata(node, 1),
+            8..10 => self.push(node),
+            10..13 => self.flush(node),
+            _ => (0..3).try_for_each(|_| self.deliver(node))?,
+        }
+        self.step_bucket(Duration::from_millis(5))?;
         self.check()
     }
 

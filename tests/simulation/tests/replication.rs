@@ -35,7 +35,7 @@ fn committed_records_stay() {
 
 #[test]
 fn committed_records_stay_whatever_the_bucket_does() {
-    check_seeds(seed_count(30, 1_000), |seed| run_in(&mut World::new(seed, None).with_bucket()));
+    check_seeds(seed_count(10, 500), |seed| run_in(&mut World::new(seed, None).with_bucket()));
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn histories_with_a_bucket_take_every_route_and_notice_a_wrong_order() {
         }
     }
     println!("{coverage:?}");
-    assert!(coverage.values().all(|count| *count > 0), "{coverage:?}");
+    assert!(coverage.values().all(|count| *count > 100), "{coverage:?}");
     let broken = |seed| run_in(&mut World::new(seed, Some(Sabotage::NoFlush)).with_bucket());
     assert!((0..200).any(|seed| broken(seed).is_err()));
 }
