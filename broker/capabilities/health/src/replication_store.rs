@@ -1,12 +1,33 @@
-//! Findings about topics that are to be replicated through a bucket, and are not.
+//! Findings about topics that are to be replicated through a bucket, and still cost money.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
+use strandline_bucket::Severity;
 use strandline_carrier::Carriers;
-use strandline_metadata::Metadata;
+use strandline_metadata::{Metadata, level};
 use strandline_replica::Partitions;
+use strandline_settings::Settings;
+use strandline_settings::own_settings::{
+    DEFAULT_LEADER_ZONES, DEFAULT_REPLICATION_PATH, REPLICATION_STORE_URL, TIER_CHECK_INTERVAL,
+};
+use strandline_supervisor::{Job, JobSpec, Supervisor};
+use strandline_tiering::store::{BucketLocation, check_for_replication};
+
+/// An unavailable bucket is reported much sooner, as a fallback.
+const CHECK: JobSpec = JobSpec {
+    failure_timeout: Duration::from_hours(1),
+    ..JobSpec::new(
+        "replication_store_check",
+        "An expensive configuration of the bucket of replication.store.url is not noticed.",
+    )
+};
+
+/// Versions of every replicated byte pile up much faster than those of the tier.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(600);
 
 const COSTS_MONEY: &str =
     "No records are at risk, but they cross zones directly, which costs money.";
@@ -14,15 +35,66 @@ const COSTS_MONEY: &str =
 /// Reports why this broker pays for traffic between zones despite `replication.path=store`.
 #[derive(Debug)]
 pub struct ReplicationStoreHealth {
-    /// The metadata of this broker.
-    pub metadata: Metadata,
-    /// Its replicas.
-    pub partitions: Arc<Partitions>,
+    settings: Arc<Settings>,
+    metadata: Metadata,
+    partitions: Arc<Partitions>,
     /// `None` without `replication.store.url`.
-    pub carriers: Option<Arc<Carriers>>,
+    carriers: Option<Arc<Carriers>>,
+    /// What the last check of the bucket's configuration has found.
+    bucket_problems: Mutex<Vec<HealthFinding>>,
 }
 
 impl ReplicationStoreHealth {
+    /// Starts to check the bucket's configuration, unless `tier.check.interval` is 0.
+    pub fn start(
+        settings: Arc<Settings>,
+        metadata: Metadata,
+        partitions: Arc<Partitions>,
+        carriers: Option<Arc<Carriers>>,
+        supervisor: &Supervisor,
+    ) -> Arc<Self> {
+        let interval = settings.get(&TIER_CHECK_INTERVAL);
+        let bucket = settings.get(&REPLICATION_STORE_URL).and_then(|url| url.trim().parse().ok());
+        let bucket_problems = Mutex::default();
+        let this = Arc::new(Self { settings, metadata, partitions, carriers, bucket_problems });
+        if let Some(bucket) = bucket.filter(|_| !interval.is_zero()) {
+            supervisor.spawn_job(CHECK, |job| Arc::clone(&this).watch(bucket, interval, job));
+        }
+        this
+    }
+
+    async fn watch(self: Arc<Self>, bucket: BucketLocation, interval: Duration, job: Job) {
+        loop {
+            if let Ok(mut found) = job.attempt(Box::pin(check_for_replication(&bucket))).await {
+                // A broker may be about to create a missing bucket, and the sweep reports the rest.
+                found.retain(|it| it.severity == Severity::Problem && it.code != "no-bucket");
+                let findings = found.into_iter().map(|problem| {
+                    let finding = HealthKind::ReplicationStore.finding(
+                        "the bucket of replication.store.url is needlessly expensive",
+                        "It can cost more than it saves.",
+                        "Fix the cause, and confirm that with `strandline tier check --replication`.",
+                    );
+                    finding.about(problem.code).caused_by(problem.message)
+                });
+                *self.bucket_problems.lock() = findings.collect();
+            }
+            job.pause(interval.clamp(Duration::from_secs(1), CHECK_INTERVAL_MAX)).await;
+        }
+    }
+
+    /// A change at run time is refused before level 7, but a broker's file is not.
+    fn ignored_defaults(&self) -> Option<HealthFinding> {
+        let is_set = self.settings.get(&DEFAULT_REPLICATION_PATH) == "store"
+            || !self.settings.get(&DEFAULT_LEADER_ZONES).is_empty();
+        let finding = HealthKind::Job.finding(
+            "default.replication.path and default.leader.zones have no effect before level 7",
+            COSTS_MONEY,
+            "Upgrade all brokers, and run `strandline cluster upgrade --finalize`.",
+        );
+        // Older brokers know the kind `job`, and a notice does not stop a rolling upgrade.
+        is_set.then(|| finding.about("zone defaults").into_notice())
+    }
+
     fn missing_setting(&self) -> Option<HealthFinding> {
         let id = self.metadata.broker_id();
         let setting = match self.carriers {
@@ -60,6 +132,12 @@ impl ReplicationStoreHealth {
 
 impl HealthSource for ReplicationStoreHealth {
     fn local_findings(&self) -> Vec<HealthFinding> {
-        self.missing_setting().into_iter().chain(self.fallback()).collect()
+        if self.metadata.topology().level < level::SEVENTH {
+            return Vec::from_iter(self.ignored_defaults());
+        }
+        let mut found = self.bucket_problems.lock().clone();
+        found.extend(self.missing_setting());
+        found.extend(self.fallback());
+        found
     }
 }

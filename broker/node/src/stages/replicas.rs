@@ -190,11 +190,13 @@ async fn start_replication(
     if let Some(carriers) = &carriers {
         metrics.add_source(Box::new(Arc::clone(carriers)));
     }
-    joined.health.add(Arc::new(ReplicationStoreHealth {
-        metadata: metadata.clone(),
-        partitions: Arc::clone(&partitions),
-        carriers: carriers.clone(),
-    }));
+    joined.health.add(ReplicationStoreHealth::start(
+        Arc::clone(settings),
+        metadata.clone(),
+        Arc::clone(&partitions),
+        carriers.clone(),
+        supervisor,
+    ));
     let usage = ReplicationUsage { loads, zones: metrics.zones.clone(), memory, carriers };
     let settings = Arc::clone(settings);
     let clock = Arc::clone(clock);
