@@ -115,7 +115,8 @@ async function consumeAssigned() {
     return;
   }
   const groupId = `kafkajs-assign-${process.pid}-${Date.now()}`;
-  const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 100 });
+  // Decompression blocks its heartbeats. If the session expired, it would read everything again.
+  const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 100, sessionTimeout: 600000 });
   await consumer.connect();
   await consumer.subscribe({ topic: opts.topic, fromBeginning: true });
   await new Promise((done, failed) => {
