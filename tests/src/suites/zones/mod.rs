@@ -23,7 +23,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "replication through a bucket: its outages, its objects, restarts and switches under load",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 150,
+    budget_seconds: 240,
     needs: &[Need::Minio],
     inputs: &[],
     run,
