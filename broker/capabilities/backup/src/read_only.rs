@@ -20,7 +20,7 @@ use parking_lot::RwLock;
 use strandline_log::Journal;
 use strandline_metadata::controller::{follow, follow_schemas};
 use strandline_metadata::records::ForgetTopic;
-use strandline_metadata::{Command, Metadata, Tables, Topic};
+use strandline_metadata::{Command, Metadata, Tables, Topic, Topology};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
@@ -84,6 +84,14 @@ pub fn check_directory(dir: &Path, is_read_only: bool) -> Result<(), String> {
 pub struct FollowedManifests {
     /// The tables, and the number of histories that preceded theirs.
     tables: RwLock<(Tables, i64)>,
+    topology: RwLock<Option<Topology>>,
+}
+
+impl FollowedManifests {
+    /// A topic as the original cluster has it. It changes before records of another history are served.
+    pub fn topic(&self, id: &Uuid) -> Option<Arc<Topic>> {
+        self.topology.read().as_ref()?.topic(id).cloned()
+    }
 }
 
 #[async_trait]
@@ -315,6 +323,7 @@ impl ReadOnlyReplica {
         });
         let (original, broker_id) =
             (followed.point.metadata.topology(), self.options.metadata.broker_id());
+        *self.options.manifests.topology.write() = Some(original.clone());
         // The schemas first, so that every record that can be read can be decoded.
         let registries = [self.options.metadata.tables(), followed.point.metadata.tables()]
             .map(Tables::registries);

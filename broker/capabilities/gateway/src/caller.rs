@@ -132,7 +132,7 @@ impl Caller {
     pub(crate) async fn topic(
         &self,
         name: &str,
-        check: impl Fn(&Topic) -> Result<()>,
+        check: impl Fn(&Arc<Topic>) -> Result<()>,
     ) -> Result<Arc<Topic>> {
         let metadata = &self.broker().metadata;
         let find = || {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use strandline_metadata::Metadata;
+use strandline_backup::FollowedManifests;
+use strandline_metadata::{Metadata, Topic};
 use strandline_protocol::clock::Clock;
 use strandline_registry::Registry;
 use strandline_replica::HighWatermarks;
@@ -26,6 +27,16 @@ pub struct GatewayOptions {
     pub tenancy: Arc<Tenancy>,
     pub registry: Registry,
     pub high_watermarks: HighWatermarks,
+    /// What a read-only replica follows.
+    pub original: Option<Arc<FollowedManifests>>,
+}
+
+impl GatewayOptions {
+    /// The topic that cursors refer to. A read-only replica's own copy shows no restore of its original.
+    pub(crate) fn history(&self, topic: &Arc<Topic>) -> Arc<Topic> {
+        let original = self.original.as_ref().and_then(|original| original.topic(&topic.id));
+        original.unwrap_or_else(|| Arc::clone(topic))
+    }
 }
 
 #[derive(Debug)]

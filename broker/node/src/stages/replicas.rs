@@ -39,7 +39,7 @@ pub(crate) struct Replicas {
     /// `None` on a read-only replica, which meters nothing.
     pub(crate) usage_counters: Option<Arc<Counters>>,
     /// Only on a read-only replica.
-    followed: Option<Arc<FollowedManifests>>,
+    pub(super) followed: Option<Arc<FollowedManifests>>,
 }
 
 impl Replicas {

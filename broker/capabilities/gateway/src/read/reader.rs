@@ -71,7 +71,8 @@ impl Reader {
         let decoded = query.schema()?;
         let isolation = start.isolation;
         let cursor = Box::pin(start.cursor(&caller, name)).await?;
-        let topic = caller.topic(name, |topic| cursor.check(topic)).await?;
+        let topic =
+            caller.topic(name, |topic| cursor.check(&caller.broker().history(topic))).await?;
         Ok(Self {
             memory: Memory::new(caller.shares().memory.responses()),
             caller: Arc::new(caller),
@@ -109,9 +110,8 @@ impl Reader {
     /// Fetches about `bytes`, unless batches are left from the last time. Returns whether there are any.
     pub(super) async fn fetch(&mut self, bytes: usize) -> Result<bool> {
         self.caller.require(Operation::Read, &self.topic.name).await?;
-        let cursor = &self.backlog.cursor;
-        self.topic = self.caller.topic(&self.topic.name, |topic| cursor.check(topic)).await?;
-        self.backlog.cursor.extend(&self.topic)?;
+        self.topic = self.caller.topic(&self.topic.name, |_| Ok(())).await?;
+        self.check_history()?;
         // Many readers wake at once, and usually for a few records.
         let bytes = if self.is_at_end() { bytes.min(SMALL_BYTES) } else { bytes };
         if let Some(marks) = &mut self.marks {
@@ -123,9 +123,17 @@ impl Reader {
         if self.backlog.is_empty() && !self.is_at_end() {
             self.memory.reserve(bytes).await?;
             Box::pin(self.ask_leaders(bytes)).await?;
+            // A read-only replica changes its history without a new leader epoch.
+            self.check_history()?;
             self.memory.adjust(self.backlog.bytes())?;
         }
         Ok(!self.backlog.is_empty())
+    }
+
+    fn check_history(&mut self) -> Result<()> {
+        let history = self.caller.broker().history(&self.topic);
+        self.backlog.cursor.check(&history)?;
+        self.backlog.cursor.extend(&history)
     }
 
     async fn ask_leaders(&mut self, bytes: usize) -> Result<()> {

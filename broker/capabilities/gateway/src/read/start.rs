@@ -81,7 +81,7 @@ impl Start {
         let Self { position, partition, isolation } = self;
         let at_zero = async {
             let topic = caller.topic(name, |topic| check_partition(topic, partition)).await?;
-            Cursor::new(&topic, partition)
+            Cursor::new(&caller.broker().history(&topic), partition)
         };
         match position {
             Position::Cursor(cursor) => Ok(cursor),

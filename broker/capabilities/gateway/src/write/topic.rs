@@ -20,7 +20,7 @@ pub(crate) async fn find_or_create(
     name: &str,
     records: &[Record],
 ) -> Result<Arc<Topic>> {
-    let check = |topic: &Topic| {
+    let check = |topic: &Arc<Topic>| {
         records.iter().try_for_each(|record| check_partition(topic, record.partition))
     };
     match caller.topic(name, check).await {
