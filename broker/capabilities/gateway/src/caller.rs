@@ -144,8 +144,13 @@ impl Caller {
         if let Ok(topic) = find() {
             return Ok(topic);
         }
-        match Box::pin(metadata.catch_up()).await {
-            true => find(),
+        self.catch_up().await?;
+        find()
+    }
+
+    pub(crate) async fn catch_up(&self) -> Result<()> {
+        match Box::pin(self.broker().metadata.catch_up()).await {
+            true => Ok(()),
             false => Err(Kind::Unavailable
                 .because("this broker cannot reach a majority of its cluster; try again")),
         }

@@ -266,6 +266,11 @@ impl Encoder {
         Ok(self.schema.encode(self.id, self.message.as_deref(), json)?)
     }
 
+    /// See [`Schema::encode_standard`].
+    pub fn encode_standard(&self, json: &[u8]) -> Result<Vec<u8>> {
+        Ok(self.schema.encode_standard(self.id, self.message.as_deref(), json)?)
+    }
+
     /// The fields of its record, message or object.
     pub fn fields(&self) -> Vec<Member> {
         let format = self

@@ -290,12 +290,27 @@ impl Schema {
         match (&self.parsed, message) {
             (Parsed::Protobuf(protobuf), _) => protobuf.encode(message, json, &mut out)?,
             (_, Some(_)) => refuse!("only a Protobuf schema has messages to choose from"),
-            (Parsed::Avro(avro), None) => avro.encode(json, &mut out)?,
+            (Parsed::Avro(avro), None) => avro.encode(json, false, &mut out)?,
             (Parsed::Json(schema), None) => {
                 schema.validate(json, Formats::Ignored)?;
                 out.extend_from_slice(json.trim_ascii());
             }
         }
+        Ok(out)
+    }
+
+    /// The same for the JSON encoding of Avro's specification, in which a string holds the bytes of a
+    /// decimal, and not its digits.
+    ///
+    /// # Errors
+    /// If the JSON does not match the schema.
+    pub fn encode_standard(&self, id: i32, message: Option<&str>, json: &[u8]) -> Result<Vec<u8>> {
+        let (Parsed::Avro(avro), None) = (&self.parsed, message) else {
+            return self.encode(id, message, json);
+        };
+        let mut out = Vec::new();
+        write_id(id, &mut out);
+        avro.encode(json, true, &mut out)?;
         Ok(out)
     }
 }

@@ -1,5 +1,7 @@
 //! Follows the strings and brackets of JSON, byte by byte and without recursion.
 
+use crate::response::push_json;
+
 #[derive(Debug, Default)]
 pub(super) struct Scanner {
     depth: usize,
@@ -25,19 +27,37 @@ impl Scanner {
     }
 }
 
-/// JSON without white space, as the proxy writes it. The partition of a key depends on that.
+/// JSON without white space and needless escapes, so that a key has the same bytes and the same
+/// partition however a client spells it.
 pub(super) fn compact(json: &str) -> Vec<u8> {
     let mut scanner = Scanner::default();
-    let is_kept = |byte: &u8| {
-        scanner.step(*byte);
-        scanner.is_in_string || !byte.is_ascii_whitespace()
-    };
-    json.bytes().filter(is_kept).collect()
+    let mut out = Vec::with_capacity(json.len());
+    let mut start = 0;
+    for (at, byte) in json.bytes().enumerate() {
+        let was_in_string = scanner.is_in_string;
+        scanner.step(byte);
+        match (was_in_string, scanner.is_in_string) {
+            (false, true) => start = at,
+            (true, false) => match serde_json::from_str::<String>(&json[start..=at]) {
+                Ok(text) => push_json(&mut out, &text),
+                // Half of a surrogate pair has no other spelling.
+                Err(_) => out.extend_from_slice(&json.as_bytes()[start..=at]),
+            },
+            (false, false) if !byte.is_ascii_whitespace() => out.push(byte),
+            _ => {}
+        }
+    }
+    out
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_string_has_one_spelling() {
+        assert_eq!(compact(r#"["\u00fc\/", "\ud800"]"#), r#"["ü/","\ud800"]"#.as_bytes());
+    }
 
     #[test]
     fn strings_hide_brackets_and_keep_their_spaces() {

@@ -17,7 +17,7 @@ use crate::caller::{Caller, Effort};
 use crate::error::{Error, Kind, Result};
 use crate::response::{JSON, json_line, respond};
 use crate::write::{
-    Outcome, RECORDS_MAX, Record, SchemaChoice, check_count, deliver, encode, find_or_create,
+    Api, Outcome, RECORDS_MAX, Record, SchemaChoice, check_count, deliver, encode, find_or_create,
 };
 
 const MEDIA_TYPE: &str = "application/vnd.kafka.v2+json";
@@ -90,9 +90,9 @@ pub(crate) async fn produce(
             Part::Key => report.key_schema_id = Some(encoder.id()),
             Part::Value => report.value_schema_id = Some(encoder.id()),
         }
-        records = encode(&caller, encoder, part, records).await?;
+        records = encode(&caller, Api::Confluent, encoder, part, records).await?;
     }
-    let outcomes = deliver(&caller, &topic, &records, memory).await?;
+    let outcomes = deliver(&caller, Api::Confluent, &topic, &records, memory).await?;
     let is_forbidden = |outcome: &Outcome| {
         outcome.offset.as_ref().is_err_and(|failure| failure.error.kind == Kind::Forbidden)
     };

@@ -27,7 +27,7 @@ use crate::caller::{Caller, Effort, check_partition};
 use crate::error::{Error, Kind, Result};
 use crate::memory::Memory;
 use crate::response::{JSON, Outlet, json_line, push_json, respond};
-use crate::write::{Outcome, Record, SchemaChoice, deliver, encode, find_or_create};
+use crate::write::{Api, Outcome, Record, SchemaChoice, deliver, encode, find_or_create};
 
 /// The most records, and roughly the most bytes, that are written together.
 const GROUP_RECORDS: usize = 256;
@@ -205,7 +205,8 @@ impl Stream {
                 None
             };
         }
-        let mut outcomes = deliver(&self.caller, &self.topic, &records, memory).await?.into_iter();
+        let mut outcomes =
+            deliver(&self.caller, Api::Confluent, &self.topic, &records, memory).await?.into_iter();
         let mut lines = Vec::new();
         for report in reports {
             let report = report.and_then(|report| {
@@ -231,7 +232,7 @@ impl Stream {
             };
             *last = Some((choice, Arc::clone(&encoder)));
             report[part.name()]["schema_id"] = encoder.id().into();
-            record = encode(caller, encoder, part, vec![record]).await?.remove(0);
+            record = encode(caller, Api::Confluent, encoder, part, vec![record]).await?.remove(0);
         }
         for part in Part::BOTH {
             if let Some(described) = report.get_mut(part.name()) {

@@ -147,7 +147,10 @@ impl Reader {
         for response in responses.into_iter().flatten() {
             is_throttled |= response.throttle_time_ms > 0;
             for data in response.responses.into_iter().flat_map(|topic| topic.partitions) {
-                self.receive(data)?;
+                let is_out_of_range = data.error_code == ErrorCode::OffsetOutOfRange.code();
+                if !is_out_of_range || self.has_same_leader(data.partition_index).await? {
+                    self.receive(data)?;
+                }
             }
         }
         let waiting = self.unread().next().filter(|_| self.backlog.is_empty() && !is_throttled);
@@ -165,6 +168,14 @@ impl Reader {
             "cannot read offset {offset} of partition {partition}: its leader or the object store is \
              unavailable; try again"
         )))
+    }
+
+    /// A leader that was replaced without noticing it lacks the offsets that its successor has written.
+    async fn has_same_leader(&self, partition: i32) -> Result<bool> {
+        self.caller.catch_up().await?;
+        let topology = self.caller.broker().metadata.topology();
+        let current = topology.partition(&self.topic.id, partition).map(|led| led.leader_epoch);
+        Ok(current == self.topic.partition(partition).map(|led| led.leader_epoch))
     }
 
     /// A request for each leader, beginning with the partition whose turn it is.

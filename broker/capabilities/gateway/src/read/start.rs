@@ -94,6 +94,8 @@ impl Start {
                 Ok(cursor)
             }
             Position::Lookup(time) => {
+                // A search of committed records would end at an open transaction from before the time.
+                let isolation = if time >= 0 { Isolation::ReadUncommitted } else { isolation };
                 let query = OffsetQuery { isolation, ..OffsetQuery::at(time) };
                 let found = Box::pin(look_up(caller, name, at_zero.await?, query)).await;
                 found.map_err(|error| {

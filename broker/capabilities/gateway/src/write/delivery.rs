@@ -13,9 +13,9 @@ use strandline_protocol::messages::{InitProducerIdRequest, ProduceRequest, Produ
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
 use tokio::time::{Instant, sleep};
 
-use super::Record;
 use super::producers::Producer;
 use super::queue::{Outcome, Queue};
+use super::{Api, Record};
 use crate::caller::Caller;
 use crate::error::Result;
 use crate::leaders::{BY_TOPIC_ID, Leaders, RETRY_PAUSE};
@@ -41,6 +41,7 @@ struct Delivery<'a> {
 /// Writes records, and returns their outcomes in the same order. After an error, none is written.
 pub(crate) async fn deliver(
     caller: &Caller,
+    api: Api,
     topic: &Topic,
     records: &[Record],
     mut memory: Memory,
@@ -51,7 +52,7 @@ pub(crate) async fn deliver(
     let partitions = partitions(topic, records, gateway.writes.fetch_add(1, Ordering::Relaxed));
     let mut queues = BTreeMap::new();
     for (record, &partition) in records.iter().zip(&partitions) {
-        let new = || Queue::new(partition, gateway.producers.take(in_topic(partition)));
+        let new = || Queue::new(api, partition, gateway.producers.take(in_topic(partition)));
         queues.entry(partition).or_insert_with(new).records.push(record);
     }
     let batch_bytes_max = match records {

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::record_batch::RecordBatchBuilder;
 
-use super::Record;
 use super::producers::Producer;
+use super::{Api, Record};
 use crate::error::{Error, Kind};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +34,7 @@ impl Failure {
 
 #[derive(Debug)]
 pub(super) struct Queue<'a> {
+    api: Api,
     partition: i32,
     pub(super) producer: Option<Producer>,
     pub(super) records: Vec<&'a Record>,
@@ -41,6 +42,8 @@ pub(super) struct Queue<'a> {
     pub(super) outcomes: Vec<Outcome>,
     /// The number of records in the current batch.
     in_flight: usize,
+    /// The most records in a batch. It is halved to find the record for which a batch is refused.
+    records_max: usize,
     /// Whether an attempt with the current batch may have reached the log.
     is_in_doubt: bool,
     /// Why the last attempt has failed.
@@ -48,13 +51,15 @@ pub(super) struct Queue<'a> {
 }
 
 impl Queue<'_> {
-    pub(super) fn new(partition: i32, producer: Option<Producer>) -> Self {
+    pub(super) fn new(api: Api, partition: i32, producer: Option<Producer>) -> Self {
         Self {
             partition,
             producer,
             records: Vec::new(),
             outcomes: Vec::new(),
+            api,
             in_flight: 0,
+            records_max: usize::MAX,
             is_in_doubt: false,
             failure: None,
         }
@@ -73,7 +78,7 @@ impl Queue<'_> {
         let Producer { id, sequence } = self.producer?;
         let mut batch = RecordBatchBuilder::default().producer(id, 0, sequence);
         self.in_flight = 0;
-        for record in &self.records[self.outcomes.len()..] {
+        for record in self.records[self.outcomes.len()..].iter().take(self.records_max) {
             if !batch.is_empty() && batch.len() + record.size() > bytes_max {
                 break;
             }
@@ -95,6 +100,7 @@ impl Queue<'_> {
         self.producer = self.producer.and_then(|Producer { id, sequence }| {
             Some(Producer { id, sequence: sequence.checked_add(self.in_flight.try_into().ok()?)? })
         });
+        self.records_max = self.records_max.saturating_mul(2);
         self.is_in_doubt = false;
         self.failure = None;
     }
@@ -106,6 +112,18 @@ impl Queue<'_> {
             // The log has lost the producer's last batches, as in an undelete or a recovery.
             self.producer = None;
             self.note(code, message);
+        } else if self.api == Api::Confluent
+            && !self.is_in_doubt
+            && matches!(Kind::from(code), Kind::Invalid | Kind::TooLarge)
+        {
+            self.records_max = self.in_flight.div_ceil(2);
+            self.note(code, message);
+            if let Some(failure) = self.failure.take()
+                && self.in_flight == 1
+            {
+                self.outcomes
+                    .push(Outcome { partition: self.partition, offset: Err(Arc::new(failure)) });
+            }
         } else {
             self.not_sent(code, message);
         }
@@ -166,7 +184,7 @@ mod tests {
     }
 
     fn five_times(record: &Record) -> Queue<'_> {
-        Queue { records: vec![record; 5], ..Queue::new(0, Some(PRODUCER)) }
+        Queue { records: vec![record; 5], ..Queue::new(Api::Own, 0, Some(PRODUCER)) }
     }
 
     fn summary(queue: &Queue<'_>) -> String {
@@ -216,6 +234,21 @@ mod tests {
             assert_eq!(summary(&queue), format!("0 1 {status} {status} not_written"), "{errors:?}");
             assert_eq!(queue.producer.is_none(), status == "unknown", "{errors:?}");
         }
+    }
+
+    #[test]
+    fn on_the_routes_of_the_proxy_only_the_invalid_record_fails() {
+        let record = record();
+        let mut queue = Queue { api: Api::Confluent, ..five_times(&record) };
+        while !queue.is_done() {
+            queue.batch(usize::MAX, 1).unwrap();
+            let first = queue.outcomes.len();
+            match (first..first + queue.in_flight).contains(&2) {
+                true => queue.failed(ErrorCode::InvalidRecord, None),
+                false => queue.written(queue.producer.unwrap().sequence.into()),
+            }
+        }
+        assert_eq!(summary(&queue), "10 11 not_written 12 13");
     }
 
     #[test]

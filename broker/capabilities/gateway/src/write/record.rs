@@ -11,6 +11,15 @@ pub(crate) const RECORDS_MAX: usize = 10_000;
 const RECORD_OVERHEAD: usize = 36;
 const HEADER_OVERHEAD: usize = 10;
 
+/// Whose rules a write follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Api {
+    /// JSON is read as by `strandline produce`, and a partition gets no record after a refused one.
+    Own,
+    /// JSON for Avro follows the specification, and each record is accepted or refused by itself.
+    Confluent,
+}
+
 pub(crate) type Header = (Vec<u8>, Option<Vec<u8>>);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -4,11 +4,11 @@ use axum::body::Body;
 use axum::response::Response;
 use serde_json::json;
 use strandline_admin::json_record::JsonRecord;
-use strandline_admin::timestamp::timestamp;
+use strandline_admin::timestamp::instant;
 use strandline_security::Operation;
 
 use super::{
-    Outcome, RECORDS_MAX, Record, SchemaChoice, check_count, deliver, encode, find_or_create,
+    Api, Outcome, RECORDS_MAX, Record, SchemaChoice, check_count, deliver, encode, find_or_create,
 };
 use crate::body::Upload;
 use crate::caller::{Caller, Effort};
@@ -55,9 +55,9 @@ pub(crate) async fn post(
     let topic = find_or_create(&caller, name, &records).await?;
     for &part in parts {
         let encoder = Box::pin(SchemaChoice::default().encoder(&caller, &topic, part)).await?;
-        records = encode(&caller, encoder, part, records).await?;
+        records = encode(&caller, Api::Own, encoder, part, records).await?;
     }
-    Ok(report(&deliver(&caller, &topic, &records, memory).await?))
+    Ok(report(&deliver(&caller, Api::Own, &topic, &records, memory).await?))
 }
 
 fn single(query: &Query, value: Vec<u8>) -> Result<Record> {
@@ -68,7 +68,10 @@ fn single(query: &Query, value: Vec<u8>) -> Result<Record> {
     };
     Ok(Record {
         partition: query.number("partition", 0)?,
-        timestamp: query.get("timestamp", timestamp)?,
+        timestamp: query.get("timestamp", |text| {
+            instant(text)
+                .ok_or("expected Unix time, or a date such as 2026-12-24T08:30:00Z; write + as %2B")
+        })?,
         key: query.all("key").next().map(<[u8]>::to_vec),
         value: Some(value),
         headers: query.all("header").map(header).collect::<Result<_>>()?,
@@ -174,7 +177,7 @@ mod tests {
         );
         assert_eq!(record.timestamp, Some(86_400_000));
         assert_eq!(record.value, Some(Vec::new()), "an empty body is no tombstone");
-        for text in ["kye=1", "key=1&key=2", "header=a", "partition=-1", "timestamp=soon"] {
+        for text in ["kye=1", "key=1&key=2", "header=a", "partition=-1", "timestamp=2026"] {
             assert_eq!(read(text).unwrap_err().kind, Kind::Invalid, "{text}");
         }
     }

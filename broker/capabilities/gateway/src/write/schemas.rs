@@ -7,7 +7,7 @@ use strandline_registry::Document;
 use strandline_registry::client::{Client, Encoder};
 use strandline_schema::Part;
 
-use super::Record;
+use super::{Api, Record};
 use crate::body::check_size;
 use crate::caller::{Caller, Effort};
 use crate::error::{Kind, Result};
@@ -61,6 +61,7 @@ impl SchemaChoice {
 /// Replaces the JSON in one part of all records with its encoding. Null stays null.
 pub(crate) async fn encode(
     caller: &Caller,
+    api: Api,
     encoder: Arc<Encoder>,
     part: Part,
     mut records: Vec<Record>,
@@ -69,9 +70,16 @@ pub(crate) async fn encode(
         let mut total = 0;
         for (number, record) in (1..).zip(&mut records) {
             let Some(bytes) = record.part(part) else { continue };
-            let mut encoded = encoder.encode(bytes);
+            let mut encoded = match api {
+                Api::Own => encoder.encode(bytes),
+                Api::Confluent => encoder.encode_standard(bytes),
+            };
             // A key such as `order-1` is a string without its quotes.
-            if let (Err(_), Part::Key, Ok(text)) = (&encoded, part, str::from_utf8(bytes)) {
+            if let Ok(text) = str::from_utf8(bytes)
+                && encoded.is_err()
+                && part == Part::Key
+                && api == Api::Own
+            {
                 encoded = encoder.encode(&serde_json::to_vec(text)?).or(encoded);
             }
             *bytes = encoded.map_err(|error| {

@@ -44,6 +44,9 @@ pub(crate) async fn find_or_create(
         ErrorCode::InvalidTopicException => {
             Kind::Invalid.because(format!("`{name}` is not a valid name for a new topic"))
         }
+        ErrorCode::LeaderNotAvailable => Kind::Unavailable.because(format!(
+            "the topic {name} was not created; try again, or see why with: strandline topic create {name}"
+        )),
         _ => Kind::from(code)
             .because(format!("the topic {name} cannot be created: {}", code.message())),
     })

@@ -27,14 +27,22 @@ struct Encoder<'a> {
     is_default: bool,
     /// Within a union of several types, text is not a date, because another branch may want it.
     is_choice: bool,
+    /// Whether Avro's own JSON encoding wins where it differs from what the decoder prints.
+    is_standard: bool,
 }
 
 impl Avro {
-    pub(crate) fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<()> {
+    pub(crate) fn encode(&self, json: &[u8], is_standard: bool, out: &mut Vec<u8>) -> Result<()> {
         let value = read_exactly(json)?;
         let attempts = Budget(ATTEMPTS_BASE + ATTEMPTS_PER_BYTE * json.len());
-        let mut encoder =
-            Encoder { schema: self, out, attempts, is_default: false, is_choice: false };
+        let mut encoder = Encoder {
+            schema: self,
+            out,
+            attempts,
+            is_default: false,
+            is_choice: false,
+            is_standard,
+        };
         let root = &self.types[self.root];
         if !matches!(root.kind, Kind::Bytes) {
             return encoder.value(self.root, &value, 0);
@@ -133,7 +141,8 @@ impl Encoder<'_> {
     }
 
     fn bytes(&self, of_type: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
-        if let Some(decimal) = of_type.decimal.filter(|_| !self.is_default) {
+        let is_raw = self.is_default || (self.is_standard && value.as_str().is_some());
+        if let Some(decimal) = of_type.decimal.filter(|_| !is_raw) {
             return decimal
                 .encode(&value.as_number().or_else(|| Some(value.as_str()?.into()))?, size);
         }
@@ -168,7 +177,8 @@ impl Encoder<'_> {
         }
         // The decoder names a branch only where it must, so a record or map whose only key looks
         // like a branch is otherwise meant as it is.
-        let place = if self.schema.needs_branch_name(branches) { 0 } else { attempts.len() };
+        let is_named = self.is_standard || self.schema.needs_branch_name(branches);
+        let place = if is_named { 0 } else { attempts.len() };
         attempts.splice(place..place, named);
         let (start, mut errors) = (self.out.len(), Vec::new());
         for (index, value) in attempts {
@@ -268,6 +278,18 @@ fn mismatch(of_type: &Type, value: &Json) -> Error {
 #[cfg(test)]
 mod tests {
     use crate::{Format, Framed, Part, Schema};
+
+    #[test]
+    fn the_standard_encoding_has_raw_decimals_and_named_branches() {
+        let decimal = r#"{"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}"#;
+        let map = r#"["null", {"type": "map", "values": {"type": "map", "values": "int"}}]"#;
+        for (text, standard, own) in [(decimal, r#""09""#, "123.45"), (map, r#"{"map": {}}"#, "{}")]
+        {
+            let schema = Schema::parse(Format::Avro, text, &[]).unwrap();
+            let encoded = schema.encode_standard(1, None, standard.as_bytes()).unwrap();
+            assert_eq!(encoded, schema.encode(1, None, own.as_bytes()).unwrap());
+        }
+    }
 
     #[test]
     fn a_number_keeps_its_value_or_is_refused() {
