@@ -7,7 +7,7 @@ use strandline_backup::FollowedManifests;
 use strandline_metadata::{Metadata, Topic};
 use strandline_protocol::clock::Clock;
 use strandline_registry::Registry;
-use strandline_replica::HighWatermarks;
+use strandline_replica::{HighWatermarks, Partitions};
 use strandline_security::{Audit, Authorizer};
 use strandline_settings::Settings;
 use strandline_supervisor::{Phase, Supervisor};
@@ -26,6 +26,7 @@ pub struct GatewayOptions {
     pub audit: Arc<Audit>,
     pub tenancy: Arc<Tenancy>,
     pub registry: Registry,
+    pub partitions: Arc<Partitions>,
     pub high_watermarks: HighWatermarks,
     /// What a read-only replica follows.
     pub original: Option<Arc<FollowedManifests>>,

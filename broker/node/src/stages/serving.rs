@@ -232,6 +232,7 @@ impl Wiring<'_> {
             tenancy: Arc::clone(&broker.tenancy),
             registry: broker.registry.clone(),
             high_watermarks: broker.high_watermarks.clone(),
+            partitions: Arc::clone(&self.replicas.partitions),
             original: self.replicas.followed.clone(),
         };
         Gateway::start(options, &self.process.supervisor)

@@ -2,11 +2,12 @@
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use super::scanner::compact;
 use crate::error::{Kind, Result};
-use crate::write::Header;
+use crate::write::{Header, check_headers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
@@ -47,17 +48,22 @@ impl Format {
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct EncodedHeader {
+struct EncodedHeader {
     #[serde(alias = "key")]
     name: String,
     value: Option<String>,
 }
 
-pub(super) fn headers(encoded: Option<Vec<EncodedHeader>>) -> Result<Vec<Header>> {
+/// `count` is the number of headers that the request has had so far.
+pub(super) fn headers(list: Option<&RawValue>, count: &mut usize) -> Result<Vec<Header>> {
+    let Some(json) = list.map(RawValue::get) else { return Ok(Vec::new()) };
+    *count += serde_json::from_str::<Vec<IgnoredAny>>(json)?.len();
+    check_headers(*count)?;
+    let encoded: Vec<EncodedHeader> = serde_json::from_str(json)?;
     let decode = |header: EncodedHeader| {
         Ok((header.name.into_bytes(), header.value.as_deref().map(base64).transpose()?))
     };
-    encoded.into_iter().flatten().map(decode).collect()
+    encoded.into_iter().map(decode).collect()
 }
 
 fn base64(text: &str) -> Result<Vec<u8>> {

@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 use strandline_schema::Part;
 use strandline_security::Operation;
 
-use super::data::{EncodedHeader, Format, headers};
+use super::data::{Format, headers};
 use crate::body::Upload;
 use crate::caller::{Caller, Effort};
 use crate::error::{Error, Kind, Result};
@@ -46,7 +46,8 @@ struct Item<'a> {
     value: Option<&'a RawValue>,
     partition: Option<i32>,
     timestamp: Option<i64>,
-    headers: Option<Vec<EncodedHeader>>,
+    #[serde(borrow)]
+    headers: Option<&'a RawValue>,
 }
 
 #[derive(Debug)]
@@ -136,13 +137,14 @@ fn format_of(media_type: &str) -> Result<Format> {
 fn parse(body: &[u8], format: Format, partition: Option<i32>) -> Result<Parsed> {
     let request: Request<'_> = serde_json::from_slice(body)?;
     check_count(request.records.len())?;
+    let mut header_count = 0;
     let convert = |item: Item<'_>| {
         Ok(Record {
             partition: partition.or(item.partition),
             timestamp: item.timestamp,
             key: format.bytes(item.key)?,
             value: format.bytes(item.value)?,
-            headers: headers(item.headers)?,
+            headers: headers(item.headers, &mut header_count)?,
         })
     };
     let mut records = request.records.into_iter().map(convert).collect::<Result<Vec<_>>>()?;

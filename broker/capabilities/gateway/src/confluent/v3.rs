@@ -20,7 +20,7 @@ use strandline_supervisor::spawn_owned;
 use strandline_tenancy::Rate;
 use tokio::time::Instant;
 
-use super::data::{EncodedHeader, Format, headers};
+use super::data::{Format, headers};
 use super::scanner::Scanner;
 use crate::body::{BODY_TIMEOUT, Upload};
 use crate::caller::{Caller, Effort, check_partition};
@@ -41,7 +41,7 @@ const YEAR_10000: i64 = 253_402_300_800_000;
 struct Item {
     partition_id: Option<i32>,
     timestamp: Option<Box<RawValue>>,
-    headers: Option<Vec<EncodedHeader>>,
+    headers: Option<Box<RawValue>>,
     key: Option<Data>,
     value: Option<Data>,
 }
@@ -264,7 +264,7 @@ fn parse(json: &[u8], now_ms: i64) -> Result<Parsed> {
     let mut record = Record {
         partition: item.partition_id,
         timestamp: Some(time),
-        headers: headers(item.headers)?,
+        headers: headers(item.headers.as_deref(), &mut 0)?,
         ..Record::default()
     };
     let mut schemas = Vec::new();

@@ -43,12 +43,13 @@ pub(crate) async fn poll(caller: Caller, name: &str, query: Option<&str>) -> Res
     let mut page = Page { records_max, bytes_max: PAGE_BYTES_MAX, bytes, ..Page::default() };
     loop {
         let wanted = (records_max - page.records).saturating_mul(BYTES_PER_RECORD);
-        let has_batches = match reader.fetch(wanted.min(FETCH_BYTES)).await {
+        let fetched = reader.fetch(wanted.min(FETCH_BYTES)).await;
+        reader.caller.check_login().await?;
+        let has_batches = match fetched {
             // The next request gets the error.
             Err(_) if page.records > 0 => break,
             fetched => fetched?,
         };
-        reader.caller.check_login().await?;
         if has_batches {
             page = reader.fill(page).await?;
             memory.adjust(page.bytes.len())?;

@@ -7,10 +7,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_client::{Fetched, Isolation};
 use strandline_metadata::{NO_BROKER, Topic};
-use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_protocol::messages::fetch_response::PartitionData;
+use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_schema::Part;
 use strandline_security::Operation;
 use tokio::sync::watch;
@@ -148,7 +148,7 @@ impl Reader {
             is_throttled |= response.throttle_time_ms > 0;
             for data in response.responses.into_iter().flat_map(|topic| topic.partitions) {
                 let is_out_of_range = data.error_code == ErrorCode::OffsetOutOfRange.code();
-                if !is_out_of_range || self.has_same_leader(data.partition_index).await? {
+                if !is_out_of_range || self.is_gone(data.partition_index).await? {
                     self.receive(data)?;
                 }
             }
@@ -166,14 +166,21 @@ impl Reader {
         }
         Err(Kind::Unavailable.because(format!(
             "cannot read offset {offset} of partition {partition}: its leader or the object store is \
-             unavailable; try again"
+             unavailable, or a read-only replica is behind; try again"
         )))
     }
 
-    /// A leader that was replaced without noticing it lacks the offsets that its successor has written.
-    async fn has_same_leader(&self, partition: i32) -> Result<bool> {
+    /// Whether OFFSET_OUT_OF_RANGE is final. It is not from a broker that is only behind: a read-only
+    /// replica, or a leader that was replaced without noticing it.
+    async fn is_gone(&self, partition: i32) -> Result<bool> {
         self.caller.catch_up().await?;
-        let topology = self.caller.broker().metadata.topology();
+        let broker = self.caller.broker();
+        let topology = broker.metadata.topology();
+        if broker.original.is_some() {
+            let key = TopicPartition { topic_id: self.topic.id, partition };
+            let start = broker.partitions.get(&key).map(|local| local.log().log_start_offset());
+            return Ok(self.cursor().offsets.get(&partition).copied() < start);
+        }
         let current = topology.partition(&self.topic.id, partition).map(|led| led.leader_epoch);
         Ok(current == self.topic.partition(partition).map(|led| led.leader_epoch))
     }

@@ -15,7 +15,7 @@ mod topic;
 pub(crate) use self::delivery::deliver;
 pub(crate) use self::producers::Producers;
 pub(crate) use self::queue::Outcome;
-pub(crate) use self::record::{Api, Header, RECORDS_MAX, Record, check_count};
+pub(crate) use self::record::{Api, Header, RECORDS_MAX, Record, check_count, check_headers};
 pub(crate) use self::route::{PARAMETERS, post};
 pub(crate) use self::schemas::{SchemaChoice, encode};
 pub(crate) use self::topic::find_or_create;

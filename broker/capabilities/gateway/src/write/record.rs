@@ -7,6 +7,9 @@ use crate::error::{Kind, Result};
 
 pub(crate) const RECORDS_MAX: usize = 10_000;
 
+/// In one request. They are counted before they are parsed, which takes ten times their size.
+pub(super) const HEADERS_MAX: usize = 100_000;
+
 /// The most that lengths, deltas and attributes add to a record and to a header in a batch.
 const RECORD_OVERHEAD: usize = 36;
 const HEADER_OVERHEAD: usize = 10;
@@ -75,4 +78,13 @@ pub(crate) fn check_count(records: usize) -> Result<()> {
         _ => Err(Kind::TooLarge
             .because(format!("a request can have at most {RECORDS_MAX} records; split it"))),
     }
+}
+
+pub(crate) fn check_headers(count: usize) -> Result<()> {
+    if count > HEADERS_MAX {
+        return Err(Kind::TooLarge.because(format!(
+            "a request can have at most {HEADERS_MAX} record headers; split it"
+        )));
+    }
+    Ok(())
 }

@@ -2,11 +2,14 @@
 
 use axum::body::Body;
 use axum::response::Response;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::json;
 use strandline_admin::json_record::JsonRecord;
 use strandline_admin::timestamp::instant;
 use strandline_security::Operation;
 
+use super::record::{HEADERS_MAX, check_headers};
 use super::{
     Api, Outcome, RECORDS_MAX, Record, SchemaChoice, check_count, deliver, encode, find_or_create,
 };
@@ -81,7 +84,9 @@ fn single(query: &Query, value: Vec<u8>) -> Result<Record> {
 fn lines(body: &[u8]) -> Result<Vec<Record>> {
     let text = str::from_utf8(body)
         .map_err(|error| Kind::Invalid.because(format!("invalid body: {error}")))?;
-    let parsed = serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}'));
+    let text = text.trim_start_matches('\u{feff}');
+    limit_headers(text)?;
+    let parsed = serde_json::Deserializer::from_str(text);
     let mut records = Vec::new();
     for record in parsed.into_iter::<JsonRecord>().take(RECORDS_MAX + 1) {
         let record = record.map_err(|error| {
@@ -100,6 +105,23 @@ fn lines(body: &[u8]) -> Result<Vec<Record>> {
     }
     check_count(records.len())?;
     Ok(records)
+}
+
+fn limit_headers(lines: &str) -> Result<()> {
+    #[derive(Deserialize)]
+    struct Line {
+        #[serde(default)]
+        headers: Vec<IgnoredAny>,
+    }
+    // Each header is a list, so few bodies need to be read twice.
+    if lines.matches('[').nth(HEADERS_MAX).is_none() {
+        return Ok(());
+    }
+    let mut count = 0;
+    for line in serde_json::Deserializer::from_str(lines).into_iter::<Line>() {
+        count += line?.headers.len();
+    }
+    check_headers(count)
 }
 
 fn report(outcomes: &[Outcome]) -> Response {
@@ -196,6 +218,9 @@ mod tests {
         {
             assert_eq!(status(&format!("{good}{bad}")), Err(400), "{bad}");
         }
+        let headers = json!({"value": 1, "headers": vec![["", ""]; HEADERS_MAX / 2]}).to_string();
+        assert_eq!(status(&headers.repeat(2)), Ok(2));
+        assert_eq!(status(&headers.repeat(3)), Err(413));
         let deep = format!("{{\"value\": {}{}}}", "[".repeat(100_000), "]".repeat(100_000));
         assert_eq!(status(&deep), Ok(1));
     }
