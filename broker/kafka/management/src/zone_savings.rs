@@ -112,7 +112,8 @@ impl CostModel {
                 .values()
                 .filter(|bytes| **bytes / objects >= self.section_bytes_min as f64);
             let bytes: f64 = sections.clone().sum();
-            if bytes / objects < self.object_bytes_min as f64 {
+            // A leader without traffic writes nothing, also if there is no minimum.
+            if bytes < 1.0 || bytes / objects < self.object_bytes_min as f64 {
                 return 0.0;
             }
             let requests = self.prices.put + sections.count() as f64 * self.prices.get;
@@ -138,16 +139,26 @@ mod tests {
 
     /// The direct cost and that with the store, for each topic and then for all.
     fn costs(transfer_price: f64, topics: &[Replicated]) -> Vec<[f64; 2]> {
-        let model = CostModel {
+        let ZoneSavings { topics, total } = model(transfer_price).savings(topics.to_vec());
+        topics.iter().chain([&total]).map(|it| [it.direct.round(), it.store.round()]).collect()
+    }
+
+    fn model(transfer_price: f64) -> CostModel {
+        CostModel {
             window: Duration::from_millis(200),
             object_bytes_max: 8 << 20,
             object_bytes_min: 290_000,
             section_bytes_min: 20_000,
             prices: Prices { storage: 0.023, put: 0.005, get: 0.0004 },
             transfer_price,
-        };
-        let ZoneSavings { topics, total } = model.savings(topics.to_vec());
-        topics.iter().chain([&total]).map(|it| [it.direct.round(), it.store.round()]).collect()
+        }
+    }
+
+    #[test]
+    fn without_a_minimum_the_only_topic_pays_for_all_objects() {
+        let model = CostModel { object_bytes_min: 0, section_bytes_min: 0, ..model(0.02) };
+        let ZoneSavings { topics, total } = model.savings(vec![topic(1_000, true)]);
+        assert_eq!([topics[0].store.round(), total.store.round()], [226.0; 2]);
     }
 
     #[test]

@@ -159,7 +159,8 @@ fn savings(format: DataFormat, ZoneSavings { topics, total }: ZoneSavings) -> Re
     table(format, &["TOPIC", "GB-PER-MONTH", "DIRECT", "STORE", "SAVING", "ADVICE"], &rows)?;
     note(
         "These are estimates for a steady load at the average rate so far, with tier.price.*. Topics \
-         share objects, so (all) is not their sum.",
+         share objects, so (all) is not their sum. Traffic of brokers that are down, or have no \
+         broker.rack, is left out.",
     );
     Ok(())
 }
@@ -167,7 +168,7 @@ fn savings(format: DataFormat, ZoneSavings { topics, total }: ZoneSavings) -> Re
 fn advice(topic: &ZoneSaving) -> &'static str {
     let saving = topic.direct - topic.store;
     match topic.uses_store {
-        true if saving >= SAVING_MIN => "keep store",
+        true if saving > 0.0 => "keep store",
         false if saving >= SAVING_MIN => "store would save",
         true if saving <= -SAVING_MIN => "use direct: requests cost more",
         false if saving <= -SAVING_MIN => "keep direct: requests cost more",
