@@ -66,8 +66,9 @@ impl ReplicationStoreHealth {
     async fn watch(self: Arc<Self>, bucket: BucketLocation, interval: Duration, job: Job) {
         loop {
             if let Ok(mut found) = job.attempt(Box::pin(check_for_replication(&bucket))).await {
-                // A broker may be about to create a missing bucket, and the sweep reports the rest.
-                found.retain(|it| it.severity == Severity::Problem && it.code != "no-bucket");
+                // The sweep reports a missing bucket, and a setting that cannot be read costs nothing.
+                found.retain(|it| !["no-bucket", "not-checked"].contains(&it.code));
+                found.retain(|it| it.severity == Severity::Problem);
                 let findings = found.into_iter().map(|problem| {
                     let finding = HealthKind::ReplicationStore.finding(
                         "the bucket of replication.store.url is needlessly expensive",
