@@ -47,7 +47,15 @@ pub(super) fn failed_store(laptop: &Laptop) -> Result<()> {
     fs::write(laptop.dir.join("file"), "")?;
     for options in ["--data single", "--data cluster --nodes 1"] {
         for script in [WRITE, READ] {
-            refuses(laptop.exec(&format!("{options} --tier file/store"), "true"), "file/store")?;
+            let dev = laptop.exec(&format!("{options} --tier file/store"), "true");
+            if options.contains("--nodes") {
+                // A cluster also shows the log of its broker, and says which one did not start.
+                let ended = dev.finish()?;
+                let has_failed = ended.status.is_some_and(|status| status.code() == Some(1));
+                ensure!(has_failed && ended.stderr.contains("file/store"), "{ended:?}");
+            } else {
+                refuses(dev, "file/store")?;
+            }
             laptop.exec(options, script).output()?;
         }
     }
