@@ -289,7 +289,7 @@ async fn settings_are_described_in_every_version() {
             ..describe(2, "t")
         };
         let result = node.ask(version, &request).await.results.remove(0);
-        assert_eq!((result.error_code, result.configs.len()), (0, 60));
+        assert_eq!((result.error_code, result.configs.len()), (0, 62));
         let described = values(&result);
         assert_eq!(described["retention.ms"], (Some("5000".to_owned()), 1));
         assert_eq!(described["segment.bytes"], (Some("1073741824".to_owned()), 5));
