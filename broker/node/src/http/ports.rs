@@ -116,10 +116,7 @@ async fn open_records(
     let (socket, address) = match bind_address(&wanted, HTTP_LISTENER.name).await {
         Err(error) if settings.profile() == Profile::Dev => {
             let (host, _) = wanted.rsplit_once(':').unwrap_or_default();
-            let free =
-                bind_address(&format!("{host}:0"), HTTP_LISTENER.name).await.map_err(|_| error)?;
-            tracing::info!("{wanted} is taken, so {} is {}", HTTP_LISTENER.name, free.1);
-            free
+            bind_address(&format!("{host}:0"), HTTP_LISTENER.name).await.map_err(|_| error)?
         }
         bound => bound?,
     };
