@@ -48,8 +48,8 @@ pub(super) fn failed_store(laptop: &Laptop) -> Result<()> {
     for options in ["--data single", "--data cluster --nodes 1"] {
         for script in [WRITE, READ] {
             let dev = laptop.exec(&format!("{options} --tier file/store"), "true");
-            if options.contains("--nodes") {
-                // A cluster also shows the log of its broker, and says which one did not start.
+            if options.contains("--nodes") || script == READ {
+                // Elections of a controller and of leaders are logged before the store is opened.
                 let ended = dev.finish()?;
                 let has_failed = ended.status.is_some_and(|status| status.code() == Some(1));
                 ensure!(has_failed && ended.stderr.contains("file/store"), "{ended:?}");
