@@ -308,7 +308,9 @@ impl Tier {
         tp.inspect(|tp| self.note_damage(*tp, error));
         let tp = tp.map(tracing::field::display);
         tracing::debug!(tp, %error, "the tier failed");
-        if !self.outage.begins(error, self.clock.monotonic()) {
+        if self.ownership.precedes_creation(error)
+            || !self.outage.begins(error, self.clock.monotonic())
+        {
             return;
         }
         let what = error.explain();

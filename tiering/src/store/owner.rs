@@ -81,6 +81,8 @@ pub(crate) struct Ownership {
 struct State {
     /// `None` while the prefix is not ours.
     held: Option<Held>,
+    /// A claim has succeeded or failed.
+    has_tried: bool,
     /// Our challenge to another writer.
     challenge: OwnerChallenge,
     /// Another process may have written here, and deleted what only our metadata refer to.
@@ -223,6 +225,14 @@ impl Ownership {
         self.state.lock().held.is_some()
     }
 
+    /// Whether `error` is about a missing bucket that the first claim may still create.
+    pub(crate) fn precedes_creation(&self, error: &TierError) -> bool {
+        error.store_class() == Some(StoreFaultClass::BucketMissing)
+            && self.bucket.as_ref().is_some_and(Bucket::may_be_created)
+            && !self.is_read_only
+            && !self.state.lock().has_tried
+    }
+
     /// Whether objects may be deleted. [`Self::confirm`] comes first.
     pub(crate) fn may_delete(&self) -> bool {
         self.state.lock().held.is_some_and(|held| !held.may_be_clone)
@@ -253,7 +263,9 @@ impl Ownership {
         if self.is_held() {
             return Ok(());
         }
-        self.acquire(false).await
+        let claimed = self.acquire(false).await;
+        self.state.lock().has_tried = true;
+        claimed
     }
 
     /// Takes a prefix although the metadata refers to objects that were in another store.

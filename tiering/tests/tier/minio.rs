@@ -91,6 +91,20 @@ async fn a_missing_bucket_and_a_dead_endpoint_are_told_apart() {
     assert!(error.explain().contains("uploads resume automatically"), "{}", error.explain());
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs MinIO: tests/run minio"]
+async fn a_missing_bucket_is_no_problem_until_the_claim_has_tried_to_create_it() {
+    let location = location(&endpoint(), &format!("new-{}", unique()));
+    let error = told(&location, &StoreOptions::default(), StoreFaultClass::BucketMissing).await;
+    let bucket = Some(Bucket::new(location.clone(), StoreOptions::default(), true));
+    let tier = fixture(&location, TierOptions { bucket, ..options() }).await.tier;
+    tier.report(None, &error);
+    assert_eq!(tier.problem(), None);
+    tier.claim().await.unwrap();
+    tier.report(None, &error);
+    assert!(tier.problem().is_some());
+}
+
 /// What is wrong with a store. The preflight check and the claim must report the same.
 async fn told(
     location: &StoreLocation,
