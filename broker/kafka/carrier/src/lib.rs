@@ -33,7 +33,10 @@ mod sweep;
 pub use carriers::{Carriers, Outlet};
 pub use inbox::Inbox;
 pub use inlet::Inlet;
-pub use outbox::{Fallback, Outbox, OutboxOptions, Outgoing, StreamId, Upload};
+pub use outbox::{
+    CARRIER_BYTES, Fallback, GETS_PER_CARRIER_PRICE, Outbox, OutboxOptions, Outgoing, StreamId,
+    Upload,
+};
 pub use records::{InlineSection, SectionPointer, SectionReceipt};
 pub use seal::{Carrier, open, seal};
 pub use section::SectionError;

@@ -20,7 +20,7 @@ use crate::records::{InlineSection, SectionPointer, SectionReceipt};
 use crate::section::append_frame;
 
 /// Gathering ends with the frame that reaches this size.
-const CARRIER_BYTES: usize = 8 << 20;
+pub const CARRIER_BYTES: usize = 8 << 20;
 
 /// A larger frame would not pass through the bucket in time.
 const FRAME_BYTES_MAX: usize = 32 << 20;
@@ -29,7 +29,7 @@ const FRAME_BYTES_MAX: usize = 32 << 20;
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// A carrier's PUT and two GETs cost about this many times as much as one more GET.
-const GETS_PER_CARRIER_PRICE: usize = 14;
+pub const GETS_PER_CARRIER_PRICE: usize = 14;
 
 /// What a frame takes besides its bytes.
 const FRAME_OVERHEAD_BYTES: usize = 256;

@@ -7,6 +7,7 @@ use strandline_admin_api::types::{
     GetPrices, GetZoneSavings, ListZoneTraffic, TopicZoneTraffic, ZoneSavings,
 };
 use strandline_admin_api::{Page, Paged as _, Result};
+use strandline_carrier::{CARRIER_BYTES, GETS_PER_CARRIER_PRICE};
 use strandline_metrics::topic_label;
 use strandline_settings::own_settings::{
     REPLICATION_STORE_LINGER_MS, REPLICATION_STORE_MIN_BYTES, TIER_PRICE_TRANSFER,
@@ -51,9 +52,9 @@ pub(super) async fn savings(cx: &Session, _: GetZoneSavings) -> Result<ZoneSavin
     let object_bytes_min = usize::try_from(settings.get(&REPLICATION_STORE_MIN_BYTES)).unwrap_or(0);
     let model = CostModel {
         window: settings.get(&REPLICATION_STORE_LINGER_MS),
-        object_bytes_max: 8 << 20,
+        object_bytes_max: CARRIER_BYTES,
         object_bytes_min,
-        section_bytes_min: object_bytes_min / 14,
+        section_bytes_min: object_bytes_min / GETS_PER_CARRIER_PRICE,
         prices: super::tier::prices(cx, GetPrices {}).await?,
         transfer_price: settings.get(&TIER_PRICE_TRANSFER),
     };
