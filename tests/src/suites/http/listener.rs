@@ -1,7 +1,7 @@
 //! The port of single brokers: when it is open, and to whom.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -31,6 +31,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("dev refuses foreign pages", foreign_pages(&api));
     run.check("the OpenAPI document has the routes", document(&api));
     run.check("only committed records are shown", transactions(&api, &dev));
+    run.check("version 3 reports the stored timestamp", log_append_time(&api, &dev));
     run.check("a second dev takes another port, here with TLS", tls(&dir));
     run.check("a stream ends with its token", token(&dir));
     run.check("a server has no such port by default", server(&dir));
@@ -88,6 +89,19 @@ fn transactions(api: &Api, dev: &Broker) -> Result<()> {
     open.commit()?;
     let after = api.read_all("ledger", "wait=60s", Some(&before.cursor))?.records;
     ensure_same(&fields(&after, &["offset"]), &fields(&all[3..], &["offset"]))
+}
+
+fn log_append_time(api: &Api, dev: &Broker) -> Result<()> {
+    strandline("topic create stamped --set message.timestamp.type=LogAppendTime -b")?
+        .arg(dev.bootstrap())
+        .output()?;
+    let record = r#"{"timestamp": "2001-01-01T00:00:00Z", "value": {"data": 1}}"#;
+    let answer = api.post(&api.v3_path("stamped")?, "application/json", record)?;
+    let report: Value = serde_json::from_str(&answer.body)?;
+    let reported = humantime::parse_rfc3339(report["timestamp"].as_str().unwrap_or_default())?;
+    let stored = api.read_all("stamped", "", None)?.records;
+    let expected = json!([reported.duration_since(UNIX_EPOCH)?.as_millis()]);
+    ensure_same(&fields(&stored, &["timestamp"]), &[expected])
 }
 
 fn quota(api: &Api, dev: &Broker) -> Result<()> {

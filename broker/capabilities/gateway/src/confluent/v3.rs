@@ -244,11 +244,19 @@ impl Stream {
 
     fn complete(&self, mut report: Value, outcome: Outcome) -> Result<Value> {
         report["offset"] = outcome.offset.map_err(|failure| failure.error.clone())?.into();
+        if let Some(time) = outcome.log_append_time {
+            report["timestamp"] = date(time).into();
+        }
         report["partition_id"] = outcome.partition.into();
         report["topic_name"] = (&*self.topic.name).into();
         report["cluster_id"] = cluster_id(&self.caller).into();
         Ok(report)
     }
+}
+
+fn date(unix_ms: i64) -> String {
+    let time = UNIX_EPOCH + Duration::from_millis(unix_ms.unsigned_abs());
+    humantime::format_rfc3339_millis(time).to_string()
 }
 
 fn parse(json: &[u8], now_ms: i64) -> Result<Parsed> {
@@ -258,9 +266,7 @@ fn parse(json: &[u8], now_ms: i64) -> Result<Parsed> {
     let time = time.ok_or_else(|| {
         Kind::Invalid.because("expected a timestamp such as 2026-12-24T08:30:00Z")
     })?;
-    let date =
-        humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(time.unsigned_abs()));
-    let mut report = json!({"error_code": 200, "timestamp": date.to_string()});
+    let mut report = json!({"error_code": 200, "timestamp": date(time)});
     let mut record = Record {
         partition: item.partition_id,
         timestamp: Some(time),

@@ -172,7 +172,10 @@ impl Delivery<'_> {
         for sent in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
             let queue = self.queues.get_mut(&sent.index).expect("the batch is from a queue");
             match answers.next().filter(|answer| answer.index == sent.index) {
-                Some(answer) if answer.error_code == 0 => queue.written(answer.base_offset),
+                Some(answer) if answer.error_code == 0 => {
+                    let time = Some(answer.log_append_time_ms).filter(|ms| *ms >= 0);
+                    queue.written(answer.base_offset, time);
+                }
                 Some(answer) => {
                     let of_record = answer
                         .record_errors

@@ -18,6 +18,14 @@ use crate::error::{Error, Kind};
 pub(crate) struct Outcome {
     pub(crate) partition: i32,
     pub(crate) offset: Result<i64, Arc<Failure>>,
+    /// The record's timestamp, if the topic has replaced it.
+    pub(crate) log_append_time: Option<i64>,
+}
+
+impl Outcome {
+    fn failed(partition: i32, failure: Failure) -> Self {
+        Self { partition, offset: Err(Arc::new(failure)), log_append_time: None }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,10 +101,14 @@ impl Queue<'_> {
         batch.build().ok()
     }
 
-    pub(super) fn written(&mut self, base_offset: i64) {
+    pub(super) fn written(&mut self, base_offset: i64, log_append_time: Option<i64>) {
         let partition = self.partition;
         let offsets = (base_offset..).take(self.in_flight);
-        self.outcomes.extend(offsets.map(|offset| Outcome { partition, offset: Ok(offset) }));
+        self.outcomes.extend(offsets.map(|offset| Outcome {
+            partition,
+            offset: Ok(offset),
+            log_append_time,
+        }));
         self.producer = self.producer.and_then(|Producer { id, sequence }| {
             Some(Producer { id, sequence: sequence.checked_add(self.in_flight.try_into().ok()?)? })
         });
@@ -121,8 +133,7 @@ impl Queue<'_> {
             if let Some(failure) = self.failure.take()
                 && self.in_flight == 1
             {
-                self.outcomes
-                    .push(Outcome { partition: self.partition, offset: Err(Arc::new(failure)) });
+                self.outcomes.push(Outcome::failed(self.partition, failure));
             }
         } else {
             self.not_sent(code, message);
@@ -145,7 +156,7 @@ impl Queue<'_> {
     pub(super) fn give_up(&mut self) {
         let Some(failure) = self.failure.take() else { return };
         let partition = self.partition;
-        let outcome = |failure| Outcome { partition, offset: Err(Arc::new(failure)) };
+        let outcome = |failure| Outcome::failed(partition, failure);
         if self.is_in_doubt {
             self.producer = None;
             let error = Kind::OutcomeUnknown.because(&failure.error.detail);
@@ -205,7 +216,7 @@ mod tests {
             queue.failed(ErrorCode::NetworkException, None);
             assert!(queue.needs_retry());
             assert_eq!(queue.batch(BYTES_MAX, 1).unwrap(), first);
-            queue.written(base_offset);
+            queue.written(base_offset, None);
         }
         assert_eq!(summary(&queue), "0 1 20 21 30");
         assert_eq!(queue.producer, Some(Producer { id: 7, sequence: 15 }));
@@ -225,7 +236,7 @@ mod tests {
         ] {
             let mut queue = five_times(&record);
             queue.batch(BYTES_MAX, 1).unwrap();
-            queue.written(0);
+            queue.written(0, None);
             for code in errors {
                 queue.batch(BYTES_MAX, 1).unwrap();
                 queue.failed(*code, None);
@@ -245,7 +256,7 @@ mod tests {
             let first = queue.outcomes.len();
             match (first..first + queue.in_flight).contains(&2) {
                 true => queue.failed(ErrorCode::InvalidRecord, None),
-                false => queue.written(queue.producer.unwrap().sequence.into()),
+                false => queue.written(queue.producer.unwrap().sequence.into(), None),
             }
         }
         assert_eq!(summary(&queue), "10 11 not_written 12 13");

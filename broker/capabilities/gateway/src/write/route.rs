@@ -137,7 +137,7 @@ fn report(outcomes: &[Outcome]) -> Response {
         None => out.push(b'{'),
     }
     out.extend_from_slice(br#""records":["#);
-    for (index, Outcome { partition, offset }) in outcomes.iter().enumerate() {
+    for (index, Outcome { partition, offset, .. }) in outcomes.iter().enumerate() {
         if index > 0 {
             out.push(b',');
         }
@@ -233,7 +233,8 @@ mod tests {
             failed(ErrorCode::MessageTooLarge, Kind::TooLarge),
             failed(ErrorCode::RequestTimedOut, Kind::OutcomeUnknown),
         ];
-        let outcomes = outcomes.map(|offset| Outcome { partition: 1, offset });
+        let outcomes =
+            outcomes.map(|offset| Outcome { partition: 1, offset, log_append_time: None });
         let entries = [
             json!({"status": "written", "partition": 1, "offset": 5}),
             json!({"status": "not_written", "partition": 1, "error": "MESSAGE_TOO_LARGE"}),
