@@ -146,7 +146,8 @@ impl TestLog {
     /// All batches that a read of `[offset, limit)` yields.
     pub(crate) fn expected(&self, offset: i64, limit: i64) -> Vec<u8> {
         let within = |batch: &&TestBatch| batch.last_offset >= offset && batch.last_offset < limit;
-        self.batches.iter().filter(within).flat_map(|batch| batch.bytes.to_vec()).collect()
+        let batches = self.batches.iter().filter(within).map(|batch| &batch.bytes[..]);
+        batches.collect::<Vec<_>>().concat()
     }
 }
 

@@ -52,8 +52,9 @@ pub(crate) fn batch(spec: Spec) -> Bytes {
     b[51..53].copy_from_slice(&spec.producer.1.to_be_bytes());
     b[53..57].copy_from_slice(&spec.producer.2.to_be_bytes());
     b[57..61].copy_from_slice(&spec.records.to_be_bytes());
-    for (i, byte) in b[61..].iter_mut().enumerate() {
-        *byte = (i % 251) as u8;
+    let pattern: Vec<u8> = (0..251).take(spec.payload.max(8)).collect();
+    for chunk in b[61..].chunks_mut(pattern.len()) {
+        chunk.copy_from_slice(&pattern[..chunk.len()]);
     }
     b[61..69].copy_from_slice(&spec.tag.to_be_bytes());
     let crc = strandline_log::format::crc32c(&b[21..]);
