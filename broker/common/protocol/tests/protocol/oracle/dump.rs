@@ -21,6 +21,9 @@ const OWN_FIELDS: &[&str] = &[
     "repairedoffsets",
     "tieredsize",
     "unreadable",
+    "discardsunproven",
+    "keepsunproven",
+    "unproven",
 ];
 
 /// A value without its types: what both sides must agree on.
