@@ -95,7 +95,7 @@ fn log_append_time(api: &Api, dev: &Broker) -> Result<()> {
     strandline("topic create stamped --set message.timestamp.type=LogAppendTime -b")?
         .arg(dev.bootstrap())
         .output()?;
-    let record = r#"{"timestamp": "2001-01-01T00:00:00Z", "value": {"data": 1}}"#;
+    let record = r#"{"timestamp": "2001-01-01T00:00:00Z", "value": {"type": "JSON", "data": 1}}"#;
     let answer = api.post(&api.v3_path("stamped")?, "application/json", record)?;
     let report: Value = serde_json::from_str(&answer.body)?;
     let reported = humantime::parse_rfc3339(report["timestamp"].as_str().unwrap_or_default())?;
