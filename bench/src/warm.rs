@@ -153,10 +153,12 @@ pub(crate) fn measure(
         eprintln!("  {} warmed up for {} s", system.name, started.elapsed().as_secs());
         all.push(Series { is_cold: system.is_kafka && !warm_up.is_warm(), ..Series::default() });
     }
-    prefault_free(run.memory.path())?;
     for at in order(systems.len(), run.warm_rounds()) {
         // The turn before has left pages to write and blocks to free.
         rustix::fs::sync();
+        // The host takes back the pages of deleted segments while another system has its turn.
+        // Kafka writes to the page cache, so it would pay for getting them again.
+        prefault_free(run.memory.path())?;
         turn(at, &mut all[at])?;
     }
     Ok(all)
