@@ -64,6 +64,12 @@ fn interrupted(site: &mut Site) -> Result<()> {
     wait_until("the topic is linked", TIMEOUT, || {
         Ok(!api.column("/v1/linked-topics", "topic")?.is_empty())
     })?;
+    // A repair waits for the frozen store only if its partition has an object there. Records without
+    // a key can miss any partition of `orders`.
+    let topic = json!({ "name": "stored", "partitions": 1, "replication_factor": 3 });
+    api.expect(201, "POST /v1/topics", &topic)?;
+    produce(site.cluster.bootstrap(), "stored", "one\n")?;
+    api.command("tier offload stored")?.output()?;
     let slow = json!({ "user": "ANONYMOUS", "quota": "consumer_byte_rate", "value": 100 });
     api.expect(204, "PATCH /v1/quotas", &slow)?;
     source.process().signal(Signal::STOP)?;
@@ -76,7 +82,7 @@ fn interrupted(site: &mut Site) -> Result<()> {
         ("POST /v1/brokers/3/drain", NONE),
         ("POST /v1/tier/verify", NONE),
         ("POST /v1/tier/drill", NONE),
-        ("POST /v1/topics/orders/partitions/0/repair", json!({ "dry_run": true })),
+        ("POST /v1/topics/stored/partitions/0/repair", json!({ "dry_run": true })),
         ("POST /v1/linked-topics/verify", linked.clone()),
         ("POST /v1/linked-topics/cutover", linked),
         ("POST /v1/links/once/import", import),
