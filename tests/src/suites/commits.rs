@@ -27,7 +27,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "commits during rebalances, across an upgrade and a change of coordinator",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 90,
+    budget_seconds: 240,
     needs: &[Need::Python],
     inputs: &[],
     run,
@@ -38,10 +38,9 @@ const TOPIC: &str = "work";
 /// The last level at which a commit needs the member's current epoch.
 const STRICT_LEVEL: &str = "6";
 
-/// Quick rebalances, and sessions that outlast the restarts of the brokers.
-const SETTINGS: [(&str, &str); 4] = [
-    ("group.consumer.min.heartbeat.interval.ms", "500"),
-    ("group.consumer.heartbeat.interval.ms", "500"),
+/// Sessions that outlast the restarts of the brokers. The heartbeat interval keeps its default,
+/// because librdkafka loses an assignment whose response takes longer than that interval.
+const SETTINGS: [(&str, &str); 2] = [
     ("group.consumer.max.session.timeout.ms", "600000"),
     ("group.consumer.session.timeout.ms", "600000"),
 ];
