@@ -132,7 +132,7 @@ impl SimFile {
     fn forget_cached(&mut self) {
         let len = self.current.len();
         self.current.clone_from(&self.medium);
-        self.current.resize(len, 0);
+        set_len(&mut self.current, len);
         for (at, bytes) in &self.volatile {
             self.current[*at..at + bytes.len()].copy_from_slice(bytes);
         }
@@ -140,13 +140,20 @@ impl SimFile {
 
     fn sync(&mut self) {
         if self.length_volatile {
-            self.medium.resize(self.current.len(), 0);
+            set_len(&mut self.medium, self.current.len());
             self.length_volatile = false;
         }
         for (at, bytes) in std::mem::take(&mut self.volatile) {
             self.reach_medium(at, &bytes, || true);
         }
     }
+}
+
+/// Truncates `bytes`, or extends them with zeros. Without optimization, `Vec::resize` would write
+/// whole files one byte at a time.
+fn set_len(bytes: &mut Vec<u8>, len: usize) {
+    bytes.truncate(len);
+    bytes.append(&mut vec![0; len - bytes.len()]);
 }
 
 /// Sectors under the head when the power goes may be neither old nor new.
@@ -214,7 +221,7 @@ impl SimState {
         for file in self.files.values_mut() {
             if file.length_volatile {
                 let len = if rng.one_in(2) { file.current.len() } else { file.medium.len() };
-                file.medium.resize(len, 0);
+                set_len(&mut file.medium, len);
                 file.length_volatile = false;
             }
             let mut writes = std::mem::take(&mut file.failed_writes);
@@ -625,7 +632,7 @@ impl DiskFile for SimHandle {
         let file = state.files.get_mut(&self.id).ok_or(io::ErrorKind::NotFound)?;
         let at = usize::try_from(position).map_err(|_| io::ErrorKind::InvalidInput)?;
         if at + n > file.current.len() {
-            file.current.resize(at + n, 0);
+            set_len(&mut file.current, at + n);
             file.length_volatile = true;
         }
         file.current[at..at + n].copy_from_slice(&buf[..n]);

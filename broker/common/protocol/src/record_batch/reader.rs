@@ -188,7 +188,8 @@ impl RecordReader<'_> {
             piece.drain(..self.read);
             self.read = 0;
             let held = piece.len();
-            piece.resize(held + PIECE_BYTES, 0);
+            // Without optimization, `resize` would write these bytes one at a time.
+            piece.extend_from_slice(&[0; PIECE_BYTES]);
             let read = pieces.read(&mut piece[held..])?;
             piece.truncate(held + read);
             if read == 0 {
