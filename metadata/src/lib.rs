@@ -75,6 +75,7 @@ pub use image::{
     ERASURES_OPEN_MAX, Erasure, Limit, Plan, StoreErasure, TenantEntry, TenantState, TopicRule,
     UnfinishedRestore,
 };
+pub use image::{GroupWatch, OFFSETS_TOPIC, offsets_topic_id};
 pub use image::{MeteredUsage, UsageFigures, UsageHour, UsageKey};
 pub use metadata::{MemberStatus, Metadata, MetadataStats, Registration};
 pub use options::{ClusterOptions, MetadataOptions, RaftTimers};

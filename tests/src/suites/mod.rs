@@ -43,6 +43,7 @@ mod minio_loss;
 mod minio_tier;
 mod mirror;
 mod model;
+mod monitors;
 mod operations;
 mod oracle;
 mod panics;
@@ -118,6 +119,7 @@ pub(crate) const SUITES: &[Suite] = &[
     compaction::SUITE,
     reads::SUITE,
     commits::SUITE,
+    monitors::SUITE,
     evidence::SUITE,
     healing::SUITE,
     healing::DISKS_SUITE,

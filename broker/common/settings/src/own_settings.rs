@@ -453,6 +453,13 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(64 << 10),
         };
+    OFFSETS_TOPIC_ENABLE: bool = BrokerDynamic "offsets.topic.enable",
+        "Whether brokers write committed offsets and groups to the topic __consumer_offsets, for \
+         lag monitors that read it. Set it on all brokers. The offsets themselves stay in the \
+         metadata." {
+            default: Fallback::Text("false"),
+            since: "0.8",
+        };
     OTLP_ENDPOINT: Option<String> = BrokerStatic "otlp.endpoint",
         "An OpenTelemetry collector that accepts OTLP over HTTP, such as http://localhost:4318. \
          It gets the metrics of the broker and its clients, and traces of slow requests. If \

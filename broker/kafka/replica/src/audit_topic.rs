@@ -103,6 +103,9 @@ impl AuditTopic {
         let topology = self.metadata.topology();
         let topic = topology.topic_by_name("", &self.name);
         let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if topic.is_derived() {
+            return Err(ErrorCode::InvalidTopicException);
+        }
         let own = self.partitions.of_topic(&topic.id).into_iter();
         let own = own.filter(|partition| partition.leader_epoch().is_some());
         let partition = own.min_by_key(|partition| partition.topic_partition().partition);

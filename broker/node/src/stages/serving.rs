@@ -16,6 +16,7 @@ use strandline_gateway::{Gateway, GatewayOptions};
 use strandline_health::AlertWatch;
 use strandline_link::{Forwarders, Links, LinksOptions};
 use strandline_metering::{History, Reporter};
+use strandline_offsets_topic::OffsetsTopic;
 use strandline_operations::Operations;
 use strandline_repair::{RepairOptions, Repairer};
 use strandline_replica::tier::StoreLocator;
@@ -102,6 +103,7 @@ impl Serving {
         let (links, lags, usage_history) = (wiring.links(), wiring.lags(), wiring.usage());
         let console = wiring.console(acceptors);
         let gateway = wiring.gateway();
+        wiring.offsets_topic();
         let operations = Operations::new(
             joined.metadata.clone(),
             supervisor.clone(),
@@ -251,6 +253,23 @@ impl Wiring<'_> {
         process.metrics.add_source(Box::new(Arc::clone(&lags)));
         Arc::clone(&lags).start(&process.supervisor);
         lags
+    }
+
+    fn offsets_topic(&self) {
+        let process = self.process;
+        if process.is_read_only {
+            return;
+        }
+        let topic = Arc::new(OffsetsTopic {
+            settings: Arc::clone(&process.settings),
+            metadata: self.joined.metadata.clone(),
+            partitions: Arc::clone(&self.replicas.partitions),
+            forwarder: self.clients().of(&Tenant::default()),
+            clock: Arc::clone(&process.clock),
+            memory: process.memory.pool(PoolName::Indexes).charge(),
+        });
+        self.joined.health.add(Arc::clone(&topic) as _);
+        topic.start(&process.supervisor);
     }
 
     fn links(&self) -> Option<Links> {

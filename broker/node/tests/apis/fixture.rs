@@ -85,6 +85,11 @@ impl Node {
         self.node.broker()
     }
 
+    /// A client of its admin API with all rights.
+    pub(crate) fn owner(&self) -> strandline_admin_api::Client {
+        self.node.owner()
+    }
+
     /// Its address as `host:port`.
     pub(crate) fn bootstrap(&self) -> String {
         self.node.bootstrap()

@@ -17,6 +17,7 @@ mod fixture;
 mod groups;
 mod missing_store;
 mod offsets;
+mod offsets_topic;
 mod produce;
 mod quotas;
 mod refused_batches;

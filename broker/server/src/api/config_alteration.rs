@@ -14,7 +14,7 @@ use strandline_security::{Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::change::{self, Change, ChangeError};
 use strandline_settings::own_settings::BROKER_HELD;
 use strandline_settings::registry::broker_setting;
-use strandline_settings::topic_settings::{LINK_NAME, REMOTE_STORAGE_ENABLE};
+use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME, REMOTE_STORAGE_ENABLE};
 use strandline_settings::{Settings, reason_without_meaning, rules};
 use tokio::sync::Mutex;
 
@@ -234,7 +234,9 @@ impl Target<'_> {
                 ApiError::new(code, error.to_string())
             })?;
         if kind == ResourceType::Topic {
-            let owner = &configured_topic(self.topology, self.tenant, name)?.tenant;
+            let topic = configured_topic(self.topology, self.tenant, name)?;
+            check_derived(topic, &after)?;
+            let owner = &topic.tenant;
             // The operator throttles the reassignments of a tenant's topics, whatever its plan is.
             let is_throttle = |change: &Change<'_>| change.name.ends_with(".throttled.replicas");
             if **owner == *self.tenant.name() || replaces || !changes.iter().all(is_throttle) {
@@ -323,6 +325,16 @@ impl Target<'_> {
         let stored = self.topology.configs(kind.code(), self.tenant.name(), name);
         Ok(stored.map(|map| (**map).clone()).unwrap_or_default())
     }
+}
+
+/// Retention would delete the offsets of idle groups from `__consumer_offsets`.
+fn check_derived(topic: &Topic, after: &Stored) -> Result<(), ApiError> {
+    let policy = after.get(CLEANUP_POLICY.name);
+    if topic.is_derived() && policy.is_none_or(|policy| policy != "compact") {
+        let text = "Brokers write this topic, and it must keep cleanup.policy=compact.";
+        return Err(ApiError::new(ErrorCode::PolicyViolation, text));
+    }
+    Ok(())
 }
 
 fn difference(before: &Stored, after: &Stored) -> Vec<ConfigChange> {

@@ -91,6 +91,10 @@ fn plan(
         let text = "A linked topic has the partitions of its source: add them there.";
         return Err(ApiError::new(ErrorCode::PolicyViolation, text));
     }
+    if topic.is_derived() {
+        let text = "Groups are spread over a fixed number of partitions of this topic.";
+        return Err(ApiError::new(ErrorCode::PolicyViolation, text));
+    }
     let current = topic.partitions.len();
     let invalid = |text: String| Err(ApiError::new(ErrorCode::InvalidPartitions, text));
     let wanted = usize::try_from(asked.count).unwrap_or(0);

@@ -17,6 +17,7 @@ use strandline_protocol::{ErrorCode, Uuid};
 use strandline_resources::TimeSlice;
 use strandline_security::{Namespace, Operation, Resource, refusal_of_protected};
 use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
+use strandline_settings::own_settings::OFFSETS_TOPIC_ENABLE;
 use strandline_tenancy::Work;
 
 use super::api_error::{ApiError, charge_mutations, proposed, wait_until_applied, with_timeout};
@@ -136,6 +137,7 @@ fn resolve(
             let topic = Namespace.administered_topic(&topology, &context.tenant, name);
             let topic = topic.ok_or_else(|| ApiError::plain(ErrorCode::UnknownTopicOrPartition))?;
             require(Operation::Delete, name).map_err(ApiError::plain)?;
+            check_not_written(broker, topic)?;
             Ok(Arc::clone(topic))
         }
         None => {
@@ -143,9 +145,19 @@ fn resolve(
             let topic = Namespace.topic_by_id(&topology, &context.tenant, &asked.topic_id);
             let topic = topic.ok_or_else(|| ApiError::plain(ErrorCode::UnknownTopicId))?;
             require(Operation::Delete, &topic.name).map_err(ApiError::plain)?;
+            check_not_written(broker, topic)?;
             Ok(Arc::clone(topic))
         }
     }
+}
+
+/// Brokers would create `__consumer_offsets` again, and its readers would miss the new offsets.
+fn check_not_written(broker: &Broker, topic: &Topic) -> Result<(), ApiError> {
+    if topic.is_derived() && broker.settings.get(&OFFSETS_TOPIC_ENABLE) {
+        let text = "Brokers write this topic. Set offsets.topic.enable=false before you delete it.";
+        return Err(ApiError::new(ErrorCode::PolicyViolation, text));
+    }
+    Ok(())
 }
 
 fn check_enabled(broker: &Broker, context: &RequestContext) -> Result<(), ApiError> {

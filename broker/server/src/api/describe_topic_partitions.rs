@@ -155,6 +155,7 @@ fn described(
     DescribeTopicPartitionsResponseTopic {
         name: Some(topic.name.clone()),
         topic_id: topic.id,
+        is_internal: topic.is_derived(),
         partitions: range.map(partition).collect(),
         ..Default::default()
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use strandline_metadata::{BrokerRegistration, Topic, Topology};
+use strandline_metadata::{BrokerRegistration, OFFSETS_TOPIC, Topic, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -15,6 +15,7 @@ use strandline_protocol::messages::{MetadataRequest, MetadataResponse};
 use strandline_resources::{LogRateLimit, TimeSlice};
 use strandline_security::{Operation, Resource, check_topic_name};
 use strandline_settings::broker_settings::AUTO_CREATE_TOPICS_ENABLE;
+use strandline_settings::own_settings::OFFSETS_TOPIC_ENABLE;
 
 use super::authorization::{self, OPERATIONS_OMITTED};
 use super::topic_ref::TopicRef;
@@ -238,6 +239,13 @@ impl<'a> Answer<'a> {
         if !self.may_create || broker.is_read_only {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
+        // Brokers are about to create it.
+        if *name == OFFSETS_TOPIC
+            && context.tenant.is_none()
+            && broker.settings.get(&OFFSETS_TOPIC_ENABLE)
+        {
+            return Err(ErrorCode::LeaderNotAvailable);
+        }
         // An empty topic of that name would let a monitor wait forever.
         if let Some(instead) = instead_of_internal_topic(name) {
             if let Some(suppressed) = REFUSED_CREATIONS.admit(broker.clock.monotonic()) {
@@ -310,7 +318,7 @@ impl<'a> Answer<'a> {
             error_code: 0,
             name: Some(topic.name.clone()),
             topic_id: topic.id,
-            is_internal: false,
+            is_internal: topic.is_derived(),
             partitions: partitions.collect(),
             topic_authorized_operations: self.operations(&topic.name),
         }
@@ -330,7 +338,9 @@ fn failed(name: Option<&StrBytes>, id: Uuid, error: ErrorCode) -> MetadataRespon
 /// Where the contents of one of Kafka's internal topics are; `None` for other topics.
 fn instead_of_internal_topic(name: &str) -> Option<&'static str> {
     Some(match name {
-        "__consumer_offsets" => "OffsetFetch requests, or the metric strandline_group_lag",
+        OFFSETS_TOPIC => {
+            "OffsetFetch requests, the metric strandline_group_lag, or offsets.topic.enable=true"
+        }
         "__transaction_state" => "ListTransactions and DescribeTransactions requests",
         "__share_group_state" => "DescribeShareGroupOffsets requests",
         "__remote_log_metadata" => "`strandline tier objects`",

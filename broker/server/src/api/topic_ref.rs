@@ -39,7 +39,8 @@ impl TopicRef {
     ///
     /// # Errors
     /// The authorization error, which a name gives whether or not there is such a topic;
-    /// UNKNOWN_TOPIC_OR_PARTITION or UNKNOWN_TOPIC_ID.
+    /// UNKNOWN_TOPIC_OR_PARTITION or UNKNOWN_TOPIC_ID; INVALID_TOPIC_EXCEPTION for a write to
+    /// `__consumer_offsets`, as in Kafka.
     pub(super) fn resolve(
         &self,
         broker: &Broker,
@@ -48,17 +49,21 @@ impl TopicRef {
     ) -> Result<Arc<Topic>, ErrorCode> {
         let require =
             |name: &str| authorization::require(broker, context, operation, Resource::topic(name));
-        match self {
+        let topic = match self {
             Self::Name(name) => {
                 require(name)?;
-                self.find(broker, context)
+                self.find(broker, context)?
             }
             Self::Id(_) => {
                 let topic = self.find(broker, context)?;
                 require(&topic.name)?;
-                Ok(topic)
+                topic
             }
+        };
+        if operation == Operation::Write && topic.is_derived() {
+            return Err(ErrorCode::InvalidTopicException);
         }
+        Ok(topic)
     }
 
     /// The topic, for a client whose right to something else is sufficient.

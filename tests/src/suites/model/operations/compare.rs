@@ -11,6 +11,7 @@ pub(super) const OPERATION: Operation =
 
 fn run(world: &mut World, _: &mut SmallRng) -> Result<Done> {
     world.compare()?;
+    super::offsets_topic::compare(world)?;
     world.cluster.live().try_for_each(|node| world.compare_certificates(node.ports))?;
     Ok(Done::Yes)
 }

@@ -140,6 +140,9 @@ fn expect_healthy(world: &mut World) -> Result<()> {
                     world.cluster.admin(remedy)?.output()?;
                 }
             }
+            if all.iter().any(|it| it["subject"] == "offsets_topic_off") {
+                super::offsets_topic::enable(world, true)?;
+            }
             for table in all.iter().filter(|it| it["kind"] == "table_differs") {
                 let topic = table["topic"].as_str().unwrap_or_default();
                 world.cluster.admin(&format!("table acknowledge {topic}"))?.output()?;

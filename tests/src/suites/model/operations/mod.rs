@@ -47,6 +47,7 @@ mod merge;
 mod missing_store;
 mod move_tier;
 mod offload;
+mod offsets_topic;
 mod older_disks;
 mod pause;
 mod power_cut;
@@ -133,6 +134,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
     load::OPERATION,
     http::WRITE,
     protect::OPERATION,
+    offsets_topic::OPERATION,
+    offsets_topic::PAUSE,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,
@@ -162,6 +165,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     health::HEALTHY,
     every_path::OPERATION,
     every_point::OPERATION,
+    offsets_topic::REMOVE,
     empty::OPERATION,
 ];
 

@@ -1,5 +1,7 @@
 //! Reads everything that a cluster has, as the operator, as every tenant and as every user.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result};
 use strandline_client::ClientError;
 use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -24,6 +26,8 @@ const ONE_GROUP: i16 = 7;
 
 /// Matches everything in a filter of ACLs.
 const ANY: i8 = 1;
+
+type Committed = BTreeMap<(String, String, i32), (i64, String)>;
 
 impl Address {
     pub(crate) fn observe(&self) -> Result<Seen> {
@@ -102,21 +106,30 @@ impl Session {
     }
 
     fn observe_group(&self, tenant: &str, group: &str, seen: &mut Seen) -> Result<()> {
+        for ((group, name, partition), offset) in self.committed(group)? {
+            let topic = seen.topics.get_mut(&qualified(tenant, &name));
+            let topic = topic.with_context(|| format!("there is no topic {name}"))?;
+            topic.offsets.insert((group, partition), offset);
+        }
+        Ok(())
+    }
+
+    /// The offsets of a group and their metadata, by group, topic and partition.
+    pub(crate) fn committed(&self, group: &str) -> Result<Committed> {
+        let mut committed = Committed::new();
         let request =
             OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
         let answer = self.send(To::Group(group), &request, ONE_GROUP)?;
         check(answer.error_code, &[])?;
         for of in answer.topics {
-            let topic = seen.topics.get_mut(&qualified(tenant, &of.name));
-            let topic = topic.with_context(|| format!("there is no topic {}", of.name))?;
             for partition in of.partitions {
                 check(partition.error_code, &[])?;
                 let metadata = partition.metadata.unwrap_or_default().to_string();
-                let key = (group.to_owned(), partition.partition_index);
-                topic.offsets.insert(key, (partition.committed_offset, metadata));
+                let key = (group.to_owned(), of.name.to_string(), partition.partition_index);
+                committed.insert(key, (partition.committed_offset, metadata));
             }
         }
-        Ok(())
+        Ok(committed)
     }
 
     fn rights(&self, tenant: &str, seen: &Seen) -> Result<Rights> {
