@@ -9,6 +9,11 @@ use strandline_protocol::codec::Uuid;
 use crate::level::UnsupportedLevel;
 use crate::outcome::Refusal;
 
+/// No leader has confirmed that this node's image is current. It can be tried again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the metadata quorum does not respond, so this broker's metadata may be outdated")]
+pub struct StaleMetadata;
+
 /// Why [`Metadata::start`](crate::Metadata::start) failed. Each message is one line that says what
 /// to do where that is known.
 #[derive(Debug, thiserror::Error)]

@@ -50,7 +50,7 @@ pub use apply::schemas::SCHEMA_BYTES_MAX;
 pub use apply::tenant_links::TENANT_LINKS_MAX;
 pub use command::{Command, DecodeError};
 pub use deletion_clock::{ClockProblem, describe_clock_difference};
-pub use error::{LogErasureError, MetadataError, ProposeError};
+pub use error::{LogErasureError, MetadataError, ProposeError, StaleMetadata};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::LINK_DELETED_PREFIX;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};

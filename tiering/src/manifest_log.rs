@@ -177,7 +177,7 @@ pub trait ManifestLog: Send + Sync {
         Vec::new()
     }
 
-    /// Waits until [`Self::members`] reflects the current state of the cluster.
+    /// Waits until [`Self::members`] reflects the current state of the cluster, if that is possible.
     async fn catch_up(&self) {}
 
     /// The store that manifests refer to, [`Uuid::ZERO`] if none was claimed yet.

@@ -111,7 +111,7 @@ async fn serve(process: &Process) -> Result<()> {
     // A proposal without a majority could be committed long after its command has ended.
     loop {
         let has_majority =
-            process.is_read_only || process.stages.joined()?.metadata.catch_up().await;
+            process.is_read_only || process.stages.joined()?.metadata.try_catch_up().await;
         if file.try_lock().is_ok() {
             return Ok(());
         }

@@ -230,9 +230,7 @@ impl Collection {
     /// Waits for running operations, and returns the state of the cluster after them.
     async fn settle(&mut self) -> Result<Manifests, RestorePointError> {
         self.service.wait_for_operations().await?;
-        if !self.service.metadata.catch_up().await {
-            return Err(std::io::Error::other("the metadata quorum does not respond").into());
-        }
+        self.service.metadata.catch_up().await?;
         self.read_points().await?;
         Ok(self.live())
     }

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use strandline_log::{AppendError, LogError};
-use strandline_metadata::{MetadataError, ProposeError};
+use strandline_metadata::{MetadataError, ProposeError, StaleMetadata};
 use strandline_protocol::record_batch::BatchError;
 use strandline_tiering::{StoreFaultClass, TierError};
 use thiserror::Error;
@@ -79,6 +79,9 @@ pub enum RestorePointError {
     /// The metadata has no snapshot.
     #[error("the metadata cannot be read: {0}")]
     Metadata(#[from] io::Error),
+    /// The metadata may be outdated.
+    #[error(transparent)]
+    Stale(#[from] StaleMetadata),
 }
 
 /// Whether the error concerns one missing or damaged object rather than the whole store.

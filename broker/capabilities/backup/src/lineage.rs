@@ -174,7 +174,7 @@ impl LineageCheck {
             return Ok(Some(false));
         }
         // After an ordinary failover, the next leader has uploaded these records.
-        if !self.metadata.catch_up().await {
+        if !self.metadata.try_catch_up().await {
             return Ok(None);
         }
         let topology = self.metadata.topology();

@@ -295,7 +295,7 @@ impl RestorePoints {
         decisions.update(metadata.tables());
         loop {
             let ends = self.service.ask_leaders(request).await?;
-            metadata.catch_up().await;
+            metadata.catch_up().await?;
             if !decisions.update(metadata.tables()) {
                 return Ok(ends);
             }

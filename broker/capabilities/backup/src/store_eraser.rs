@@ -8,7 +8,6 @@
 //! removes. Each step can be repeated, by any broker.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -213,10 +212,7 @@ impl StoreEraser {
     /// Checks that objects may be removed now, and returns what a move or a restore would change.
     async fn place(&self) -> Result<(Uuid, i64), Stop> {
         let StoreService { metadata, tier, .. } = &*self.service;
-        if !metadata.catch_up().await {
-            let error = io::Error::other("the metadata quorum does not respond");
-            return Err(RestorePointError::from(error).into());
-        }
+        metadata.catch_up().await.map_err(RestorePointError::from)?;
         let location = metadata.topology().tier_location();
         // It would copy objects after their removal.
         if !location.target.is_empty() || !location.leaving.is_empty() {

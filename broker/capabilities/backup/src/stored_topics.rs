@@ -374,12 +374,12 @@ impl StoredTopics {
         former: &Tables,
         source: TopicName<'_>,
         clone: &Target,
-    ) -> Result<(), ProposeError> {
+    ) -> Result<(), StoredTopicError> {
         let (tenant, former) = (source.tenant, former.registries());
         let prefix = SchemaValidation::prefix_of_topic(&clone.configs);
         let [from, to] = [source.name, &clone.name].map(|topic| format!("{prefix}{topic}"));
         'again: loop {
-            self.metadata.catch_up().await;
+            self.metadata.catch_up().await.map_err(RestorePointError::from)?;
             let own = self.metadata.tables().registries();
             for command in clone_schemas((tenant, own.of(tenant)), former.of(tenant), (&from, &to))
             {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use strandline_metadata::records::SetTierLocation;
-use strandline_metadata::{Metadata, ProposeError};
+use strandline_metadata::{Metadata, ProposeError, StaleMetadata};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_replica::tier::StoreLocator;
@@ -52,6 +52,9 @@ pub enum TierMoveError {
          or cancelled the move: {0}"
     )]
     Refused(#[from] ProposeError),
+    /// The current step of the move is not known.
+    #[error(transparent)]
+    Stale(#[from] StaleMetadata),
 }
 
 /// Moves the objects of the cluster to another store.
@@ -93,25 +96,31 @@ impl TierMove {
     }
 
     /// Whether a move to `url` has begun or is complete. It has not after a cancellation.
-    pub async fn has_begun(&self, url: &str) -> bool {
-        let state = self.state().await;
-        parse(url)
-            .is_ok_and(|to| [state.target, state.url].iter().any(|it| **it == *to.to_string()))
+    ///
+    /// # Errors
+    /// If the metadata may be outdated.
+    pub async fn has_begun(&self, url: &str) -> Result<bool, StaleMetadata> {
+        let state = self.state().await?;
+        Ok(parse(url)
+            .is_ok_and(|to| [state.target, state.url].iter().any(|it| **it == *to.to_string())))
     }
 
     /// Whether a move to `url` has begun and is not complete.
-    pub async fn is_moving_to(&self, url: &str) -> bool {
-        let state = self.state().await;
-        parse(url).is_ok_and(|location| *in_progress(&state) == location.to_string())
+    ///
+    /// # Errors
+    /// If the metadata may be outdated.
+    pub async fn is_moving_to(&self, url: &str) -> Result<bool, StaleMetadata> {
+        let state = self.state().await?;
+        Ok(parse(url).is_ok_and(|location| *in_progress(&state) == location.to_string()))
     }
 
     /// Cancels a move that has not switched yet, or the remaining steps of one that has. Returns a
     /// description of the outcome.
     ///
     /// # Errors
-    /// If the metadata rejects the change.
+    /// If the metadata may be outdated, or rejects the change.
     pub async fn cancel(&self) -> Result<String, TierMoveError> {
-        let state = self.state().await;
+        let state = self.state().await?;
         let (target, leaving) = (state.target.clone(), state.leaving.clone());
         if target.is_empty() && leaving.is_empty() {
             return Ok("no move is in progress".to_owned());
@@ -138,7 +147,7 @@ impl TierMove {
     /// See [`TierMoveError`]. The move stays in progress.
     pub async fn run(&self, url: &str, copied: &Copied) -> Result<(), TierMoveError> {
         let _one = self.working.lock().await;
-        let (location, state) = (parse(url)?, self.state().await);
+        let (location, state) = (parse(url)?, self.state().await?);
         let url = location.to_string();
         if self.replication_store.as_ref().is_some_and(|it| it.shares_store_with(&location)) {
             return Err(TierMoveError::Invalid(format!(
@@ -205,7 +214,7 @@ impl TierMove {
         transfer.copy(|_| true, copied).await?;
         // A broker that cannot use the new store may have rejoined in the meantime.
         self.points.take(Effort::Routine).boxed().await?;
-        if self.state().await.version != state.version {
+        if self.state().await?.version != state.version {
             return Err(TierMoveError::Invalid(
                 "another command has completed or cancelled the move".to_owned(),
             ));
@@ -225,7 +234,7 @@ impl TierMove {
 
     /// The steps after the switch, if there are any left.
     async fn leave(&self, copied: &Copied) -> Result<(), TierMoveError> {
-        let state = self.state().await;
+        let state = self.state().await?;
         if state.leaving.is_empty() {
             return Ok(());
         }
@@ -240,9 +249,9 @@ impl TierMove {
         Ok(())
     }
 
-    async fn state(&self) -> SetTierLocation {
-        self.metadata.catch_up().await;
-        self.metadata.topology().tier_location()
+    async fn state(&self) -> Result<SetTierLocation, StaleMetadata> {
+        self.metadata.catch_up().await?;
+        Ok(self.metadata.topology().tier_location())
     }
 
     async fn transfer(&self, from: &str, to: &str) -> Result<Transfer, TierError> {

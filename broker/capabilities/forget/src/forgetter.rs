@@ -106,9 +106,7 @@ impl Forgetter {
     ) -> Result<BTreeMap<TopicPartition, i64>, String> {
         let ForgetterOptions { metadata, partitions, .. } = &self.parts;
         // A deposed leader lacks the newest records.
-        if !metadata.catch_up().await {
-            return Err("the metadata quorum does not respond".to_owned());
-        }
+        metadata.catch_up().await.map_err(|error| error.to_string())?;
         let topology = metadata.topology();
         let end_as_leader = |partition: Arc<Partition>| {
             let tp = partition.topic_partition();

@@ -66,9 +66,7 @@ impl Forgetter {
             Step::Compact { goal, seals } => answer.lags = self.compact(topic_id, goal, *seals),
             Step::Purge { goal } => {
                 // The pass has to know which clones are deleted.
-                if !self.parts.metadata.catch_up().await {
-                    return Err("the metadata quorum does not respond".to_owned());
-                }
+                self.parts.metadata.catch_up().await.map_err(|error| error.to_string())?;
                 answer.lags = self.compact(topic_id, goal, false);
                 self.parts.passes.purge(vec![topic_id]).await?;
             }

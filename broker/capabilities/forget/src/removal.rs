@@ -63,9 +63,7 @@ impl Removal {
     /// If the topic does not exist or is not compacted, or the cluster cannot do it now.
     pub async fn new(forgetter: Arc<Forgetter>, request: ForgetValues) -> Result<Self> {
         let metadata = &forgetter.parts.metadata;
-        if !metadata.catch_up().await {
-            return Err(Code::Unavailable.because("the metadata quorum does not respond"));
-        }
+        metadata.catch_up().await.map_err(|error| Code::Unavailable.because(error))?;
         let topology = metadata.topology();
         let (tenant, name) = request.name.split_once('/').unwrap_or(("", &request.name));
         let topic_id = topology.topic_by_name(tenant, name).map_or(Uuid::ZERO, |topic| topic.id);

@@ -117,11 +117,16 @@ impl Caller {
     /// show whether the topic exists.
     pub(crate) async fn require(&self, operation: Operation, topic: &str) -> Result<()> {
         let may = || self.login.may(operation, Resource::topic(topic));
-        if may() || (Box::pin(self.broker().metadata.catch_up()).await && may()) {
+        if may() {
+            return Ok(());
+        }
+        let caught_up = self.catch_up().await;
+        if may() {
             return Ok(());
         }
         let api = if operation == Operation::Write { ApiKey::Produce } else { ApiKey::Fetch };
         self.broker().audit.denied(self.login.user(), api, operation, Resource::topic(topic));
+        caught_up?;
         Err(Kind::Forbidden.because(format!(
             "the user is not authorized: this requires {operation:?} on the topic {topic}"
         )))
@@ -149,11 +154,10 @@ impl Caller {
     }
 
     pub(crate) async fn catch_up(&self) -> Result<()> {
-        match Box::pin(self.broker().metadata.catch_up()).await {
-            true => Ok(()),
-            false => Err(Kind::Unavailable
-                .because("this broker cannot reach a majority of its cluster; try again")),
-        }
+        Box::pin(self.broker().metadata.catch_up_briefly()).await.map_err(|_| {
+            Kind::Unavailable
+                .because("this broker cannot reach a majority of its cluster; try again")
+        })
     }
 
     pub(crate) fn config(&self, topic: &Topic) -> TopicConfig {

@@ -85,7 +85,7 @@ impl History {
     }
 
     async fn recent(&self, hours: &Range<i64>) -> Result<Arc<MeteredUsage>> {
-        if !self.metadata.catch_up().await {
+        if self.metadata.catch_up_briefly().await.is_err() {
             return Err(Code::Unavailable.because(
                 "this broker cannot reach a majority of the voters, so its figures may be \
                  outdated: try again, or ask another broker",

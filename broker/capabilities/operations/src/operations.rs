@@ -118,7 +118,7 @@ impl Operations {
     ) -> Result<Operation> {
         let mut entry = self.prepare(start, user);
         if !entry.lock.is_empty() {
-            self.metadata.catch_up().await;
+            self.metadata.catch_up().await.map_err(|error| Code::Unavailable.because(error))?;
         }
         if let Some(rival) = self.admit(&entry, user)? {
             return Ok(rival);

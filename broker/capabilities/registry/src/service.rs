@@ -92,7 +92,7 @@ impl Registry {
 
     async fn catch_up(&self) -> Result<()> {
         let deadline = Instant::now() + TIMEOUT;
-        while !self.0.metadata.catch_up().await {
+        while !self.0.metadata.try_catch_up().await {
             if Instant::now() >= deadline {
                 let text = "this broker cannot reach a majority of its cluster; try another broker";
                 return Err(Code::TimedOut.because(text));

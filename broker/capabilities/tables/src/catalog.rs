@@ -78,8 +78,24 @@ impl Tables {
                 .because(format!("the tables are in the catalog at {url}"))
                 .into());
         }
-        // Without a majority, a table that is a commit behind is better than none.
-        self.parts.metadata.catch_up().await;
+        // Without a majority, a table that is a commit behind is better than none. But only current
+        // metadata can say that there is no such table.
+        let is_current = self.parts.metadata.try_catch_up().await;
+        match self.answer_from_image(user, (method, path), has_parent).await {
+            Err(error) if error.status == 404 && !is_current => {
+                self.catch_up().await?;
+                self.answer_from_image(user, (method, path), has_parent).await
+            }
+            answer => answer,
+        }
+    }
+
+    async fn answer_from_image(
+        &self,
+        user: &dyn CatalogUser,
+        (method, path): (Method, &[&str]),
+        has_parent: bool,
+    ) -> Result<Value, CatalogError> {
         let topology = self.parts.metadata.topology();
         let view = View::new(&topology, user);
         Ok(match (method, path) {

@@ -140,10 +140,7 @@ impl Tables {
     }
 
     pub(crate) async fn catch_up(&self) -> Result<()> {
-        match self.parts.metadata.catch_up().await {
-            true => Ok(()),
-            false => Err(Code::Unavailable.because("the metadata quorum does not respond")),
-        }
+        self.parts.metadata.catch_up().await.map_err(|error| Code::Unavailable.because(error))
     }
 
     /// A commit counts only if no restore or unclean election has come between the writer's reads

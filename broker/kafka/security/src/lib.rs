@@ -85,4 +85,4 @@ pub use tls_files::RefusedFile;
 pub use token_verifier::TokenVerifier;
 pub use topic_name::{TOPIC_NAME_LENGTH_MAX, check_topic_name};
 pub use topic_policy::{PolicyViolation, TopicPolicy};
-pub use users::{HashingError, Users, alteration, credential_record, removal};
+pub use users::{HashingError, KnownUsers, Users, alteration, credential_record, removal};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strandline_auth::{ScramHash, Secret};
 use strandline_metadata::records::{RotatePassword, RotatedKeys};
-use strandline_metadata::{ProposeError, Refusal};
+use strandline_metadata::{ProposeError, Refusal, StaleMetadata};
 
 use super::principal::Tenant;
 use super::users::{HashingError, Users, to_scram};
@@ -35,6 +35,8 @@ pub enum RotationError {
     Hashing(#[from] HashingError),
     #[error(transparent)]
     Metadata(ProposeError),
+    #[error(transparent)]
+    Stale(#[from] StaleMetadata),
 }
 
 impl Users {
@@ -53,7 +55,7 @@ impl Users {
         if overlap > OVERLAP_MAX {
             return Err(RotationError::TooLong);
         }
-        self.catch_up().await;
+        self.metadata.catch_up().await?;
         let of_user = self.metadata.topology().credentials.of_user(user).cloned();
         let of_user = of_user.ok_or(RotationError::UnknownUser)?;
         let former_end = of_user.values().find_map(|of| Some(of.former.as_ref()?.until_ms));

@@ -25,7 +25,7 @@ use super::authenticator::Authenticator;
 use super::authorizer::Caller;
 use super::password_watch::PasswordWatch;
 use super::principal::{Principal, Tenant};
-use super::users::Users;
+use super::users::{KnownUsers, Users};
 
 /// Where an exchange is.
 #[derive(Debug, Default)]
@@ -62,6 +62,8 @@ struct Login {
 #[derive(Debug, Default)]
 struct State {
     exchange: Exchange,
+    /// From the beginning of the exchange.
+    known_users: KnownUsers,
     login: Option<Login>,
     /// The user name that the client claims.
     claimed: Option<String>,
@@ -85,6 +87,8 @@ pub enum Step {
     },
     /// The client is refused, with the text for it.
     Failed(String),
+    /// As `Failed`, but this broker may not know the password yet, so the client should try again.
+    Undecided(String),
 }
 
 /// The client wants a mechanism that the listener does not have.
@@ -118,6 +122,7 @@ impl SaslSession {
         let mechanism = mechanism.ok_or(UnknownMechanism)?;
         let mut state = self.state.lock();
         state.exchange = Exchange::Chosen(mechanism);
+        state.known_users = KnownUsers::default();
         state.sends_bare_tokens = bare_tokens;
         Ok(())
     }
@@ -179,7 +184,11 @@ impl SaslSession {
             Err(reason) => {
                 self.state.lock().failure = Some(reason.clone());
                 self.authenticator.delay_refusal().await;
-                Step::Failed(reason)
+                let known_users = self.state.lock().known_users;
+                match users.confirm_refusal(known_users).await {
+                    Ok(()) => Step::Failed(reason),
+                    Err(error) => Step::Undecided(format!("{reason}, but {error}; try again")),
+                }
             }
         }
     }
@@ -193,7 +202,8 @@ impl SaslSession {
     ) -> Result<Advanced, String> {
         let text = |error: SaslError| error.to_string();
         if matches!(exchange, Exchange::Chosen(Mechanism::Plain | Mechanism::Scram(_))) {
-            users.catch_up().await;
+            let known_users = users.begin_login().await;
+            self.state.lock().known_users = known_users;
         }
         match exchange {
             Exchange::Idle => Err("no SASL mechanism was selected".to_owned()),

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_auth::{ITERATIONS_DEFAULT, PlainMessage, ScramCredential, ScramHash, Secret};
-use strandline_metadata::Metadata;
 use strandline_metadata::records::{AlterScramCredentials, ScramCredentialRecord};
+use strandline_metadata::{Metadata, StaleMetadata};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_resources::{Blocking, random_bytes};
@@ -53,6 +53,15 @@ pub enum HashingError {
     Busy(#[from] TooManyRequests),
     #[error("the broker is stopping")]
     Stopping,
+    #[error(transparent)]
+    Stale(#[from] StaleMetadata),
+}
+
+/// How current the users are against which a login is checked.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct KnownUsers {
+    /// The index of the topology, if it may have been stale.
+    unconfirmed_index: Option<u64>,
 }
 
 impl Users {
@@ -101,7 +110,7 @@ impl Users {
         user: &str,
         password: Secret,
     ) -> Result<bool, HashingError> {
-        self.catch_up().await;
+        self.metadata.catch_up().await?;
         let hash = self.hash_of(user);
         let stored = self.passwords(user, hash).0.credential;
         let compare = move || stored.is_same(&stored.for_password(hash, password.reveal()));
@@ -109,9 +118,23 @@ impl Users {
     }
 
     /// Waits until users that were created before this moment are known. Every login waits, so that
-    /// the timing does not reveal which users exist.
-    pub async fn catch_up(&self) {
-        self.metadata.catch_up().await;
+    /// the timing does not reveal which users exist. Without a controller, the known users can still
+    /// log in.
+    pub async fn begin_login(&self) -> KnownUsers {
+        let is_current = self.metadata.try_catch_up().await;
+        KnownUsers { unconfirmed_index: (!is_current).then(|| self.metadata.topology().index) }
+    }
+
+    /// Checks that a login has not failed merely because its user or password is new.
+    ///
+    /// # Errors
+    /// If that is possible. The client has to try again.
+    pub async fn confirm_refusal(&self, known: KnownUsers) -> Result<(), StaleMetadata> {
+        let Some(index) = known.unconfirmed_index else {
+            return Ok(());
+        };
+        self.metadata.catch_up_briefly().await?;
+        (self.metadata.topology().index == index).then_some(()).ok_or(StaleMetadata)
     }
 
     /// The password of `user`, and its former one during an overlap. For a user that does not

@@ -58,7 +58,7 @@ pub(super) fn serving(process: &Process) -> Result<&Metadata, String> {
 }
 
 async fn check_synced(metadata: &Metadata) -> Result<(), String> {
-    let is_current = metadata.catch_up().await;
+    let is_current = metadata.try_catch_up().await;
     let (topology, own) = (metadata.topology(), metadata.broker_id());
     if !is_current || !topology.is_live(own, Some(metadata.incarnation())) {
         return Err("catching up with the metadata\n".to_owned());

@@ -145,6 +145,13 @@ impl Session {
         Ok(&self.joined()?.metadata)
     }
 
+    /// The metadata with all that any broker has confirmed, so that every broker gives the same answer.
+    pub(super) async fn current_metadata(&self) -> Result<&Metadata> {
+        let metadata = self.metadata()?;
+        metadata.catch_up().await.map_err(|error| Code::Unavailable.because(error))?;
+        Ok(metadata)
+    }
+
     pub(super) fn store(&self) -> Result<&StoreServices> {
         self.serving()?.store.as_ref().ok_or_else(|| self.no_store())
     }

@@ -146,7 +146,7 @@ fn by_id(api: ApiKey, version: i16) -> bool {
 }
 
 /// The numbers after every `error_code` of a response.
-fn codes(response: &str) -> Vec<i16> {
+pub(super) fn codes(response: &str) -> Vec<i16> {
     let number = |rest: &str| {
         let end = rest.find(|c: char| c != '-' && !c.is_ascii_digit()).unwrap_or(rest.len());
         rest[..end].parse().unwrap()

@@ -1,5 +1,6 @@
 //! For tests of handlers: a whole node with a client.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,9 +9,10 @@ use strandline_broker::api::dispatch::{self, Reply, StartedRequest};
 use strandline_broker::api::request::Incoming;
 use strandline_broker::api::{Listener, RequestContext};
 use strandline_client::Connection;
+use strandline_harness::ports::free_pair;
 use strandline_metadata::records::{CreateTopic, PartitionAssignment};
-use strandline_node::Internals;
 use strandline_node::diagnostics::Warnings;
+use strandline_node::{Internals, cluster};
 use strandline_protocol::Uuid;
 use strandline_protocol::codec::{Message, Reader, Records, Request, StrBytes, Writer};
 use strandline_protocol::compression::Codec;
@@ -19,7 +21,8 @@ use strandline_protocol::messages::{ProduceRequest, RequestHeader, ResponseHeade
 use strandline_protocol::record_batch::RecordBatchBuilder;
 use strandline_resources::random_id;
 use strandline_security::{AllowAll, Authorizer, Principal};
-use strandline_settings::{Loader, Machine, Profile};
+use strandline_settings::{Loader, Machine, Profile, Settings};
+use strandline_transport::Authority;
 
 /// A node on loopback and a temporary directory, and a connection to it.
 pub(crate) struct Node {
@@ -53,28 +56,41 @@ impl Node {
         Self::start_in(self.dir, Some(Arc::new(AllowAll)), settings).await
     }
 
+    /// Starts a cluster of two nodes. The first one is the only voter, so the second one has no
+    /// controller once the first has stopped. The second one has the id 1, like a node alone.
+    pub(crate) async fn start_pair(
+        authorizer: Arc<dyn Authorizer>,
+        settings: &[&str],
+    ) -> [Self; 2] {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let ports = [(); 2].map(|()| free_pair().unwrap());
+        let own = [0, 1].map(|index| {
+            [
+                format!("node.id={}", 2 - index),
+                format!("cluster.listener=127.0.0.1:{}", ports[index]),
+                format!("cluster.join=127.0.0.1:{}", ports[0]),
+                "metadata.voters=1".to_owned(),
+            ]
+        });
+        let all = own.each_ref().map(|own| {
+            own.iter().map(String::as_str).chain(settings.iter().copied()).collect::<Vec<_>>()
+        });
+        let [first, second] = [0, 1].map(|index| load(dirs[index].path(), &all[index]));
+        cluster::init(&first, Vec::new()).await.unwrap();
+        let authority = Authority::open(&cluster::certificates_dir(&first)).unwrap();
+        authority.issue(1, &cluster::certificates_dir(&second)).unwrap();
+        let [first, second] = dirs;
+        let voter = Box::pin(Self::start_in(first, Some(Arc::clone(&authorizer)), &all[0])).await;
+        [voter, Box::pin(Self::start_in(second, Some(authorizer), &all[1])).await]
+    }
+
     async fn start_in(
         dir: tempfile::TempDir,
         authorizer: Option<Arc<dyn Authorizer>>,
         settings: &[&str],
     ) -> Self {
-        let mut loader = Loader::new(Profile::Dev, Machine::default());
-        let data = format!("data.dir={}", dir.path().join("data").display());
-        let own = [
-            data.as_str(),
-            "listeners=PLAINTEXT://127.0.0.1:0",
-            "admin.listener=127.0.0.1:0",
-            "journal.prealloc=16MiB",
-            "journal.file.size=16MiB",
-        ];
-        for assignment in own.iter().chain(settings) {
-            loader.set(assignment).unwrap();
-        }
-        let node = strandline_node::Node::start_with(
-            loader.finish().unwrap(),
-            Warnings::default(),
-            authorizer,
-        );
+        let settings = load(dir.path(), settings);
+        let node = strandline_node::Node::start_with(settings, Warnings::default(), authorizer);
         let node = node.await.unwrap();
         let limit = Duration::from_secs(30);
         let connection = Connection::open(&node.bootstrap(), "test", limit).await.unwrap();
@@ -93,6 +109,11 @@ impl Node {
     /// Its address as `host:port`.
     pub(crate) fn bootstrap(&self) -> String {
         self.node.bootstrap()
+    }
+
+    /// The addresses of its admin port, and of its port for records over HTTP.
+    pub(crate) fn http_ports(&self) -> [String; 2] {
+        [&self.node.admin(), self.node.http()].map(|url| url.replace("http://", ""))
     }
 
     /// Sends further requests as a user that has logged in.
@@ -189,6 +210,22 @@ impl Node {
         drop(self.connection);
         self.node.shutdown().await;
     }
+}
+
+fn load(dir: &Path, settings: &[&str]) -> Settings {
+    let mut loader = Loader::new(Profile::Dev, Machine::default());
+    let data = format!("data.dir={}", dir.join("data").display());
+    let own = [
+        data.as_str(),
+        "listeners=PLAINTEXT://127.0.0.1:0",
+        "admin.listener=127.0.0.1:0",
+        "journal.prealloc=16MiB",
+        "journal.file.size=16MiB",
+    ];
+    for assignment in own.iter().chain(settings) {
+        loader.set(assignment).unwrap();
+    }
+    loader.finish().unwrap()
 }
 
 /// A batch of one record with a key.

@@ -22,5 +22,6 @@ mod produce;
 mod quotas;
 mod refused_batches;
 mod share;
+mod stale_metadata;
 mod tenants;
 mod transactions;

@@ -254,6 +254,7 @@ pub fn is_allowed(
     let row = row_of(context, operation, resource.kind);
     let is_own = context.tenant.is_none() || row.is_some_and(|row| row.is_of_tenant);
     let is_allowed = is_own
+        && !context.lacks_current_metadata()
         && !is_refused_by_replica(broker, operation, resource.kind)
         && (context.is_broker || broker.authorizer.check(context.caller(), operation, resource));
     if is_allowed
@@ -301,11 +302,11 @@ fn refused(
     if is_refused_by_replica(broker, operation, resource.kind) {
         return ErrorCode::PolicyViolation;
     }
-    if context.freshness.misses() {
+    if !context.lacks_current_metadata() && context.freshness.misses() {
         broker.audit.denied(context.caller(), context.api_key, operation, resource);
     }
     let row = row_of(context, operation, resource.kind);
-    row.map_or(ErrorCode::ClusterAuthorizationFailed, |row| row.error)
+    context.missing(row.map_or(ErrorCode::ClusterAuthorizationFailed, |row| row.error))
 }
 
 fn row_of(

@@ -78,7 +78,7 @@ async fn alter_one(
     validate_only: bool,
 ) -> Result<(), ApiError> {
     let name: &str = &alteration.resource_name;
-    let (kind, changes) = authorized(broker, context, alteration).await?;
+    let (kind, changes) = authorized(broker, context, alteration)?;
     let _one = ONE_AT_A_TIME.lock().await;
     let topology = broker.metadata.topology();
     let target =
@@ -118,12 +118,12 @@ async fn alter_one(
 }
 
 /// What an alteration would mean for topics. It fails if the alteration would.
-pub(super) async fn consequences(
+pub(super) fn consequences(
     broker: &Broker,
     context: &RequestContext,
     alteration: &Alteration<'_>,
 ) -> Result<Vec<(Arc<Topic>, Consequences)>, ApiError> {
-    let (kind, changes) = authorized(broker, context, alteration).await?;
+    let (kind, changes) = authorized(broker, context, alteration)?;
     let (name, topology) = (&*alteration.resource_name, broker.metadata.topology());
     let target =
         Target { settings: &broker.settings, topology: &topology, tenant: &context.tenant };
@@ -148,7 +148,7 @@ pub(super) fn deletion_after_lifting(
     Some((Arc::clone(topic), found.deletion.filter(|_| lifts)?))
 }
 
-async fn authorized<'a, 'b>(
+fn authorized<'a, 'b>(
     broker: &Broker,
     context: &RequestContext,
     alteration: &'a Alteration<'b>,
@@ -161,14 +161,6 @@ async fn authorized<'a, 'b>(
     authorization::require(broker, context, Operation::AlterConfigs, kind.resource(name))
         .map_err(ApiError::plain)?;
     let changes = alteration.changes.as_ref().map_err(Clone::clone)?;
-    // Another broker may just have set or lifted the protection.
-    let is_protected = configured_topic(&broker.metadata.topology(), &context.tenant, name)
-        .is_ok_and(|topic| topic.is_protected());
-    if kind == ResourceType::Topic
-        && (is_protected || changes.iter().any(|it| it.name == PROTECTION))
-    {
-        broker.metadata.catch_up().await;
-    }
     Ok((kind, changes))
 }
 

@@ -98,8 +98,8 @@ fn allow(broker: &Broker, context: &RequestContext, name: &str) -> Result<(), Ap
     }
     authorization::require(broker, context, Operation::Create, Resource::topic(name)).map_err(
         |code| match code {
-            ErrorCode::PolicyViolation => ApiError::plain(code),
-            _ => ApiError::new(code, "Authorization failed."),
+            ErrorCode::TopicAuthorizationFailed => ApiError::new(code, "Authorization failed."),
+            _ => ApiError::plain(code),
         },
     )
 }

@@ -81,7 +81,7 @@ async fn delete(
     let tp = TopicPartition { topic_id, partition: asked.partition_index };
     let partition = broker.leading(&tp)?;
 
-    if !partition.topic().config().cleanup_delete || is_protected(broker, topic_id).await {
+    if !partition.topic().config().cleanup_delete || is_protected(broker, topic_id) {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.high_watermark();
@@ -100,14 +100,9 @@ async fn delete(
     Ok(partition.log().log_start_offset())
 }
 
-/// Another broker may just have lifted the protection. The metadata refuses the deletion if one has
-/// just set it.
-async fn is_protected(broker: &Broker, topic_id: Uuid) -> bool {
-    let is_set = || broker.metadata.topology().topic(&topic_id).is_some_and(|it| it.is_protected());
-    if is_set() {
-        broker.metadata.catch_up().await;
-    }
-    is_set()
+/// The metadata also refuses the deletion, in case another broker has just set the protection.
+fn is_protected(broker: &Broker, topic_id: Uuid) -> bool {
+    broker.metadata.topology().topic(&topic_id).is_some_and(|topic| topic.is_protected())
 }
 
 /// Commits a log start and applies it.

@@ -143,7 +143,8 @@ fn resolve(
         None => {
             check_enabled(broker, context)?;
             let topic = Namespace.topic_by_id(&topology, &context.tenant, &asked.topic_id);
-            let topic = topic.ok_or_else(|| ApiError::plain(ErrorCode::UnknownTopicId))?;
+            let unknown = || ApiError::plain(context.missing(ErrorCode::UnknownTopicId));
+            let topic = topic.ok_or_else(unknown)?;
             require(Operation::Delete, &topic.name).map_err(ApiError::plain)?;
             check_not_written(broker, topic)?;
             Ok(Arc::clone(topic))

@@ -37,8 +37,6 @@ pub(super) async fn handle(
     preview: i8,
     alterations: Vec<Alteration<'_>>,
 ) -> IncrementalAlterConfigsResponse {
-    // A preview that misses the last change of a config would be wrong.
-    broker.metadata.catch_up().await;
     let (mut responses, mut changes) = (Vec::new(), BTreeMap::new());
     let mut warnings = BTreeMap::new();
     // Each count waits for the leaders, so a request gets at most one for a refusal.
@@ -48,7 +46,7 @@ pub(super) async fn handle(
         let found = match preview {
             EMPTY => of_topic(broker, context, name, Deletion::Records),
             DELETE => of_topic(broker, context, name, Deletion::Topic),
-            _ => config_alteration::consequences(broker, context, &alteration).await,
+            _ => config_alteration::consequences(broker, context, &alteration),
         };
         let mut refused = found.as_ref().err().cloned();
         for (topic, found) in found.unwrap_or_default() {

@@ -206,7 +206,11 @@ fn describe_resource(
     };
     match kind {
         ResourceType::Topic => {
-            let topic = configured_topic(&topology, &context.tenant, name)?;
+            let found = configured_topic(&topology, &context.tenant, name);
+            let topic = found.map_err(|error| match error.code {
+                ErrorCode::UnknownTopicOrPartition => ApiError::plain(context.missing(error.code)),
+                _ => error,
+            })?;
             Ok(describe::topic(settings, &topic.configs))
         }
         ResourceType::Broker if name.is_empty() => Ok(describe::broker_defaults(&stored(""))),

@@ -75,6 +75,13 @@ pub async fn handle(
         // Named topics carry the error; the others stay hidden.
         let refusal = |name| refused(name, ErrorCode::TopicAuthorizationFailed);
         topics.extend(hidden.into_iter().map(refusal));
+        for topic in &mut topics {
+            if let code @ (ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::TopicAuthorizationFailed) = ErrorCode::from_code(topic.error_code)
+            {
+                topic.error_code = context.missing(code).code();
+            }
+        }
     }
     DescribeTopicPartitionsResponse { topics, next_cursor, ..Default::default() }
 }

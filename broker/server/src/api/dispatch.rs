@@ -21,7 +21,6 @@ use strandline_tenancy::{Account, Rate, Work};
 use super::broker::Broker;
 use super::context::RequestContext;
 use super::forwarding::NO_CONNECTION;
-use super::metadata_freshness::is_administrative;
 use super::request::{Incoming, RequestError};
 use super::{answer, api_versions, fetch, produce, sasl_authenticate};
 
@@ -166,12 +165,10 @@ async fn answer_with_current_metadata(
     incoming: &mut Incoming,
     to: &ResponseTo,
 ) -> Result<Reply, RequestError> {
-    if is_administrative(incoming.api) {
-        broker.catch_up(context).await;
-    }
+    broker.prepare_metadata(context).await;
     let body = incoming.body.clone();
     let reply = answer(broker, context, incoming, to).await?;
-    if !context.freshness.is_in_doubt() || !broker.catch_up(context).await {
+    if !context.freshness.is_in_doubt() || !broker.reconsider(context).await {
         return Ok(reply);
     }
     incoming.body = body;

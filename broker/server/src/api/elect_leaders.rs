@@ -99,7 +99,6 @@ async fn recover(
     names: Vec<Name>,
     deadline: tokio::time::Instant,
 ) -> Vec<(Name, Elected)> {
-    broker.metadata.catch_up().await;
     let topology = broker.metadata.topology();
     let (mut results, mut leaderless) = (Vec::new(), BTreeMap::new());
     for name in names {
@@ -114,8 +113,9 @@ async fn recover(
     }
     let partitions: Vec<TopicPartition> = leaderless.keys().copied().collect();
     let recovered = tokio::time::timeout_at(deadline, broker.recovery.recover(&partitions)).await;
-    // The new leaders may have proposed their elections through another broker.
-    broker.metadata.catch_up().await;
+    // The new leaders may have proposed their elections through another broker. The outcomes
+    // are certain without that, and their reports of lost records must not be dropped.
+    broker.metadata.try_catch_up().await;
     let unavailable = |reason| ApiError::new(ErrorCode::EligibleLeadersNotAvailable, reason);
     let outcomes = recovered.unwrap_or_default().into_iter();
     let outcomes = outcomes.map(|outcome| outcome.map(|it| Some(it.into())).map_err(unavailable));

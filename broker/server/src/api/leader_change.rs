@@ -22,7 +22,7 @@ impl Broker {
     pub(super) async fn wait_for_leader(&self, context: &RequestContext, tp: &TopicPartition) {
         let decided = async {
             self.metadata.wait_for_suspects().await;
-            self.catch_up(context).await;
+            self.try_catch_up(context).await;
             let mut changes = self.metadata.watch();
             loop {
                 let topology = self.metadata.topology();

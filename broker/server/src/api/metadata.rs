@@ -31,7 +31,7 @@ pub async fn handle(
     let is_list = |topics: &&Vec<_>| !topics.is_empty() || context.api_version > 0;
     match request.topics.as_ref().filter(is_list) {
         None => {
-            broker.catch_up(context).await;
+            broker.try_catch_up(context).await;
             answer.all();
         }
         Some(topics) if !names_only(context, topics) => return unsupported(topics),
@@ -196,7 +196,7 @@ impl<'a> Answer<'a> {
         match TopicRef::Id(id).resolve(self.broker, self.context, Operation::Describe) {
             Ok(topic) => self.describe(&self.broker.metadata.topology(), &topic),
             // An id must not reveal a topic that the client may not see.
-            Err(_) => failed(None, id, ErrorCode::UnknownTopicId),
+            Err(_) => failed(None, id, self.context.missing(ErrorCode::UnknownTopicId)),
         }
     }
 

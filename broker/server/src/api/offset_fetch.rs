@@ -181,6 +181,8 @@ impl View<'_> {
             Ok(found) => Some(found),
             // There are no offsets for it, which is no error.
             Err(ErrorCode::UnknownTopicOrPartition) => None,
+            // Clients retry this error only if it is the group's.
+            Err(error @ ErrorCode::CoordinatorNotAvailable) => return Err(error),
             Err(error) => return Ok(refused(topic, error)),
         };
         let mut partitions = Vec::with_capacity(topic.partition_indexes.len());

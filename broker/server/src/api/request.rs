@@ -77,36 +77,7 @@ impl Incoming {
 
     /// Whether only one broker may answer the request: the coordinator of a group or a transactional id.
     pub fn is_coordinated(&self) -> bool {
-        matches!(
-            self.api,
-            ApiKey::AddOffsetsToTxn
-                | ApiKey::AddPartitionsToTxn
-                | ApiKey::AlterShareGroupOffsets
-                | ApiKey::ConsumerGroupDescribe
-                | ApiKey::ConsumerGroupHeartbeat
-                | ApiKey::DeleteGroups
-                | ApiKey::DeleteShareGroupOffsets
-                | ApiKey::DescribeGroups
-                | ApiKey::DescribeShareGroupOffsets
-                | ApiKey::DescribeTransactions
-                | ApiKey::EndTxn
-                | ApiKey::Heartbeat
-                | ApiKey::InitProducerId
-                | ApiKey::JoinGroup
-                | ApiKey::LeaveGroup
-                | ApiKey::ListGroups
-                | ApiKey::ListTransactions
-                | ApiKey::OffsetCommit
-                | ApiKey::OffsetDelete
-                | ApiKey::OffsetFetch
-                | ApiKey::ShareGroupDescribe
-                | ApiKey::ShareGroupHeartbeat
-                | ApiKey::StreamsGroupDescribe
-                | ApiKey::StreamsGroupHeartbeat
-                | ApiKey::StreamsGroupTopologyDescriptionUpdate
-                | ApiKey::SyncGroup
-                | ApiKey::TxnOffsetCommit
-        )
+        is_coordinated(self.api)
     }
 
     /// Reads the header of a frame, which holds `frame_memory`. The decoded request takes its memory from `pool`.
@@ -185,4 +156,38 @@ impl Incoming {
         let is_scarce = |pool: &Pool| (pool.available() as u64) < pool.limit() / DECODED_SHARE;
         pools.into_iter().all(is_scarce)
     }
+}
+
+/// Whether a group or transaction coordinator answers the requests of an API.
+pub(super) fn is_coordinated(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::AddOffsetsToTxn
+            | ApiKey::AddPartitionsToTxn
+            | ApiKey::AlterShareGroupOffsets
+            | ApiKey::ConsumerGroupDescribe
+            | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::DeleteGroups
+            | ApiKey::DeleteShareGroupOffsets
+            | ApiKey::DescribeGroups
+            | ApiKey::DescribeShareGroupOffsets
+            | ApiKey::DescribeTransactions
+            | ApiKey::EndTxn
+            | ApiKey::Heartbeat
+            | ApiKey::InitProducerId
+            | ApiKey::JoinGroup
+            | ApiKey::LeaveGroup
+            | ApiKey::ListGroups
+            | ApiKey::ListTransactions
+            | ApiKey::OffsetCommit
+            | ApiKey::OffsetDelete
+            | ApiKey::OffsetFetch
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::ShareGroupHeartbeat
+            | ApiKey::StreamsGroupDescribe
+            | ApiKey::StreamsGroupHeartbeat
+            | ApiKey::StreamsGroupTopologyDescriptionUpdate
+            | ApiKey::SyncGroup
+            | ApiKey::TxnOffsetCommit
+    )
 }

@@ -31,6 +31,8 @@ pub async fn handle(
             answer(message, i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX))
         }
         Step::Failed(reason) => refusal(&reason),
+        // Java clients give up after SASL_AUTHENTICATION_FAILED, and reconnect after other errors.
+        Step::Undecided(reason) => failed(ErrorCode::RequestTimedOut, reason),
     }
 }
 

@@ -85,9 +85,6 @@ impl TopicRef {
                 (namespace.topic_by_id(&topology, tenant, id), ErrorCode::UnknownTopicId)
             }
         };
-        topic.cloned().ok_or_else(|| {
-            context.freshness.misses();
-            error
-        })
+        topic.cloned().ok_or_else(|| context.missing(error))
     }
 }

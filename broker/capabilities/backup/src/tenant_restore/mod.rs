@@ -116,7 +116,7 @@ impl TenantRestoration<'_> {
     /// See [`TenantRestoreError`].
     pub async fn run(&self) -> Result<()> {
         let StoredTopics { metadata, points, restoring, .. } = self.topics;
-        metadata.catch_up().await;
+        metadata.catch_up().await.map_err(RestorePointError::from)?;
         self.check_state()?;
         // Restores share a scratch directory.
         let _one = match self.request.dry_run {

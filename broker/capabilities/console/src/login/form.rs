@@ -77,7 +77,7 @@ fn takes_passwords(login: &Login) -> bool {
 async fn with_password(incoming: &Incoming<'_>, login: &Login) -> Result<Response> {
     let (options, name) = (&incoming.console.options, incoming.parameters.text("user"));
     let password = Secret::new(incoming.parameters.text("password"));
-    options.users.catch_up().await;
+    let known_users = options.users.begin_login().await;
     let message = PlainMessage { user: name.to_owned(), password };
     let host = incoming.peer.host;
     let verified = match takes_passwords(login) {
@@ -99,6 +99,9 @@ async fn with_password(incoming: &Incoming<'_>, login: &Login) -> Result<Respons
     let claimed = login.authenticator.claimed(name);
     options.usages.audit.login_refused(Some(&claimed), host, ADMIN, &error.to_string());
     login.authenticator.delay_refusal().await;
+    if let Err(stale) = options.users.confirm_refusal(known_users).await {
+        return Err(Error::unavailable(format!("The login has failed, but {stale}. Try again.")));
+    }
     Err(match error {
         PasswordError::Wrong => Error::forbidden("The username or the password is wrong."),
         PasswordError::Address(_) => Error::forbidden(format!("Access is refused: {error}.")),

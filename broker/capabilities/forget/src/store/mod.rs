@@ -137,7 +137,7 @@ impl<'a> StoreCleaner<'a> {
         }
         let tails = backup.all_tails().await?;
         // After the listings, so that the roots know every object that was committed before.
-        self.metadata.catch_up().await;
+        self.metadata.catch_up().await?;
         let roots = self.collection.roots_of(&self.relatives).boxed().await?;
         let needs = self.needs(topic, examined, roots).boxed().await?;
         let mut search = Search::new(self.store, needs, goal_ms, holds);

@@ -41,6 +41,8 @@ pub(super) struct Page {
     pub(super) records_max: usize,
     pub(super) bytes_max: usize,
     pub(super) records: usize,
+    /// Whether a record has an `error` instead of its decoded key or value.
+    pub(super) has_undecoded: bool,
     pub(super) bytes: Vec<u8>,
 }
 
@@ -149,6 +151,7 @@ impl Page {
             push_json(out, record);
         }
         self.records += 1;
+        self.has_undecoded |= record.error.is_some();
     }
 }
 

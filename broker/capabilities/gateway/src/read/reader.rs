@@ -267,10 +267,10 @@ impl Reader {
 
     async fn fill_elsewhere(&mut self, mut page: Page) -> Result<Page> {
         let mut effort = Effort::Linear(self.backlog.bytes());
-        let mut decoding = None;
+        let (mut decoding, mut caught_up) = (None, Ok(()));
         if !self.decoded.is_empty() {
             // A record can arrive here before its schema does.
-            self.caller.broker().metadata.catch_up().await;
+            caught_up = self.caller.catch_up().await;
             decoding =
                 Some(Decoding { decoder: self.caller.decoder(&self.topic), parts: self.decoded });
             effort = Effort::Schemas;
@@ -292,6 +292,10 @@ impl Reader {
         };
         let (backlog, page) = self.caller.compute(effort, work).await?;
         self.backlog = backlog;
+        // Known schemas decode without current metadata, but an unknown one may only be new.
+        if page.has_undecoded {
+            caught_up?;
+        }
         Ok(page)
     }
 

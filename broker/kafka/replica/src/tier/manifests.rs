@@ -97,7 +97,9 @@ impl ManifestLog for MetadataManifests {
     }
 
     async fn catch_up(&self) {
-        self.metadata.catch_up().await;
+        // Stale members can only make a sibling look like a stranger, which stops deletions. And the
+        // last brokers of a stopping cluster have to upload their tails without a majority.
+        self.metadata.try_catch_up().await;
     }
 
     fn store_id(&self) -> Uuid {

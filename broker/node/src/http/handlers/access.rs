@@ -75,7 +75,7 @@ pub(super) async fn rotate_password(
         RotationError::TooLong | RotationError::SamePassword => Code::Invalid.because(error),
         RotationError::UnknownUser => Code::NotFound.because(format!("there is no user `{name}`")),
         RotationError::InOverlap | RotationError::Changed => Code::Conflict.because(error),
-        RotationError::Hashing(_) => Code::Unavailable.because(error),
+        RotationError::Hashing(_) | RotationError::Stale(_) => Code::Unavailable.because(error),
         RotationError::Metadata(error) => not_committed(error),
     })?;
     let overlap_end = strandline_backup::date(overlap_end_ms).to_string();

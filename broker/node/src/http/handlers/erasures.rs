@@ -21,8 +21,7 @@ const HIDDEN_REASON: &str = "the operator has to remove an obstacle";
 const STATUS_LINES_MAX: usize = 5;
 
 pub(super) async fn list(cx: &Session, request: ListErasures) -> Result<Page<Erasure>> {
-    let metadata = cx.metadata()?;
-    metadata.catch_up().await;
+    let metadata = cx.current_metadata().await?;
     let key = |of: &Erasure| format!("{:019} {}", of.requested_ms, of.id);
     Ok(request.page(visible(cx, metadata, |_| true), key))
 }
@@ -31,7 +30,7 @@ pub(super) async fn get(cx: &Session, request: GetErasure) -> Result<Erasure> {
     let (metadata, id) = (cx.metadata()?, request.id.parse::<Uuid>().ok());
     let find = || visible(cx, metadata, |erasure| Some(erasure.id) == id).pop();
     if find().is_none() {
-        metadata.catch_up().await;
+        cx.current_metadata().await?;
     }
     find().ok_or_else(|| Code::NotFound.because(format!("there is no erasure {}", request.id)))
 }
@@ -43,8 +42,7 @@ pub(super) async fn erase_topic(cx: &Session, request: EraseTopic) -> Result<Era
     if !cx.process.settings.get(&DELETE_TOPIC_ENABLE) {
         return Err(Code::Conflict.because("topic deletion is disabled (delete.topic.enable)"));
     }
-    let metadata = cx.metadata()?;
-    metadata.catch_up().await;
+    let metadata = cx.current_metadata().await?;
     let topology = metadata.topology();
     let ids = topology.topics_to_erase(metadata.tables(), tenant, Some(name));
     if ids.is_empty() {

@@ -144,13 +144,13 @@ pub(super) async fn topics(cx: &Session, request: ListLinkedTopics) -> Result<Pa
 
 pub(super) async fn set(cx: &Session, request: SetLink) -> Result<()> {
     // Another broker may just have stored the groups that the link keeps.
-    cx.metadata()?.catch_up().await;
+    cx.current_metadata().await?;
     let (links, definition) = accepting(cx, &request)?;
     links.set(&definition).await.map_err(invalid)
 }
 
 pub(super) async fn inventory(cx: &Session, request: GetLinkInventory) -> Result<LinkInventory> {
-    cx.metadata()?.catch_up().await;
+    cx.current_metadata().await?;
     let links = having(cx, request.tenant.as_deref(), &request.name)?;
     Box::pin(links.inventory(&request.name)).await.map_err(failed)
 }
@@ -159,7 +159,7 @@ pub(super) async fn definitions(
     cx: &Session,
     request: ListLinkDefinitions,
 ) -> Result<Page<LinkDefinition>> {
-    cx.metadata()?.catch_up().await;
+    cx.current_metadata().await?;
     let definitions = links(cx, request.tenant.as_deref())?.definitions();
     Ok(request.page(definitions.iter().map(Definition::without_secrets), |it| it.name.clone()))
 }

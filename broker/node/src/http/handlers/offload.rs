@@ -15,11 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(500);
 
 pub(super) async fn offload(cx: &Session, request: OffloadTopic) -> Result<Offloaded> {
     cx.store()?;
-    let metadata = cx.metadata()?;
     // The topic may be new, and a follower needs to know what its leader has uploaded.
-    if !metadata.catch_up().await {
-        return Err(Code::Unavailable.because("the metadata quorum does not respond"));
-    }
+    let metadata = cx.current_metadata().await?;
     let (topology, name) = (metadata.topology(), &request.name);
     let (tenant, own_name) = name.split_once('/').unwrap_or(("", name));
     let topic = topology.topic_by_name(tenant, own_name);

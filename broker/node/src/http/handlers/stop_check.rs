@@ -22,7 +22,7 @@ pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Resu
     // A broker that has just failed is not fenced yet, so each one is asked.
     let reachable = metadata.reachable_members().await;
     let members = metadata.members().await;
-    if !metadata.catch_up().await {
+    if !metadata.try_catch_up().await {
         return Err(Code::Unavailable.because(
             "the metadata has no leader, or this broker cannot reach it; see: strandline cluster status",
         ));

@@ -35,7 +35,7 @@ impl Session {
 
 pub(super) async fn list(cx: &Session, request: ListTables) -> Result<Page<Table>> {
     let tables = cx.tables()?;
-    cx.metadata()?.catch_up().await;
+    cx.current_metadata().await?;
     Ok(request.page(visible(cx, tables)?, |table| table.topic.clone()))
 }
 
@@ -110,8 +110,7 @@ fn visible(cx: &Session, tables: &Tables) -> Result<Vec<Table>> {
 
 async fn find(cx: &Session, text: &str) -> Result<(Arc<Topic>, Table)> {
     let (tables, (tenant, name)) = (cx.tables()?, split(cx, text)?);
-    cx.metadata()?.catch_up().await;
-    let topology = cx.metadata()?.topology();
+    let topology = cx.current_metadata().await?.topology();
     let topic = topology.topic_by_name(tenant, name);
     let topic = topic.ok_or_else(|| {
         Code::NotFound.because(format!("there is no topic {text}; see `strandline table list`"))

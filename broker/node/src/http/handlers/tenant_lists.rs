@@ -40,7 +40,14 @@ pub(super) async fn list(cx: &Session, request: ListTenants) -> Result<Page<Tena
             sum.iter_mut().zip(parts).for_each(|(sum, part)| *sum += part);
         }
     }
-    let topology = tenants::current(cx).await?;
+    // The counters of one broker are statistics, which it also shows without a controller.
+    let topology = match request.broker {
+        Some(_) => {
+            cx.metadata()?.try_catch_up().await;
+            cx.metadata()?.topology()
+        }
+        None => tenants::current(cx).await?,
+    };
     if request.broker.is_none() && cx.process.settings.get(&TENANT_USERS) {
         for name in tenants::names(cx.metadata()?, &topology) {
             sums.entry(name).or_default();

@@ -175,12 +175,8 @@ fn protected_topics(topology: &Topology, tenant: &str) -> Vec<String> {
     names.into_iter().collect()
 }
 
-/// The metadata with all that any broker has confirmed, so that every broker gives the same answer.
 pub(super) async fn current(cx: &Session) -> Result<Arc<Topology>> {
-    let metadata = cx.metadata()?;
-    // A broker that is cut off answers from what it has; its changes fail anyway.
-    metadata.catch_up().await;
-    Ok(metadata.topology())
+    Ok(cx.current_metadata().await?.topology())
 }
 
 /// All tenants, including those that exist only through the names of their users.

@@ -194,7 +194,7 @@ pub(super) fn moving(
     let parts = (store.tier_move.through(entry.metadata.clone()), entry.reporter.clone(), url);
     let (moving, reporter, url) = parts.clone();
     let work = Work::new(async move {
-        if is_continued && !moving.has_begun(&url).await {
+        if is_continued && !moving.has_begun(&url).await.map_err(|error| not_moved(error.into()))? {
             let text = "the move was cancelled, or had not begun when its broker stopped";
             return Err(Code::Conflict.because(text));
         }
@@ -213,7 +213,7 @@ pub(super) fn moving(
     let (moving, reporter, url) = parts;
     work.undone_by(async move {
         // A move to another store is not this operation's to cancel.
-        if moving.is_moving_to(&url).await {
+        if moving.is_moving_to(&url).await.map_err(|error| not_moved(error.into()))? {
             reporter.note(cancel(&moving).await?);
         }
         Ok(())
@@ -242,7 +242,7 @@ async fn cancel(moving: &TierMove) -> Result<String> {
 fn not_moved(error: TierMoveError) -> Problem {
     let code = match &error {
         TierMoveError::Store(error) if error.kind() == ErrorKind::Retriable => Code::Unavailable,
-        TierMoveError::Point(_) => Code::Unavailable,
+        TierMoveError::Point(_) | TierMoveError::Stale(_) => Code::Unavailable,
         _ => Code::Conflict,
     };
     code.because(error.to_string().replace('\n', " "))

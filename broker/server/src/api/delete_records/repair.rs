@@ -34,7 +34,7 @@ pub(super) async fn handle(
         ..Default::default()
     };
     let offsets = asked.lost_from..asked.lost_to;
-    if asked.check_from < 0 && asked.is_forced && super::is_protected(broker, topic_id).await {
+    if asked.check_from < 0 && asked.is_forced && super::is_protected(broker, topic_id) {
         let refusal = strandline_security::refusal_of_protected(
             &partition.topic().name,
             "offsets that may have a copy cannot be discarded",

@@ -28,7 +28,7 @@ pub(super) async fn check(
     match check_once(broker, context, partition, batch.clone()).await {
         Err(rejected) if rejected.code == ErrorCode::InvalidRecord => {
             // The producer may have registered its schema through another broker a moment ago.
-            if !broker.metadata.catch_up().await {
+            if broker.metadata.catch_up_briefly().await.is_err() {
                 let text = "the schema registry is unavailable";
                 return Err(Rejected::new(ErrorCode::RequestTimedOut, text));
             }

@@ -134,7 +134,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 })
             }
             // There is no form for an error.
-            Step::Failed(_) => Ok(()),
+            Step::Failed(_) | Step::Undecided(_) => Ok(()),
         }
     }
 }
