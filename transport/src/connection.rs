@@ -19,6 +19,7 @@ use tokio::runtime::Handle;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 
+use crate::addresses::{Addresses, resolve};
 use crate::certificates::{Certificates, Loaded, Name, cluster_name};
 use crate::error::LinkError;
 use crate::frame::{self, Receiver, Sender, Stream};
@@ -69,67 +70,6 @@ pub(crate) struct Shared {
     pub(crate) addresses: Addresses,
     /// Processes that have connected to this one, on either lane.
     pub(crate) connected: broadcast::Sender<Peer>,
-}
-
-/// Addresses of the other nodes.
-#[derive(Debug, Default)]
-pub(crate) struct Addresses {
-    by_node: Mutex<HashMap<NodeId, Address>>,
-}
-
-/// The address of one node, from two sources.
-#[derive(Debug, Default)]
-struct Address {
-    /// The address in the cluster metadata. It may be outdated when nodes restart with different
-    /// addresses.
-    set: Option<String>,
-    /// The address at which the node has responded. It is used until the cluster names a different
-    /// address, or another node responds there.
-    found: Option<String>,
-}
-
-impl Addresses {
-    pub(crate) fn set(&self, node: NodeId, address: &str) {
-        let mut by_node = self.by_node.lock();
-        let known = by_node.entry(node).or_default();
-        if known.set.as_deref().is_some_and(|former| former != address) {
-            known.found = None;
-        }
-        known.set = Some(address.to_owned());
-    }
-
-    pub(crate) fn found(&self, node: NodeId, address: &str) {
-        self.by_node.lock().entry(node).or_default().found = Some(address.to_owned());
-    }
-
-    /// Another node answers where this one was found.
-    fn forget_found(&self, node: NodeId) {
-        if let Some(known) = self.by_node.lock().get_mut(&node) {
-            known.found = None;
-        }
-    }
-
-    pub(crate) async fn resolve(&self, node: NodeId, lane: Lane) -> Result<SocketAddr, LinkError> {
-        let known = |known: &Address| known.found.clone().or_else(|| known.set.clone());
-        let address = self.by_node.lock().get(&node).and_then(known);
-        resolve(&address.ok_or(LinkError::Unknown(node))?, lane).await
-    }
-}
-
-async fn resolve(address: &str, lane: Lane) -> Result<SocketAddr, LinkError> {
-    let failed = |reason: &str| LinkError::Lost(format!("cannot resolve `{address}`: {reason}"));
-    let mut found = match address.parse() {
-        Ok(found) => found,
-        Err(_) => {
-            let found = tokio::net::lookup_host(address).await;
-            let mut found = found.map_err(|error| failed(&error.to_string()))?;
-            found.next().ok_or_else(|| failed("no address"))?
-        }
-    };
-    if lane == Lane::Bulk {
-        found.set_port(found.port().wrapping_add(1));
-    }
-    Ok(found)
 }
 
 /// The socket of a lane and its connections.
@@ -255,29 +195,32 @@ impl Endpoint {
         number: u8,
         service: Service,
     ) -> Result<Stream, LinkError> {
+        frame::begin(&self.connection(node, number).await?, service).await
+    }
+
+    /// The connection with this number to `node`, which is made if necessary.
+    pub(crate) async fn connection(
+        &self,
+        node: NodeId,
+        number: u8,
+    ) -> Result<quinn::Connection, LinkError> {
         let outgoing = self.outgoing.to(node, number);
         let mut state = outgoing.0.lock().await;
         if let Some((connection, _)) = &state.open {
             if connection.close_reason().is_none() {
-                let connection = connection.clone();
-                drop(state);
-                return frame::begin(&connection, service).await;
+                return Ok(connection.clone());
             }
             state.open = None;
         }
         if let Some(failed) = state.failed.as_ref().filter(|failed| Instant::now() < failed.until) {
             return Err(failed.error.clone());
         }
-        let connected = async {
-            let address = self.shared.addresses.resolve(node, self.lane).await?;
-            Box::pin(self.connect_numbered(address, node, number)).await
-        };
-        match connected.await {
+        let connect = |address| self.connect_numbered(address, node, number);
+        match Box::pin(self.shared.addresses.connect(node, self.lane, connect)).await {
             Ok((connection, peer)) => {
                 state.failed = None;
                 state.open = Some((connection.clone(), peer));
-                drop(state);
-                frame::begin(&connection, service).await
+                Ok(connection)
             }
             Err(error) => {
                 if matches!(error, LinkError::Refused(_)) {
@@ -300,9 +243,10 @@ impl Endpoint {
 
     /// Connects to an address and keeps its node's address.
     pub(crate) async fn find(&self, address: &str) -> Result<NodeId, LinkError> {
-        let (connection, peer) =
-            self.connect(&self.endpoint, resolve(address, self.lane).await?, None).await?;
+        let resolved = resolve(address, self.lane).await?;
+        let (connection, peer) = self.connect(&self.endpoint, resolved, None).await?;
         self.shared.addresses.found(peer.node, address);
+        self.shared.addresses.confirm(peer.node, resolved);
         let outgoing = self.outgoing.to(peer.node, 0);
         *outgoing.0.lock().await = State { open: Some((connection, peer)), failed: None };
         Ok(peer.node)
@@ -360,7 +304,7 @@ impl Endpoint {
             }
             let introduced = async {
                 let stream = frame::begin(&connection, Service::Hello).await?;
-                handshake::introduce(stream, cluster_id, &self.shared.identity, name.node).await
+                handshake::introduce(stream, cluster_id, &self.shared, name.node).await
             };
             match introduced.await {
                 Ok(peer) => Ok((connection, peer)),
@@ -419,8 +363,8 @@ impl Endpoint {
             }
             let stream =
                 Stream { sender: Sender::quic(sender), receiver: Receiver::quic(receiver) };
-            let identity = &self.shared.identity;
-            let answered = handshake::answer(stream, loaded.name.cluster_id, identity, name).await;
+            let cluster_id = loaded.name.cluster_id;
+            let answered = handshake::answer(stream, cluster_id, &self.shared, name).await;
             if answered.is_err() {
                 // The peer closes it when it has read the reason.
                 connection.closed().await;
@@ -430,6 +374,7 @@ impl Endpoint {
         let greeted = tokio::time::timeout(CONNECT_TIMEOUT, greeting).await;
         let late = |_| LinkError::Lost("the handshake timed out".to_owned());
         let (connection, peer) = greeted.map_err(late)??;
+        self.shared.addresses.connected_from(peer.node, address.ip());
         self.outgoing.close_former(peer).await;
         // Fails only if there is no receiver.
         let _ = self.shared.connected.send(peer);

@@ -8,10 +8,11 @@ use std::ops::RangeInclusive;
 use strandline_protocol::Uuid;
 
 use crate::certificates::Name;
+use crate::connection::Shared;
 use crate::error::LinkError;
 use crate::frame::Stream;
 use crate::link::{NodeId, Peer};
-use crate::records::{self, Hello, HelloAnswer};
+use crate::records::{self, Hello, HelloAnswer, NodeSource};
 
 /// Versions of the protocol between nodes that this build speaks.
 const PROTOCOL: RangeInclusive<i16> = 1..=1;
@@ -27,13 +28,14 @@ pub struct Identity {
     pub levels: RangeInclusive<i32>,
 }
 
-/// Introduces `identity` on the first stream of a connection to `node`.
+/// Introduces this node on the first stream of a connection to `node`.
 pub(crate) async fn introduce(
     mut stream: Stream,
     cluster_id: Uuid,
-    identity: &Identity,
+    shared: &Shared,
     node: NodeId,
 ) -> Result<Peer, LinkError> {
+    let identity = &shared.identity;
     let hello = Hello {
         protocol_min: *PROTOCOL.start(),
         protocol_max: *PROTOCOL.end(),
@@ -52,6 +54,10 @@ pub(crate) async fn introduce(
             Err(LinkError::Refused(format!("node {node} refused the connection: {refusal}")))
         }
         None => {
+            let parse = |source: &NodeSource| {
+                Some((source.node_id.cast_unsigned(), source.ip.parse().ok()?))
+            };
+            shared.addresses.add_sources(answer.sources.iter().filter_map(parse));
             Ok(Peer { node, incarnation: answer.incarnation, directory_id: answer.directory_id })
         }
     }
@@ -61,12 +67,19 @@ pub(crate) async fn introduce(
 pub(crate) async fn answer(
     mut stream: Stream,
     cluster_id: Uuid,
-    identity: &Identity,
+    shared: &Shared,
     name: Name,
 ) -> Result<Peer, LinkError> {
+    let identity = &shared.identity;
     let hello: Hello = records::decode(stream.receiver.receive().await?.unwrap_or_default())?;
     let refusal = refusal(&hello, cluster_id, &identity.levels);
+    let sources = shared
+        .addresses
+        .sources()
+        .into_iter()
+        .map(|(node, ip)| NodeSource { node_id: node.cast_signed(), ip: ip.to_string().into() });
     let answer = HelloAnswer {
+        sources: sources.collect(),
         refusal: refusal.as_deref().map(Into::into),
         protocol: *PROTOCOL.end(),
         incarnation: identity.incarnation,

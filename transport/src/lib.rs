@@ -15,6 +15,7 @@
 //! Both ends authenticate with a certificate of the cluster's [`Authority`]. The wire format is
 //! described in `docs/formats/transport.md`.
 
+mod addresses;
 mod authority;
 mod certificates;
 mod connection;

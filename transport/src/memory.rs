@@ -37,6 +37,10 @@ struct State {
     nodes: HashMap<NodeId, (Peer, Arc<Services>)>,
     /// Directions in which nothing arrives.
     cut: HashSet<(NodeId, NodeId)>,
+    /// Directions in which no stream can be opened.
+    misdirected: HashSet<(NodeId, NodeId)>,
+    /// The largest frame that arrives at a node.
+    frame_bytes_max: HashMap<NodeId, usize>,
     /// Nodes behind a firewall that answers for them.
     rejected: HashSet<NodeId>,
     /// Raised to break all streams between two nodes.
@@ -68,6 +72,8 @@ impl MemoryNetwork {
         let state = State {
             nodes: HashMap::new(),
             cut: HashSet::new(),
+            misdirected: HashSet::new(),
+            frame_bytes_max: HashMap::new(),
             rejected: HashSet::new(),
             broken: HashMap::new(),
             random: SmallRng::seed_from_u64(seed),
@@ -98,6 +104,17 @@ impl MemoryNetwork {
         self.state.lock().cut.insert((from, to));
     }
 
+    /// `from` cannot open streams to `to`, as if it had a wrong address. Streams that `to` opens
+    /// still carry frames in both directions.
+    pub fn misdirect(&self, from: NodeId, to: NodeId) {
+        self.state.lock().misdirected.insert((from, to));
+    }
+
+    /// Larger frames do not arrive at `node`.
+    pub fn limit_frames(&self, node: NodeId, bytes: usize) {
+        self.state.lock().frame_bytes_max.insert(node, bytes);
+    }
+
     /// Nothing arrives at `node` or from it.
     pub fn isolate(&self, node: NodeId) {
         let mut state = self.state.lock();
@@ -116,6 +133,8 @@ impl MemoryNetwork {
     pub fn heal(&self) {
         let mut state = self.state.lock();
         state.cut.clear();
+        state.misdirected.clear();
+        state.frame_bytes_max.clear();
         state.rejected.clear();
     }
 
@@ -156,6 +175,16 @@ impl MemoryNetwork {
         self.state.lock().cut.contains(&(from, to))
     }
 
+    fn cannot_connect(&self, from: NodeId, to: NodeId) -> bool {
+        let is_misdirected = self.state.lock().misdirected.contains(&(from, to));
+        is_misdirected || self.is_cut(from, to) || self.is_cut(to, from)
+    }
+
+    fn drops(&self, frame: &MemoryFrame, to: NodeId) -> bool {
+        let limit = self.state.lock().frame_bytes_max.get(&to).copied();
+        matches!((frame, limit), (MemoryFrame::Data(bytes), Some(limit)) if bytes.len() > limit)
+    }
+
     fn breaks(&self, from: NodeId, to: NodeId) -> u64 {
         self.state.lock().broken.get(&(from, to)).copied().unwrap_or(0)
     }
@@ -169,7 +198,7 @@ impl MemoryNetwork {
         spawn_owned(async move {
             while let Some(frame) = sent.recv().await {
                 tokio::time::sleep(network.delay()).await;
-                if network.is_cut(from, to) {
+                if network.is_cut(from, to) || network.drops(&frame, to) {
                     tokio::time::sleep(SILENCE).await;
                     return;
                 }
@@ -189,7 +218,7 @@ impl Link for MemoryLink {
     async fn open(&self, node: NodeId, _lane: Lane, service: Service) -> Result<Stream, LinkError> {
         let (network, own) = (&self.network, self.own.node);
         tokio::time::sleep(network.delay()).await;
-        if network.is_cut(own, node) || network.is_cut(node, own) {
+        if network.cannot_connect(own, node) {
             tokio::time::sleep(SILENCE).await;
             return Err(LinkError::Lost(format!("node {node} does not answer")));
         }

@@ -27,6 +27,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::certificates::{Name, cluster_name};
 use crate::connection::Shared;
+use crate::error::LinkError;
 use crate::link::{Lane, NodeId, ProcessEvent};
 
 /// Time for a handshake.
@@ -155,9 +156,12 @@ impl ProcessWatch {
     async fn follow(&self, node: NodeId) {
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
-            if let Ok(Ok((address, mut stream))) =
-                timeout(CONNECT_TIMEOUT, self.connect(node)).await
-            {
+            let connect = |address| async move {
+                let connected = timeout(CONNECT_TIMEOUT, self.connect(node, address)).await;
+                Ok((address, connected.map_err(LinkError::lost)?.map_err(LinkError::lost)?))
+            };
+            let connected = self.shared.addresses.connect(node, Lane::Control, connect);
+            if let Ok((address, mut stream)) = connected.await {
                 backoff.reset();
                 // There may be no receiver.
                 let _ = self.events.send(ProcessEvent::Alive(node));
@@ -176,9 +180,8 @@ impl ProcessWatch {
     async fn connect(
         &self,
         node: NodeId,
-    ) -> io::Result<(SocketAddr, tokio_rustls::client::TlsStream<TcpStream>)> {
-        let address = self.shared.addresses.resolve(node, Lane::Control).await;
-        let address = address.map_err(io::Error::other)?;
+        address: SocketAddr,
+    ) -> io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
         let socket = TcpStream::connect(address).await?;
         keep_alive(&socket);
         let certificates = self.shared.certificates.current();
@@ -189,7 +192,7 @@ impl ProcessWatch {
         let peer =
             stream.get_ref().1.peer_certificates().and_then(|chain| Name::of(chain.first()?));
         match peer.is_some_and(|peer| peer.node == node) {
-            true => Ok((address, stream)),
+            true => Ok(stream),
             false => Err(io::Error::other(format!("node {node} does not answer at {address}"))),
         }
     }

@@ -17,12 +17,14 @@ use std::time::Duration;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use strandline_protocol::Uuid;
+use strandline_supervisor::spawn_owned;
 use tokio::runtime::Handle;
 use tokio::sync::{broadcast, mpsc};
 use tokio::time::timeout;
 
+use crate::addresses::Addresses;
 use crate::certificates::Certificates;
-use crate::connection::{Addresses, Connections, Endpoint, Shared};
+use crate::connection::{Endpoint, Shared};
 use crate::error::LinkError;
 use crate::frame::Stream;
 use crate::handshake::Identity;
@@ -98,8 +100,7 @@ impl QuicLink {
         let control = open(Lane::Control, listen, &threads[..1])?;
         let bulk = open(Lane::Bulk, next, &threads[1..])?;
         let processes = ProcessWatch::start(Arc::clone(&shared), listen, handle.clone());
-        let lanes = [control.connections(), bulk.connections()];
-        handle.spawn(close_connections_to_ended(lanes, processes.events()));
+        handle.spawn(follow_processes(control.clone(), bulk.clone(), processes.events()));
         Ok(Self { shared, control, bulk, processes, threads: Mutex::new(threads), handle })
     }
 
@@ -116,16 +117,22 @@ impl QuicLink {
     }
 }
 
-async fn close_connections_to_ended(
-    lanes: [Connections; 2],
+async fn follow_processes(
+    control: Endpoint,
+    bulk: Endpoint,
     mut events: broadcast::Receiver<ProcessEvent>,
 ) {
     loop {
         match events.recv().await {
             Ok(ProcessEvent::Ended(node)) => {
-                for lane in &lanes {
-                    lane.close(node).await;
+                for lane in [&control, &bulk] {
+                    lane.connections().close(node).await;
                 }
+            }
+            Ok(ProcessEvent::Alive(node)) => {
+                // Shows the node where this one is, even if there is nothing to request.
+                let control = control.clone();
+                spawn_owned(async move { control.connection(node, 0).await });
             }
             Ok(_) | Err(broadcast::error::RecvError::Lagged(_)) => {}
             Err(broadcast::error::RecvError::Closed) => return,
@@ -170,7 +177,7 @@ impl Link for QuicLink {
     }
 
     async fn is_gone(&self, node: NodeId) -> bool {
-        let Ok(address) = self.shared.addresses.resolve(node, Lane::Control).await else {
+        let Some(address) = self.shared.addresses.certain(node) else {
             return false;
         };
         self.handle.spawn(refuses(address, PROBE_TIMEOUT)).await.unwrap_or(false)

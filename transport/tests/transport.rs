@@ -201,6 +201,62 @@ async fn frames_arrive_on_both_lanes_and_after_a_restart() {
     one.close();
 }
 
+/// Starts a node on another loopback address than its name resolves to, and returns that name.
+#[cfg(target_os = "linux")]
+fn start_moved(dir: &Path, node: u8) -> (Arc<dyn Link>, String) {
+    let port = address().port();
+    let listen = SocketAddr::from(([127, 0, 0, node], port));
+    (start_at(listen, &dir.join(node.to_string()), node, 1), format!("localhost:{port}"))
+}
+
+#[cfg(target_os = "linux")]
+async fn eventually(what: &str, holds: impl AsyncFn() -> bool) {
+    let waiting = async {
+        while !holds().await {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), waiting).await.expect(what);
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_an_outdated_name_is_reached_where_it_has_connected_from() {
+    let dir = tempfile::tempdir().unwrap();
+    authority(dir.path(), cluster(1));
+    let first = address();
+    let one = start_at(first, &dir.path().join("1"), 1, 1);
+    let (two, name) = start_moved(dir.path(), 2);
+    one.set_address(2, &name);
+    assert!(!one.is_gone(2).await, "the port is closed only where the name points");
+    two.set_address(1, &first.to_string());
+    for lane in [Lane::Control, Lane::Bulk] {
+        eventually("it is reached", async || echo(&one, lane, b"hello").await.is_ok()).await;
+    }
+    assert!(!one.is_gone(2).await);
+    two.close();
+    drop(two);
+    eventually("its exit is noticed at the new address", async || one.is_gone(2).await).await;
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn two_nodes_with_outdated_names_find_each_other_through_a_third() {
+    let dir = tempfile::tempdir().unwrap();
+    authority(dir.path(), cluster(1)).issue(3, &dir.path().join("3")).unwrap();
+    let first = address();
+    let _one = start_at(first, &dir.path().join("1"), 1, 1);
+    let ((two, second), (three, third)) = (start_moved(dir.path(), 2), start_moved(dir.path(), 3));
+    for (link, other, name) in [(&two, 3, &third), (&three, 2, &second)] {
+        link.set_address(1, &first.to_string());
+        link.set_address(other, name);
+        call(link, 1, Lane::Control, ECHO, "hello".into()).await.unwrap();
+    }
+    // Node 2 has asked too early to hear of node 3, which has nothing to ask of node 2.
+    let reaches = async || call(&two, 3, Lane::Bulk, ECHO, "hello".into()).await.is_ok();
+    eventually("node 3 is reached", reaches).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_are_refused() {
     let dir = tempfile::tempdir().unwrap();

@@ -98,6 +98,7 @@ pub struct HelloAnswer {
     pub protocol: i16,
     pub incarnation: Uuid,
     pub directory_id: Uuid,
+    pub sources: Vec<NodeSource>,
 }
 
 impl HelloAnswer {
@@ -108,7 +109,15 @@ impl HelloAnswer {
         s.protocol = r.i16()?;
         s.incarnation = r.uuid()?;
         s.directory_id = r.uuid()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.sources = r.array(f, "sources", |r| Ok(NodeSource::read(r, v)?))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -119,7 +128,10 @@ impl HelloAnswer {
         w.i16(s.protocol);
         w.uuid(s.incarnation);
         w.uuid(s.directory_id);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(!s.sources.is_empty()));
+            if !s.sources.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.sources, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -132,6 +144,44 @@ impl HelloAnswer {
         s.protocol = g.i16();
         s.incarnation = g.uuid();
         s.directory_id = g.uuid();
+        s.sources = (0..g.count()).map(|_| NodeSource::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct NodeSource {
+    pub node_id: i64,
+    pub ip: StrBytes,
+}
+
+impl NodeSource {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.node_id = r.i64()?;
+        s.ip = r.string(f, "ip")?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.node_id);
+        w.string(f, &s.ip)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl NodeSource {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.node_id = g.i64();
+        s.ip = g.string();
         let _ = (g, v);
         s
     }
