@@ -12,7 +12,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
 
-use crate::controller::{Agreement, CLOCK_ERROR_MAX_MS};
+use crate::controller::{Agreement, CLOCK_ERROR_MAX_MS, Disagreement};
 use crate::records::{BeatAnswer, WrongClock};
 
 /// A broker alone may have been stopped for this long: a long weekend, and less than the usual retention. A clock that says
@@ -25,9 +25,9 @@ const VERDICT_AGE_MAX: Duration = Duration::from_secs(60);
 /// Why nothing is deleted by time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClockProblem {
-    /// The clocks of the brokers differ, or are not compared yet.
+    /// The clocks of the brokers differ.
     NoMajority,
-    /// Too few brokers are running to compare their clocks.
+    /// Too few brokers have reported their clocks lately, or this one has not heard the result.
     TooFewBrokers,
     /// This broker's clock is ahead of those of most others by so many milliseconds, or behind.
     Differs(i64),
@@ -49,7 +49,8 @@ impl fmt::Display for ClockProblem {
                 f.write_str("the clocks of the brokers differ. Synchronize them with NTP")
             }
             Self::TooFewBrokers => f.write_str(
-                "too few brokers are running to compare their clocks. Start those that are down",
+                "too few brokers respond to compare their clocks. Start those that are down, and \
+                 check whether the others lack CPU time",
             ),
             Self::Differs(ms) => write!(
                 f,
@@ -102,11 +103,12 @@ const AGREE: i8 = 1;
 const DIFFER: i8 = 2;
 
 /// What the leader of the metadata tells the brokers about their clocks.
-pub(crate) fn comparison(agreement: Option<Agreement>) -> BeatAnswer {
-    let clocks = if agreement.is_some() { AGREE } else { DIFFER };
+pub(crate) fn comparison(agreement: Result<Agreement, Disagreement>) -> BeatAnswer {
+    let clocks = if agreement.is_ok() { AGREE } else { DIFFER };
+    let lacks_clocks = agreement == Err(Disagreement::TooFewReports);
     let wrong = agreement.into_iter().flat_map(|agreement| agreement.wrong);
     let wrong = wrong.map(|(broker_id, ahead_ms)| WrongClock { broker_id, ahead_ms });
-    BeatAnswer { clocks, wrong_clocks: wrong.collect(), ..BeatAnswer::default() }
+    BeatAnswer { clocks, lacks_clocks, wrong_clocks: wrong.collect(), ..BeatAnswer::default() }
 }
 
 /// The last comparison of all clocks, from the leader of the metadata.
@@ -116,6 +118,7 @@ struct ClockReport {
     /// This broker's clock at that moment.
     wall_ms: i64,
     clocks: i8,
+    lacks_clocks: bool,
     wrong: Vec<(i32, i64)>,
 }
 
@@ -163,6 +166,7 @@ impl DeletionClock {
             at: self.clock.monotonic(),
             wall_ms: self.clock.unix_millis(),
             clocks: answer.clocks,
+            lacks_clocks: answer.lacks_clocks,
             wrong: answer
                 .wrong_clocks
                 .iter()
@@ -210,7 +214,13 @@ impl DeletionClock {
         if is_alone || !is_compared {
             self.check_history(now)?;
         } else {
-            let problem = self.jump_ms(now).map_or(ClockProblem::NoMajority, ClockProblem::Jumped);
+            let problem = match self.jump_ms(now) {
+                Some(jump) => ClockProblem::Jumped(jump),
+                None if self.heard().is_none_or(|heard| heard.lacks_clocks) => {
+                    ClockProblem::TooFewBrokers
+                }
+                None => ClockProblem::NoMajority,
+            };
             let majority = self.majority_ms().ok_or(problem)?;
             let ahead = now.saturating_sub(majority);
             if ahead.saturating_abs() > CLOCK_ERROR_MAX_MS {
@@ -343,7 +353,7 @@ mod tests {
     #[test]
     fn in_a_cluster_most_brokers_decide() {
         let (hands, clock) = at(40 * DAY, None);
-        assert_eq!(clock.now_ms(0, false), Err(ClockProblem::NoMajority));
+        assert_eq!(clock.now_ms(0, false), Err(ClockProblem::TooFewBrokers));
         let wrong = |broker_id, ahead_ms| BeatAnswer {
             clocks: AGREE,
             wrong_clocks: vec![WrongClock { broker_id, ahead_ms }],
@@ -363,8 +373,19 @@ mod tests {
         hands.advance(DAY, 61_000);
         assert_eq!(
             clock.now_ms(0, false),
-            Err(ClockProblem::NoMajority),
+            Err(ClockProblem::TooFewBrokers),
             "nobody has confirmed it"
         );
+    }
+
+    #[test]
+    fn late_heartbeats_are_not_reported_as_clocks_that_differ() {
+        let (hands, clock) = at(DAY, None);
+        clock.hear(&comparison(Err(Disagreement::TooFewReports)));
+        assert_eq!(clock.now_ms(0, false), Err(ClockProblem::TooFewBrokers));
+        clock.hear(&comparison(Err(Disagreement::Differ)));
+        assert_eq!(clock.now_ms(0, false), Err(ClockProblem::NoMajority));
+        hands.advance(61_000, 61_000);
+        assert_eq!(clock.now_ms(0, false), Err(ClockProblem::TooFewBrokers));
     }
 }

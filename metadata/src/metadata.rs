@@ -107,6 +107,8 @@ pub struct MemberStatus {
 pub struct MetadataStats {
     /// Index of the last applied entry.
     pub applied_index: u64,
+    /// Raft's term at this node. It rises with every election.
+    pub term: u64,
     /// Bytes of the Raft log on disk.
     pub log_bytes: u64,
     /// Durable flushes of the log since the start.
@@ -234,16 +236,8 @@ impl Metadata {
     }
 
     fn check_clock(&self) -> Result<i64, ClockProblem> {
-        let topology = self.topology();
-        let is_alone = topology.brokers.len() < 2;
-        let lacks_brokers = || {
-            self.controller_id() == NO_BROKER
-                || topology.live_brokers().count() * 2 <= topology.brokers.len()
-        };
-        match self.inner.shared.deletion_clock.now_ms(self.cluster_time_ms(), is_alone) {
-            Err(ClockProblem::NoMajority) if lacks_brokers() => Err(ClockProblem::TooFewBrokers),
-            now => now,
-        }
+        let is_alone = self.topology().brokers.len() < 2;
+        self.inner.shared.deletion_clock.now_ms(self.cluster_time_ms(), is_alone)
     }
 
     /// Brokers whose clocks differ from those of most others, and by how many milliseconds they are ahead.
@@ -432,6 +426,7 @@ impl Metadata {
         let at = snapshot.as_ref().and_then(|stored| stored.header.last_log_id);
         MetadataStats {
             applied_index: self.applied_index(),
+            term: self.raft().leadership.term(),
             log_bytes: self.raft().log.size_bytes(),
             log_flushes: self.raft().log.flushes(),
             snapshot_bytes: snapshot.as_ref().map_or(0, |stored| stored.bytes),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -27,15 +28,15 @@ use tokio::sync::watch;
 
 use crate::support::{clock, create_topic, uuid};
 
-const NODES: [u64; 3] = [1, 2, 3];
+pub(crate) const NODES: [u64; 3] = [1, 2, 3];
 
 /// Runs at the same time: most of their time they wait.
 const PARALLEL: usize = 12;
 
 /// A group in which something does not come to rest within this time has lost its way.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-fn ms(ms: u64) -> Duration {
+pub(crate) fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
@@ -75,7 +76,7 @@ async fn start(
     start_with(network, dir, node, incarnation, timers, ms(400)).await
 }
 
-async fn start_with(
+pub(crate) async fn start_with(
     network: &MemoryNetwork,
     dir: &Path,
     node: u64,
@@ -142,12 +143,45 @@ async fn a_read_on_any_node_sees_what_was_answered_before() {
         let topic = create_topic(&name, 100 + number as u64, 1);
         let topic_id = topic.topic_id;
         writer.propose(topic).await.unwrap();
-        while !reader.catch_up().await {
+        while reader.catch_up().await.is_err() {
             // A busy machine may lose its leader for a moment.
             tokio::time::sleep(ms(10)).await;
         }
         assert!(reader.topology().topic(&topic_id).is_some(), "{name} is missing");
     }
+    for node in &nodes {
+        node.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_is_cut_off_does_not_catch_up_until_it_has_a_leader_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let network = MemoryNetwork::new(1, ms(1));
+    let mut nodes = Vec::new();
+    for node in NODES {
+        let timers = RaftTimers { heartbeat: ms(20), election: ms(150), spread: ms(20) };
+        let started = start_with(&network, dir.path(), node, uuid(node), timers, SETTLE_TIMEOUT);
+        nodes.push(started.await.unwrap());
+    }
+    let (writer, reader) = (&nodes[0], &nodes[2]);
+    network.isolate(3);
+    let topic = create_topic("missed", 100, 1);
+    let topic_id = topic.topic_id;
+    writer.propose(topic).await.unwrap();
+    assert!(!reader.try_catch_up().await);
+    assert!(reader.catch_up().await.is_err());
+    assert!(reader.topology().topic(&topic_id).is_none());
+
+    // It waits for a leader instead of failing at once.
+    let mut waiting = Box::pin(reader.catch_up());
+    assert!((&mut waiting).now_or_never().is_none());
+    network.heal();
+    let mut caught_up = waiting.await;
+    while caught_up.is_err() {
+        caught_up = reader.catch_up().await;
+    }
+    assert!(reader.topology().topic(&topic_id).is_some());
     for node in &nodes {
         node.shutdown().await;
     }
@@ -248,7 +282,7 @@ async fn run(seed: u64, trace: &Trace) {
     for _ in 0..random.random_range(2..8) {
         let node = NODES[random.random_range(0..3)];
         let other = NODES[random.random_range(0..3)];
-        let fault = random.random_range(0..7);
+        let fault = random.random_range(0..8);
         trace.note(&format!("fault {fault} for {node} and {other}"), &cluster);
         match fault {
             0 => cluster.network.isolate(node),
@@ -256,6 +290,7 @@ async fn run(seed: u64, trace: &Trace) {
             2 => cluster.network.break_streams(node, other),
             3 => cluster.network.heal(),
             4 => cluster.network.close_idle(node),
+            5 => NODES.into_iter().for_each(|from| cluster.network.misdirect(from, node)),
             _ => {
                 cluster.network.remove(node);
                 if let Some(metadata) = cluster.nodes.remove(&node) {
@@ -360,7 +395,7 @@ fn three_voters_agree_whatever_happens() {
 }
 
 /// Nodes join as learners. Until they vote, nobody can succeed the founder.
-fn sees_three_voters(node: &Metadata) -> bool {
+pub(crate) fn sees_three_voters(node: &Metadata) -> bool {
     node.topology().live_brokers().count() == 3 && !node.has_pending_vote()
 }
 
@@ -399,7 +434,7 @@ async fn a_leader_is_elected_and_writes_however_late_answers_come() {
     }
 }
 
-async fn until(what: &str, is: impl Fn() -> bool) {
+pub(crate) async fn until(what: &str, is: impl Fn() -> bool) {
     let waiting = async {
         while !is() {
             tokio::time::sleep(ms(1)).await;

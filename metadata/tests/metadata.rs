@@ -11,5 +11,6 @@ mod links;
 mod load;
 mod log_erasure;
 mod support;
+mod surroundings;
 mod table_states;
 mod tables;

@@ -15,21 +15,29 @@ pub(crate) struct Agreement {
     pub(crate) wrong: Vec<(i32, i64)>,
 }
 
-/// Compares the clocks of a cluster of so many brokers, given as offsets from the same time. `None` if no majority of all
-/// brokers agrees, whether their clocks differ or are not known.
-fn agree(offsets: &BTreeMap<i32, i64>, brokers: usize) -> Option<Agreement> {
+/// Why the clocks of no majority of all brokers agree.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Disagreement {
+    Differ,
+    /// Most brokers are down, or too busy to send heartbeats. Their clocks may well be right.
+    TooFewReports,
+}
+
+/// Compares the clocks of a cluster of so many brokers, given as offsets from the same time.
+fn agree(offsets: &BTreeMap<i32, i64>, brokers: usize) -> Result<Agreement, Disagreement> {
     let mut sorted: Vec<i64> = offsets.values().copied().collect();
     sorted.sort_unstable();
     let majority = brokers / 2 + 1;
     // The closest clocks of which there are enough.
-    let closest = sorted.windows(majority).min_by_key(|clocks| spread(clocks))?;
+    let closest = sorted.windows(majority).min_by_key(|clocks| spread(clocks));
+    let closest = closest.ok_or(Disagreement::TooFewReports)?;
     if spread(closest) > CLOCK_ERROR_MAX_MS {
-        return None;
+        return Err(Disagreement::Differ);
     }
     let offset_ms = closest[majority / 2];
     let ahead = offsets.iter().map(|(id, offset)| (*id, offset.saturating_sub(offset_ms)));
     let wrong = ahead.filter(|(_, ahead)| ahead.saturating_abs() > CLOCK_ERROR_MAX_MS).collect();
-    Some(Agreement { wrong })
+    Ok(Agreement { wrong })
 }
 
 /// What the leader of the metadata knows of the clocks.
@@ -63,7 +71,7 @@ impl Clocks {
         brokers: &Brokers,
         now: Duration,
         report_age_max: Duration,
-    ) -> Option<Agreement> {
+    ) -> Result<Agreement, Disagreement> {
         self.ahead.retain(|id, (_, heard)| {
             brokers.contains_key(id) && now.saturating_sub(*heard) <= report_age_max
         });
@@ -72,7 +80,7 @@ impl Clocks {
         let agreement = agree(&offsets, brokers.len())?;
         let agrees = |id: &&i32| agreement.wrong.iter().all(|(wrong, _)| wrong != *id);
         let is_steady = offsets.keys().filter(agrees).any(|id| !self.jumped.contains(id));
-        is_steady.then_some(agreement)
+        is_steady.then_some(agreement).ok_or(Disagreement::Differ)
     }
 }
 
@@ -83,11 +91,12 @@ fn spread(sorted: &[i64]) -> i64 {
 
 #[cfg(test)]
 mod tests {
+    use super::Disagreement::{Differ, TooFewReports};
     use super::*;
 
     const DAY: i64 = 86_400_000;
 
-    fn agreed(offsets: &[i64], brokers: usize) -> Option<Vec<(i32, i64)>> {
+    fn agreed(offsets: &[i64], brokers: usize) -> Result<Vec<(i32, i64)>, Disagreement> {
         let offsets = (1..).zip(offsets.iter().copied()).collect();
         agree(&offsets, brokers).map(|agreement| agreement.wrong)
     }
@@ -102,22 +111,22 @@ mod tests {
             }
             clocks.agree(&brokers, Duration::ZERO, Duration::ZERO).map(|agreement| agreement.wrong)
         };
-        assert_eq!(agreed([(DAY, true), (DAY, true), (0, false)]), None);
-        assert_eq!(agreed([(DAY, true), (0, false), (0, false)]), Some(vec![(1, DAY)]));
+        assert_eq!(agreed([(DAY, true), (DAY, true), (0, false)]), Err(Differ));
+        assert_eq!(agreed([(DAY, true), (0, false), (0, false)]), Ok(vec![(1, DAY)]));
         // Two clocks were behind, and have been corrected.
-        assert_eq!(agreed([(DAY, true), (DAY, true), (DAY, false)]), Some(vec![]));
+        assert_eq!(agreed([(DAY, true), (DAY, true), (DAY, false)]), Ok(vec![]));
     }
 
     #[test]
     fn the_majority_is_right_and_others_are_named() {
-        assert_eq!(agreed(&[0], 1), Some(vec![]));
-        assert_eq!(agreed(&[0, 20, 3], 3), Some(vec![]));
-        assert_eq!(agreed(&[30 * DAY, 0, 5], 3), Some(vec![(1, 30 * DAY - 5)]));
-        assert_eq!(agreed(&[0, DAY], 2), None);
-        assert_eq!(agreed(&[0, DAY, -DAY], 3), None);
-        assert_eq!(agreed(&[0], 3), None, "nobody else is there");
-        assert_eq!(agreed(&[0, 1], 4), None, "half of them are no majority");
+        assert_eq!(agreed(&[0], 1), Ok(vec![]));
+        assert_eq!(agreed(&[0, 20, 3], 3), Ok(vec![]));
+        assert_eq!(agreed(&[30 * DAY, 0, 5], 3), Ok(vec![(1, 30 * DAY - 5)]));
+        assert_eq!(agreed(&[0, DAY], 2), Err(Differ));
+        assert_eq!(agreed(&[0, DAY, -DAY], 3), Err(Differ));
+        assert_eq!(agreed(&[0], 3), Err(TooFewReports), "nobody else is there");
+        assert_eq!(agreed(&[0, 1], 4), Err(TooFewReports), "half of them are no majority");
         let extremes = agreed(&[i64::MIN, i64::MAX, 0, 0, 0], 5);
-        assert_eq!(extremes, Some(vec![(1, i64::MIN), (2, i64::MAX)]));
+        assert_eq!(extremes, Ok(vec![(1, i64::MIN), (2, i64::MAX)]));
     }
 }

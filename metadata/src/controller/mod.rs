@@ -12,6 +12,7 @@ mod leadership;
 mod liveness;
 mod placement;
 mod racks;
+mod reach;
 mod reassignment;
 mod replacement;
 #[cfg(test)]
@@ -21,7 +22,7 @@ mod schema_merge;
 mod voters;
 
 pub use balancer::{BalancerOptions, Disk, Load, Move, balance};
-pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks};
+pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks, Disagreement};
 pub use following::{follow, restore_access};
 pub(crate) use leader_zones::LEADER_ZONES;
 pub use leader_zones::LeaderZones;
@@ -34,13 +35,14 @@ pub use placement::{
     PlacementError, assign_replicas, place_in_zones, place_on_live, place_partitions,
 };
 pub use racks::crowded_partitions;
+pub(crate) use reach::Reach;
 pub(crate) use reassignment::{reassign, settle};
 pub(crate) use replacement::next_replacement;
 pub use replacement::{Replacement, is_rebuilding, replacements};
 pub(crate) use schema_changes::schema_records;
 pub use schema_changes::{SchemaChanges, follow_schemas, skip_schema_ids};
 pub use schema_merge::{clone_schemas, restore_schemas};
-pub(crate) use voters::{exchange_voter, may_vote, missing_voters};
+pub(crate) use voters::{exchange_voter, is_majority, may_vote, missing_voters};
 
 /// A registered broker for tests.
 #[cfg(test)]

@@ -4,6 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::image::Topology;
 
+/// Whether `holds` is true for most voters of each set. There are two sets while the voters change.
+pub(crate) fn is_majority(voters: &[BTreeSet<u64>], holds: impl Fn(u64) -> bool) -> bool {
+    voters.iter().all(|set| set.iter().filter(|id| holds(**id)).count() > set.len() / 2)
+}
+
 /// Whether a learner may get a vote. A node must register first: one that dies before that, or waits
 /// for a slot and is stopped, would take its vote along, and nothing would notice.
 pub(crate) fn may_vote(topology: &Topology, node_id: u64) -> bool {

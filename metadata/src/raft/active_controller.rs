@@ -13,6 +13,7 @@ use strandline_supervisor::spawn_owned;
 use strandline_transport::Link;
 use tokio::sync::Notify;
 
+use super::campaign::raise_term;
 use super::leader_contact::LeaderContact;
 use super::leadership::Leadership;
 use super::messages::unsigned;
@@ -20,7 +21,9 @@ use super::proposals::EntryWriter;
 use super::types::Member;
 use crate::command::batch::{self, NumberedCommand};
 use crate::command::{Command, ProposerId};
-use crate::controller::{Clocks, Liveness, Suspicion, exchange_voter, may_vote, missing_voters};
+use crate::controller::{
+    Clocks, Liveness, Reach, Suspicion, exchange_voter, is_majority, may_vote, missing_voters,
+};
 use crate::deletion_clock::comparison;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
@@ -52,6 +55,7 @@ pub(super) struct ActiveController {
     pub(super) voters: usize,
     pub(super) incarnation: Uuid,
     pub(super) liveness: Mutex<Liveness>,
+    pub(super) reach: Mutex<Reach>,
     /// Brokers without space for larger metadata.
     pub(super) full: Mutex<BTreeSet<i32>>,
     /// The last durable group of each broker's journal, with its process.
@@ -68,12 +72,13 @@ impl ActiveController {
     }
 
     /// Without a lease another leader may have been elected: this one decides nothing then.
-    fn has_leader_lease(&self) -> bool {
+    pub(super) fn has_leader_lease(&self) -> bool {
         self.contact.has_leader_lease(&self.leadership)
     }
 
     pub(super) fn heartbeat(&self, beat: &BeatRequest) -> BeatAnswer {
         let now = self.contact.now();
+        self.reach.lock().hear(beat.broker_id.unsigned_abs().into(), now);
         if beat.hangs {
             return self.report_disk_stall(beat, now);
         }
@@ -98,14 +103,12 @@ impl ActiveController {
         if full.is_empty() {
             return (false, false);
         }
-        let has_space = |id: &&u64| {
-            i32::try_from(**id).is_ok_and(|id| topology.is_live(id, None) && !full.contains(&id))
+        let has_space = |id: u64| {
+            i32::try_from(id).is_ok_and(|id| topology.is_live(id, None) && !full.contains(&id))
         };
-        let has_majority =
-            |voters: &BTreeSet<u64>| voters.iter().filter(has_space).count() > voters.len() / 2;
         // A broker of an earlier version would not withdraw.
         let can_continue = level::allows(topology.level, level::FIFTH)
-            && self.leadership.voters().iter().all(has_majority);
+            && is_majority(&self.leadership.voters(), has_space);
         (!can_continue, can_continue && beat.full)
     }
 
@@ -265,6 +268,7 @@ impl ActiveController {
             let Some(led) = leader.filter(|leader| leader.node_id == self.own) else {
                 leadership.changed(leader).await;
                 self.liveness.lock().reset();
+                self.reach.lock().reset();
                 self.full.lock().clear();
                 self.journals.lock().clear();
                 *self.clocks.lock() = Clocks::default();
@@ -280,6 +284,12 @@ impl ActiveController {
             let topology = self.published.topology();
             let now = self.contact.now();
             panics::point("watch over brokers");
+            let has_lease = self.has_leader_lease();
+            if self.reach.lock().must_step_down(&leadership.voters(), has_lease, now) {
+                self.step_down(led.term).await;
+                leadership.changed(leader).await;
+                continue;
+            }
             let (suspects, next) = self.liveness.lock().suspects(&topology, now);
             for (broker_id, incarnation, suspicion) in suspects {
                 let this = Arc::clone(&self);
@@ -300,6 +310,16 @@ impl ActiveController {
         }
     }
 
+    async fn step_down(&self, term: u64) {
+        tracing::warn!(
+            "this controller steps down, because most voters cannot connect to it: check that \
+             cluster.advertised.listener resolves to this broker, and that its port is open"
+        );
+        self.contact.defer_to_others();
+        self.contact.expect_leader();
+        raise_term(&self.writer.raft, term + 1).await;
+    }
+
     /// Completes the image of a new leader by an empty entry: when that is applied, everything before it is.
     async fn complete_image(&self, term: u64) {
         if let Ok(nothing) = batch::encode(Vec::new())
@@ -318,9 +338,12 @@ impl ActiveController {
         // write stops its heartbeats to the others, and they elect another leader.
         let is_heard =
             broker_id.unsigned_abs() == self.own as u32 && suspicion != Suspicion::DiskStalled;
+        let is_excused = suspicion == Suspicion::Dead
+            && !self.reach.lock().has_majority(&self.leadership.voters(), now);
         // Written once: if this node loses its leadership, the next leader decides for itself.
         if !is_live
             || is_heard
+            || is_excused
             || !self.has_leader_lease()
             || !self.liveness.lock().begin_fencing(broker_id, incarnation, now)
         {

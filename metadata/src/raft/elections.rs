@@ -3,19 +3,19 @@
 //! openraft retries an election after a fixed time, each time in a higher term. If votes take
 //! longer than that, because of a busy machine, a slow disk or a distant peer, no attempt ever
 //! succeeds, and a node that lacks entries keeps raising the term above that of the node that could
-//! win. openraft's own timer is therefore disabled. A voter that does not hear from a leader tells
-//! openraft to campaign, and doubles its timeout each time, both for votes and for the leader: the
+//! win. openraft's own timer is therefore disabled. A voter that does not hear from a leader starts
+//! a [`Campaign`], and doubles its timeout each time, both for votes and for the leader: the
 //! requests of a distant leader are spaced as far apart as its responses.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::raft::AppendEntriesRequest;
 use strandline_protocol::panics;
+use strandline_supervisor::spawn_owned;
 
+use super::campaign::Campaign;
 use super::leader_contact::{LeaderContact, LeaderEnd};
 use super::leadership::Leadership;
-use super::types::{LogId, Raft, Vote};
 use crate::options::RaftTimers;
 
 /// Longest wait for votes.
@@ -24,31 +24,10 @@ const VOTE_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 /// After this time without an election the wait for the next one becomes shorter again.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
 
-/// No node has this id, so a vote for it elects nobody.
-const NO_NODE: u64 = 0;
-
-/// No log gets as long.
-const NO_INDEX: u64 = u64::MAX - 1;
-
-/// Moves this node to `term` if its own is lower, which also ends the lease of its leader.
-pub(super) async fn raise_term(raft: &Raft, term: u64) {
-    // openraft accepts the vote of such a request without checking the lease. It follows an entry
-    // that no log has, so that nothing else comes of it.
-    let vote = Vote::new(term, NO_NODE);
-    let nothing = AppendEntriesRequest {
-        vote,
-        prev_log_id: Some(LogId::new(vote.leader_id, NO_INDEX)),
-        entries: Vec::new(),
-        leader_commit: None,
-    };
-    // An error means that the group has stopped.
-    drop(raft.append_entries(nothing).await);
-}
-
 /// The elections in which this node takes part.
 pub(super) struct Elections {
     pub(super) own: u64,
-    pub(super) raft: Raft,
+    pub(super) campaign: Campaign,
     pub(super) leadership: Leadership,
     pub(super) contact: Arc<LeaderContact>,
     pub(super) timers: RaftTimers,
@@ -95,7 +74,7 @@ impl Elections {
                 _ => self.timers.election,
             };
             if wait.is_zero() {
-                self.campaign().await;
+                spawn_owned(tokio::time::timeout(VOTE_TIMEOUT_MAX, self.campaign.clone().start()));
                 // Campaigns after a leader's end follow each other quickly, and say nothing about how slow the network is.
                 if self.contact.leader_end().is_none() {
                     (attempts, last_campaign) = (attempts + 1, now);
@@ -112,21 +91,9 @@ impl Elections {
         }
     }
 
-    /// openraft ignores the term of a candidate that lacks entries. The only node that can win could
-    /// then stay one term behind the others in every round, so it first adopts the highest term.
-    async fn campaign(&self) {
-        self.contact.expect_leader();
-        let (own, highest) = (self.leadership.term(), self.contact.candidate_term());
-        if highest > own {
-            raise_term(&self.raft, highest).await;
-        }
-        // An error means that the group has stopped.
-        drop(self.raft.trigger().elect().await);
-    }
-
     /// The silence after which this node campaigns, after `attempts` that were too early and `successions` since the
     /// former leader has ended. Candidates wait for each other, so that the votes are not split, and one that lacks entries
-    /// waits for the others.
+    /// or has stepped down waits for the others.
     fn timeout(&self, rank: u32, attempts: u32, successions: u32) -> Duration {
         let RaftTimers { election, spread, .. } = self.timers;
         let doubled = |base: Duration, times: u32| {
@@ -140,7 +107,7 @@ impl Elections {
             (Some(_), _) => doubled(spread, successions),
             (None, _) => lease + doubled(election, attempts),
         };
-        let factor = if self.contact.lacks_entries() { 2 } else { 1 };
+        let factor = if self.contact.defers_to_others() { 2 } else { 1 };
         factor * wait + spread * rank
     }
 }

@@ -77,8 +77,8 @@ pub(crate) struct LeaderContact {
     heard_leader: AtomicU64,
     /// When this node last had a reason to expect a new leader, in microseconds of the monotonic clock.
     expected_leader: AtomicU64,
-    /// Another voter has entries that this node lacks.
-    lacks_entries: AtomicBool,
+    /// Another voter would be a better leader.
+    defers_to_others: AtomicBool,
     /// The highest term in which another node has asked for this node's vote.
     candidate_term: AtomicU64,
     /// The process of the leader seems to have ended, or has for certain.
@@ -112,7 +112,7 @@ impl LeaderContact {
             acknowledged: Mutex::default(),
             heard_leader: AtomicU64::new(0),
             expected_leader: AtomicU64::new(0),
-            lacks_entries: AtomicBool::new(false),
+            defers_to_others: AtomicBool::new(false),
             candidate_term: AtomicU64::new(0),
             leader_end: watch::Sender::new(None),
             ended_term: AtomicU64::new(0),
@@ -265,7 +265,7 @@ impl LeaderContact {
     /// An AppendEntries request has come.
     pub(crate) fn hear_leader(&self) {
         self.heard_leader.store(micros(self.now()), Ordering::Relaxed);
-        self.lacks_entries.store(false, Ordering::Relaxed);
+        self.defers_to_others.store(false, Ordering::Relaxed);
         self.leader_end.send_if_modified(|end| end.take().is_some());
     }
 
@@ -290,20 +290,23 @@ impl LeaderContact {
         self.candidate_term.load(Ordering::Relaxed)
     }
 
-    /// A voter has refused its vote because it has more entries.
-    pub(crate) fn set_lacks_entries(&self) {
-        self.lacks_entries.store(true, Ordering::Relaxed);
+    /// Lets the other voters campaign first: one has more entries, or they cannot reach this node.
+    pub(crate) fn defer_to_others(&self) {
+        self.defers_to_others.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn lacks_entries(&self) -> bool {
-        self.lacks_entries.load(Ordering::Relaxed)
+    pub(crate) fn defers_to_others(&self) -> bool {
+        self.defers_to_others.load(Ordering::Relaxed)
     }
 
-    /// Time since the last AppendEntries request, or since there may be a new leader.
-    pub(crate) fn leader_silence(&self) -> Duration {
+    /// When the last AppendEntries request came, or since when there may be a new leader.
+    pub(crate) fn last_sign_of_leader(&self) -> Duration {
         let heard = self.heard_leader.load(Ordering::Relaxed);
-        let last = heard.max(self.expected_leader.load(Ordering::Relaxed));
-        Duration::from_micros(micros(self.now()).saturating_sub(last))
+        Duration::from_micros(heard.max(self.expected_leader.load(Ordering::Relaxed)))
+    }
+
+    pub(crate) fn leader_silence(&self) -> Duration {
+        self.now().saturating_sub(self.last_sign_of_leader())
     }
 
     /// The port of the leader is closed. That adds nothing to an end that is certain.

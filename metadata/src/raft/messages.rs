@@ -130,6 +130,7 @@ pub(super) fn vote_answer(response: &VoteResponse<u64>) -> VoteAnswer {
         vote: vote_record(&response.vote),
         granted: response.vote_granted,
         last: optional(response.last_log_id),
+        has_leader: false,
     }
 }
 

@@ -13,6 +13,7 @@
 
 mod active_controller;
 mod bootstrap;
+mod campaign;
 mod convert;
 #[cfg(test)]
 mod damage_test;

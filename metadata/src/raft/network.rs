@@ -115,7 +115,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         let answer: VoteAnswer = self.ask(request).await?;
         let response = messages::vote_response(&answer);
         if response.last_log_id > rpc.last_log_id {
-            self.network.contact.set_lacks_entries();
+            self.network.contact.defer_to_others();
         }
         if response.vote_granted {
             let last = response.last_log_id.map_or(0, |last| last.index);

@@ -18,6 +18,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use super::active_controller::ActiveController;
 use super::bootstrap::{self, Peers};
+use super::campaign::Campaign;
 use super::elections::Elections;
 use super::entry_timestamps::EntryTimestamps;
 use super::heartbeats::Heartbeats;
@@ -36,7 +37,7 @@ use super::state_machine::StateMachine;
 use super::suspects::Suspects;
 use super::types::{Member, Raft};
 use super::vote_filter::VoteFilter;
-use crate::controller::Liveness;
+use crate::controller::{Liveness, Reach};
 use crate::deletion_clock::DeletionClock;
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
@@ -336,9 +337,15 @@ struct ClusterTasks {
 impl ClusterTasks {
     /// Starts the tasks that act when the metadata leader is silent.
     fn watch_leader(&self, cluster: &ClusterOptions, shared: &SharedState, interval: Duration) {
+        let campaign = Campaign {
+            raft: self.writer.raft.clone(),
+            link: Arc::clone(&cluster.link),
+            leadership: self.leadership.clone(),
+            contact: Arc::clone(&shared.contact),
+        };
         let elections = Elections {
             own: self.own,
-            raft: self.writer.raft.clone(),
+            campaign,
             leadership: self.leadership.clone(),
             contact: Arc::clone(&shared.contact),
             timers: cluster.timers,
@@ -373,6 +380,7 @@ impl ClusterTasks {
             voters: cluster.voters,
             incarnation: shared.queue.incarnation,
             liveness: Mutex::new(Liveness::new(interval, session, grace)),
+            reach: Mutex::new(Reach::new(self.own, session)),
             full: Mutex::default(),
             journals: Mutex::default(),
             clocks: Mutex::default(),
@@ -383,6 +391,7 @@ impl ClusterTasks {
             link: Arc::clone(link),
             controller: Arc::clone(&controller),
             contact: Arc::clone(&shared.contact),
+            lease: cluster.timers.election(self.own).1,
             snapshots: self.snapshots,
             receiving: Arc::default(),
             last_error: Arc::default(),

@@ -11,7 +11,7 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 use super::active_controller::ActiveController;
-use super::elections::raise_term;
+use super::campaign::raise_term;
 use super::suspects::Suspects;
 use super::types::Raft;
 

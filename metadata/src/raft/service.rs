@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, VoteResponse};
+use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Service, Stream};
@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::active_controller::ActiveController;
+use super::campaign::pre_vote;
 use super::leader_contact::LeaderContact;
 use super::messages::{self, Request};
 use super::state_machine;
@@ -33,6 +34,8 @@ pub(super) struct PeerService {
     pub(super) link: Arc<dyn Link>,
     pub(super) controller: Arc<ActiveController>,
     pub(super) contact: Arc<LeaderContact>,
+    /// How long this node refuses votes after it has heard the leader.
+    pub(super) lease: Duration,
     pub(super) snapshots: Arc<SnapshotStore>,
     /// One snapshot is received at a time.
     pub(super) receiving: Arc<tokio::sync::Mutex<()>>,
@@ -111,13 +114,13 @@ impl PeerService {
                 encode(&messages::append_answer(&response))
             }
             Request::VoteRequest(request) => {
-                let Some(response) = self.vote(&request).await else {
+                let Some(answer) = self.vote(&request).await else {
                     return Ok(None);
                 };
-                if response.vote_granted {
+                if answer.granted {
                     self.contact.expect_leader();
                 }
-                encode(&messages::vote_answer(&response))
+                encode(&answer)
             }
             Request::ProposeRequest(request) => {
                 let accepted = self.controller.write(&request.batch).await;
@@ -155,20 +158,31 @@ impl PeerService {
         }
     }
 
-    /// The candidate may have heard of the leader's end a moment before this node. A refusal would delay the election by a
-    /// whole round, so wait briefly for the same news. `None` if the group has stopped.
-    async fn vote(&self, request: &VoteRequest) -> Option<VoteResponse<u64>> {
-        self.contact.hear_candidate(messages::request_vote(request).vote.leader_id.term);
-        let has_leader = self.controller.leadership.leader().is_some();
-        let vote = async || self.raft.vote(messages::request_vote(request)).await.ok();
-        let response = vote().await?;
-        let may_change = has_leader && !response.vote_granted;
-        if may_change
+    /// Answers a candidate or a pre-vote. `None` if the group has stopped.
+    async fn vote(&self, request: &VoteRequest) -> Option<VoteAnswer> {
+        let request = messages::request_vote(request);
+        self.contact.hear_candidate(request.vote.leader_id.term);
+        let mut has_leader = self.has_leader().await?;
+        // The candidate may have heard of the leader's end a moment before this node. A refusal
+        // would delay the election by a whole round, so wait briefly for the same news.
+        if has_leader
             && timeout(LEADER_EXIT_NOTICE_TIMEOUT, self.contact.leader_ended()).await.is_ok()
         {
-            return vote().await;
+            has_leader = self.has_leader().await?;
         }
-        Some(response)
+        let response = self.raft.vote(if has_leader { pre_vote() } else { request }).await.ok()?;
+        Some(VoteAnswer { has_leader, ..messages::vote_answer(&response) })
+    }
+
+    /// Whether a leader's lease is valid. openraft renews that of a follower with every request,
+    /// but not that of the leader itself.
+    async fn has_leader(&self) -> Option<bool> {
+        let lease = self.lease;
+        let is_valid = self.raft.with_raft_state(move |state| {
+            state.vote_ref().is_committed()
+                && state.vote_last_modified().is_some_and(|heard| heard.elapsed() <= lease)
+        });
+        Some(is_valid.await.ok()? || self.controller.has_leader_lease())
     }
 
     /// A member has moved. No leader can tell the others before enough of them reach each other.

@@ -5259,6 +5259,7 @@ pub struct VoteAnswer {
     pub vote: RaftVote,
     pub granted: bool,
     pub last: Vec<RaftLogId>,
+    pub has_leader: bool,
 }
 
 impl VoteAnswer {
@@ -5268,7 +5269,15 @@ impl VoteAnswer {
         s.vote = RaftVote::read(r, v)?;
         s.granted = r.bool()?;
         s.last = r.array(f, "last", |r| Ok(RaftLogId::read(r, v)?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.has_leader = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -5278,7 +5287,10 @@ impl VoteAnswer {
         s.vote.write(w, v)?;
         w.bool(s.granted);
         w.array(f, &s.last, |w, x| { x.write(w, v)?; Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.has_leader));
+            if s.has_leader { w.tagged_field(0, |w| { w.bool(s.has_leader); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -5290,6 +5302,7 @@ impl VoteAnswer {
         s.vote = RaftVote::sample(g, v);
         s.granted = g.bool();
         s.last = (0..g.count()).map(|_| RaftLogId::sample(g, v)).collect();
+        s.has_leader = g.bool();
         let _ = (g, v);
         s
     }
@@ -5740,6 +5753,7 @@ pub struct BeatAnswer {
     pub wrong_clocks: Vec<WrongClock>,
     pub fenced: bool,
     pub withdraws: bool,
+    pub lacks_clocks: bool,
 }
 
 impl BeatAnswer {
@@ -5756,6 +5770,7 @@ impl BeatAnswer {
                     2 => s.wrong_clocks = r.array(f, "wrong_clocks", |r| Ok(WrongClock::read(r, v)?))?,
                     3 => s.fenced = r.bool()?,
                     4 => s.withdraws = r.bool()?,
+                    5 => s.lacks_clocks = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -5770,12 +5785,13 @@ impl BeatAnswer {
         w.bool(s.accepted);
         w.bool(s.full);
         if f {
-            w.unsigned_varint(u32::from(s.index != 0) + u32::from(s.clocks != 0) + u32::from(!s.wrong_clocks.is_empty()) + u32::from(s.fenced) + u32::from(s.withdraws));
+            w.unsigned_varint(u32::from(s.index != 0) + u32::from(s.clocks != 0) + u32::from(!s.wrong_clocks.is_empty()) + u32::from(s.fenced) + u32::from(s.withdraws) + u32::from(s.lacks_clocks));
             if s.index != 0 { w.tagged_field(0, |w| { w.i64(s.index); Ok(()) })?; }
             if s.clocks != 0 { w.tagged_field(1, |w| { w.i8(s.clocks); Ok(()) })?; }
             if !s.wrong_clocks.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.wrong_clocks, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.fenced { w.tagged_field(3, |w| { w.bool(s.fenced); Ok(()) })?; }
             if s.withdraws { w.tagged_field(4, |w| { w.bool(s.withdraws); Ok(()) })?; }
+            if s.lacks_clocks { w.tagged_field(5, |w| { w.bool(s.lacks_clocks); Ok(()) })?; }
         }
         Ok(())
     }
@@ -5792,6 +5808,7 @@ impl BeatAnswer {
         s.wrong_clocks = (0..g.count()).map(|_| WrongClock::sample(g, v)).collect();
         s.fenced = g.bool();
         s.withdraws = g.bool();
+        s.lacks_clocks = g.bool();
         let _ = (g, v);
         s
     }

@@ -49,6 +49,7 @@ mod move_tier;
 mod offload;
 mod offsets_topic;
 mod older_disks;
+mod older_follower;
 mod pause;
 mod power_cut;
 mod preview;
@@ -150,6 +151,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     blocked_port::OPERATION,
     wrong_clock::OPERATION,
     older_disks::OPERATION,
+    older_follower::OPERATION,
     lose_disk::OPERATION,
     lose_last::OPERATION,
     lose_majority::OPERATION,
