@@ -215,6 +215,10 @@ impl<'a> Append<'a> {
                 self.is_order_unknown = true;
                 ErrorCode::NotLeaderOrFollower
             }
+            Predecessor::AtFormerLeader => {
+                let text = "the leader has changed: retry from the oldest batch of this producer";
+                return Rejected::new(ErrorCode::NotLeaderOrFollower, text);
+            }
         };
         Rejected::new(code, "an earlier batch of this producer was refused, and must be sent first")
     }
@@ -326,7 +330,7 @@ impl<'a> Append<'a> {
         attempt: Option<&Attempt<'_>>,
     ) -> Result<Appended, Rejected> {
         if let Some(attempt) = attempt
-            && let Some(predecessor) = attempt.overtakes()
+            && let Some(predecessor) = attempt.overtakes(partition.taken_over_at())
             && !partition.log().knows_producer(attempt.producer_id)
         {
             return Err(self.hold_back(predecessor));

@@ -48,6 +48,8 @@ enum Change {
     NewPartition,
     /// The leader freezes with the first batch, and later ones can go to its successor.
     TwoBrokers,
+    /// The leader has handed the partition over, and its refusal of the first batch is late.
+    Graceful,
 }
 
 struct Trial {
@@ -67,8 +69,9 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     let mut trial = Trial { cluster, network, programs, topic: String::new() };
     let mut random = run.rng(2);
     let mut totals = [0; CLIENTS.len()];
-    for round in 0..run.amount(9, 45) {
-        let change = match round % 9 {
+    for round in 0..run.amount(11, 55) {
+        let change = match round % 11 {
+            9 | 10 => Change::Graceful,
             8 => Change::TwoBrokers,
             1 | 4 | 7 => Change::NewPartition,
             _ => Change::Move,
@@ -77,6 +80,10 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
         let delivered = trial.play(change, &mut random)?;
         let counts: Vec<_> = delivered.iter().map(Vec::len).collect();
         run.note(format_args!("{change:?}: {counts:?} of {} delivered", PRODUCERS * RECORDS));
+        let java = CLIENTS.iter().zip(&counts).find(|(client, _)| **client == Client::Java);
+        let failed = PRODUCERS * RECORDS - java.map_or(0, |(_, count)| *count);
+        let stalled = (failed == 0).then_some(()).with_context(|| format!("{failed} have failed"));
+        run.check(format_args!("Java delivers every record, {change:?}"), stalled);
         totals.iter_mut().zip(counts).for_each(|(total, count)| *total += count);
         run.check(format_args!("delivery reports, {change:?}"), trial.compare(&delivered.concat()));
     }
@@ -99,24 +106,34 @@ impl Trial {
         self.each(|program, _, name| {
             (0..3).try_for_each(|at| program.send(name, WARM_UP, at, "-"))
         })?;
-        if change == Change::TwoBrokers {
+        let has_two_leaders = matches!(change, Change::TwoBrokers | Change::Graceful);
+        if has_two_leaders {
             // So that they know the leader.
             let topic = self.topic.clone();
             self.each(|program, _, name| program.send(name, &topic, 0, "-"))?;
         }
         self.delivered()?;
-        if change == Change::TwoBrokers {
+        let session = Session::connect(&self.cluster.address(controller)?, None)?;
+        let mut has_moved = |topic: &str| {
+            wait_until("another broker leads", TIMEOUT, || {
+                Ok(wire.placements(topic)?.last().is_some_and(|it| it.leader != leader))
+            })
+        };
+        if change == Change::Graceful {
+            self.assign(&session, change, vec![late, leader, controller])?;
+            has_moved(&self.topic)?;
+        }
+        if has_two_leaders {
             self.cluster.freeze(leader, true)?;
             self.send(0..1)?;
-            wait_until("another broker leads", TIMEOUT, || {
-                Ok(wire.placements(&self.topic)?.iter().all(|it| it.leader != leader))
-            })?;
+            has_moved(&self.topic)?;
+            // Until the clients have refreshed their metadata.
+            pause(600);
             self.send(1..RECORDS)?;
             // Several of the clients' refreshes of the metadata.
             pause(2_000);
             self.cluster.freeze(leader, false)?;
         } else {
-            let session = Session::connect(&self.cluster.address(controller)?, None)?;
             self.network.cut(controller, late, Lanes::All)?;
             self.assign(&session, change, vec![late, leader, controller])?;
             pause(random.random_range(50..200));

@@ -6,7 +6,7 @@ mod recovering;
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::Waker;
 use std::time::Duration;
@@ -85,6 +85,8 @@ struct State {
     transfer_pending: bool,
     /// This broker is to lead it, and does not, because its log lacks records.
     leadership_refused: bool,
+    /// Another broker has led since this one last did.
+    has_followed: bool,
 }
 
 /// A partition with a replica on this broker. The log appends and reads; this type controls leadership and
@@ -99,6 +101,8 @@ pub struct Partition {
     wakers: Wakers,
     /// [`NOT_LEADING`] if this broker does not lead it. A copy of the epoch in `state`.
     leader_epoch: AtomicI32,
+    /// When this broker last took over from another, in milliseconds of the monotonic clock; 0 if never.
+    taken_over_ms: AtomicU64,
     /// A copy of the one in `state`.
     high_watermark: AtomicI64,
     state: Mutex<State>,
@@ -142,6 +146,7 @@ impl Partition {
             topic,
             wakers,
             leader_epoch: AtomicI32::new(NOT_LEADING),
+            taken_over_ms: AtomicU64::new(0),
             high_watermark: AtomicI64::new(replica.high_watermark()),
             log,
             state: Mutex::new(State { replica, ..State::default() }),
@@ -187,6 +192,12 @@ impl Partition {
     pub fn takes_appends(&self) -> bool {
         self.leader_epoch.load(Ordering::Acquire)
             > self.appends_stopped_epoch.load(Ordering::Acquire)
+    }
+
+    /// When this broker last took the leadership over from another one, by the monotonic clock.
+    pub fn taken_over_at(&self) -> Option<Duration> {
+        let ms = self.taken_over_ms.load(Ordering::Relaxed);
+        (ms > 0).then(|| Duration::from_millis(ms))
     }
 
     /// The broker that this one follows.
@@ -445,6 +456,10 @@ impl Partition {
         if state.replica.lead(leadership, self.ends(), now) {
             end_role(&mut state);
         }
+        if std::mem::take(&mut state.has_followed) {
+            let ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+            self.taken_over_ms.store(ms.max(1), Ordering::Relaxed);
+        }
         update_followers(&mut state);
         self.leader_epoch.store(leadership.leader_epoch, Ordering::Release);
         self.publish(state);
@@ -460,6 +475,7 @@ impl Partition {
             }
             self.stop_leading(&mut state);
             state.leader_stream = Some(Arc::clone(&leader_stream));
+            state.has_followed = true;
         }
         self.wake_fetches();
         leader_stream.begin_session(self.topic_partition);

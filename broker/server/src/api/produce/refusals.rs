@@ -9,6 +9,9 @@
 //!
 //! A refused batch need not come back: the producer may give it up, or deliver it to another broker.
 //! Producers retry from their oldest batch, so one that repeats a later batch has no earlier one left.
+//!
+//! After a leader change, the earlier batch may have been refused by the former leader instead. The
+//! new one therefore refuses the first batch of an unknown producer once, unless its sequence is 0.
 //! See ADR 0036.
 
 use std::collections::HashMap;
@@ -29,6 +32,10 @@ const SHARD_REFUSALS_MAX: usize = 3_500;
 /// For this long, even a repeated batch waits for an earlier one, since a client that retries each
 /// batch on a thread of its own can reorder them.
 const REORDER_WINDOW: Duration = Duration::from_secs(3);
+
+/// How long a producer with default settings may still send to a former leader, and wait for its
+/// response: `metadata.max.age.ms` and `request.timeout.ms`.
+const FORMER_LEADER_WINDOW: Duration = Duration::from_secs(300 + 30);
 
 /// The latest refusal of each producer in each partition, including partitions that this broker does
 /// not know yet.
@@ -61,6 +68,8 @@ pub(super) enum Predecessor {
     Refused(ErrorCode),
     /// It is not known. Closing the connection makes the producer start again from its oldest batch.
     Forgotten,
+    /// An earlier batch may be at the former leader.
+    AtFormerLeader,
 }
 
 /// A batch of an idempotent producer, from its arrival until it is appended or refused.
@@ -105,12 +114,16 @@ impl Refusals {
 }
 
 impl Attempt<'_> {
-    /// What the batch would overtake in a log that does not know its producer.
-    pub(super) fn overtakes(&self) -> Option<Predecessor> {
-        self.predecessor(self.awaited())
+    /// What the batch would overtake in a log that does not know its producer. `taken_over_at` is
+    /// when this broker took the partition over from another.
+    pub(super) fn overtakes(&self, taken_over_at: Option<Duration>) -> Option<Predecessor> {
+        let is_first_here = self.base_sequence != 0 && self.former.is_none();
+        let has_moved = taken_over_at.is_some_and(|at| self.now < at + FORMER_LEADER_WINDOW);
+        let elsewhere = (is_first_here && has_moved).then_some(Predecessor::AtFormerLeader);
+        self.predecessor(self.awaited()).or(elsewhere)
     }
 
-    /// The same if that comes directly before it, which explains a gap in the producer's sequence.
+    /// The refused batch that comes directly before this one, which explains a gap in the producer's sequence.
     pub(super) fn follows(&self) -> Option<Predecessor> {
         self.predecessor(self.awaited().filter(|it| it.next_sequence == self.base_sequence))
     }

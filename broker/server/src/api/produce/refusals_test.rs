@@ -15,6 +15,7 @@ struct World {
     partition: usize,
     epoch: i16,
     now: Duration,
+    taken_over_at: Option<Duration>,
 }
 
 impl World {
@@ -28,7 +29,7 @@ impl World {
     /// Returns whether the batch is stored.
     fn send(&self, sequence: i32, is_leader: bool) -> bool {
         let attempt = self.attempt(sequence);
-        let is_stored = is_leader && attempt.overtakes().is_none();
+        let is_stored = is_leader && attempt.overtakes(self.taken_over_at).is_none();
         attempt.finish(if is_stored { ErrorCode::None } else { ERROR });
         is_stored
     }
@@ -52,6 +53,33 @@ fn the_first_stored_batch_is_the_oldest_whenever_the_broker_begins_to_lead() {
             }
         }
     }
+}
+
+/// The producer's oldest batches are at the former leader when it sends later ones to this broker.
+#[test]
+fn after_a_leader_change_the_first_stored_batch_is_the_oldest() {
+    for first in [0, 1_000, i32::MAX - 2] {
+        for (elsewhere, pause) in (1..5).flat_map(|count| [(count, 0), (count, 10)]) {
+            let mut world = World { taken_over_at: Some(Duration::ZERO), ..World::default() };
+            let sequence = |place: i32| first.wrapping_add(place) & i32::MAX;
+            // Sequence 0 needs no earlier batch, except in the one moment in which sequences wrap.
+            let early = (elsewhere..5).take_while(|place| sequence(*place) != 0);
+            assert!(early.clone().all(|place| !world.send(sequence(place), true)));
+            world.now += Duration::from_secs(pause);
+            assert!(early.count() == 0 || world.send(first, true), "{first} {elsewhere}");
+        }
+    }
+}
+
+#[test]
+fn a_producer_that_continues_above_zero_is_refused_once_and_only_after_a_leader_change() {
+    let mut world = World::default();
+    assert!(world.send(5, true));
+    world.taken_over_at = Some(Duration::ZERO);
+    assert!(world.send(0, true));
+    assert!(!world.send(5, true) && !world.send(6, true) && world.send(5, true));
+    world.now = FORMER_LEADER_WINDOW;
+    assert!(world.send(9, true));
 }
 
 #[test]
@@ -78,7 +106,7 @@ fn only_the_batch_directly_before_explains_a_gap() {
     world.send(5, false);
     assert_eq!(world.attempt(6).follows(), HELD);
     assert_eq!(world.attempt(7).follows(), None);
-    assert_eq!(world.attempt(7).overtakes(), HELD);
+    assert_eq!(world.attempt(7).overtakes(None), HELD);
 }
 
 #[test]
@@ -86,9 +114,9 @@ fn only_a_final_error_of_the_first_batch_releases_the_others() {
     let world = World::default();
     world.send(0, false);
     world.attempt(1).finish(ErrorCode::InvalidRecord);
-    assert_eq!(world.attempt(2).overtakes(), HELD);
+    assert_eq!(world.attempt(2).overtakes(None), HELD);
     world.attempt(0).finish(ErrorCode::InvalidRecord);
-    assert_eq!(world.attempt(2).overtakes(), None);
+    assert_eq!(world.attempt(2).overtakes(None), None);
 }
 
 #[test]
@@ -103,8 +131,8 @@ fn a_forgotten_refusal_marks_its_connection() {
     assert!(world.refusals.shards.iter().all(|shard| shard.lock().len() <= SHARD_REFUSALS_MAX));
     world.partition = 0;
     world.connection = first;
-    assert_eq!(world.attempt(1).overtakes(), Some(Predecessor::Forgotten));
-    assert_eq!(world.attempt(0).overtakes(), None);
+    assert_eq!(world.attempt(1).overtakes(None), Some(Predecessor::Forgotten));
+    assert_eq!(world.attempt(0).overtakes(None), None);
     world.connection = Forgotten::default();
-    assert_eq!(world.attempt(1).overtakes(), None);
+    assert_eq!(world.attempt(1).overtakes(None), None);
 }
