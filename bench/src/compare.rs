@@ -10,7 +10,7 @@ use crate::apache_kafka::ApacheKafka;
 use crate::machine::KernelSetting;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
-    headline, history, idle, latency, link, packet_loss, partitions, perf_test, produce,
+    headline, history, idle, latency, link, neighbour, packet_loss, partitions, perf_test, produce,
     production, rebalance, recovery, recovery_point, replay, replication, schemas, soak, start,
     tables, tails, tenants, tls, transactions, upsert, zones,
 };
@@ -150,6 +150,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("packet-loss", packet_loss::rows),
     ("headline", headline::rows),
     ("crowd", crowd::rows),
+    ("neighbour", neighbour::rows),
     ("ceilings", production::ceiling_rows),
     ("tails", tails::rows),
     ("recovery-point", recovery_point::rows),

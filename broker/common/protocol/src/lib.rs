@@ -23,3 +23,4 @@ pub use api_key::ApiKey;
 pub use codec::Uuid;
 pub use error_code::ErrorCode;
 pub use topic_partition::TopicPartition;
+pub use turn::yield_thread;

@@ -36,6 +36,6 @@ impl TimeSlice {
 /// Yields to other tasks and to other threads: with all processors busy the journal's writer would wait for
 /// the end of this thread's time slice in the kernel, some milliseconds.
 pub async fn yield_now() {
-    std::thread::yield_now();
+    strandline_protocol::yield_thread();
     tokio::task::yield_now().await;
 }
