@@ -32,7 +32,7 @@ const TOPIC: &str = "upgrade";
 const LEVEL: i32 = tools::PREVIOUS_LEVEL + 1;
 
 /// The variable that names the program of an older release, from which the cluster is upgraded.
-const OLDER_PROGRAM: &str = "STRANDLINE_TEST_OLDER_PROGRAM";
+pub(super) const OLDER_PROGRAM: &str = "STRANDLINE_TEST_OLDER_PROGRAM";
 
 fn run(run: &mut Run) -> Result<()> {
     for client in [Client::Java, Client::Confluent] {

@@ -1,10 +1,12 @@
 //! `chaos`: three brokers with replicated partitions on small disks and a MinIO. They are killed, frozen, cut off from
 //! each other, taken for dead, run out of space and lose their store, two faults at a time now and then, and several lose
 //! power at once, while Java and librdkafka write and read: nothing that was acknowledged is lost, doubled or out of order.
-//! The topic is replicated directly and through a bucket in turns.
+//! The topic is replicated directly and through a bucket in turns. `STRANDLINE_TEST_PARTS` selects `deliveries`,
+//! `names` or `faults`.
 
 mod deliveries;
 mod fault;
+mod late_names;
 mod pauses;
 mod stage;
 
@@ -25,7 +27,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "replicated partitions on three brokers: kills, power cuts, full disks, a store that is away",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 400,
+    budget_seconds: 480,
     needs: &[
         Need::Root,
         Need::Ext4,
@@ -61,8 +63,20 @@ fn run(run: &mut Run) -> Result<()> {
     for client in [Client::Java, Client::Confluent] {
         client.install()?;
     }
-    let deliveries = deliveries::run(run);
-    run.check("new producers during changes of the leader", deliveries);
+    let selected = std::env::var("STRANDLINE_TEST_PARTS").unwrap_or_default();
+    let selects = |part: &str| part.contains(&selected);
+    if selects("deliveries") {
+        let deliveries = deliveries::run(run);
+        run.check("new producers during changes of the leader", deliveries);
+    }
+    if selects("names") {
+        let restarts = late_names::run(run);
+        run.check("restarts in an idle cluster with names that lag", restarts);
+    }
+    if selects("faults") { faults(run) } else { Ok(()) }
+}
+
+fn faults(run: &mut Run) -> Result<()> {
     let mut stage = Stage::start(run.dir())?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
     let mut random = run.rng(1);
