@@ -3,6 +3,7 @@
 mod broker;
 mod credentials;
 mod restore;
+mod round_trip;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -37,6 +38,9 @@ pub(super) fn run(command: KubernetesCommand) -> Result<ExitCode> {
         }),
         KubernetesCommand::Finish { upgrade, resources, prune } => {
             client(finish(&upgrade, resources.as_deref(), prune))
+        }
+        KubernetesCommand::Test { bootstrap, credentials } => {
+            client(round_trip::run(&bootstrap, &credentials))
         }
     }
 }

@@ -56,7 +56,17 @@ impl Api {
     }
 
     pub(crate) async fn stateful_set<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
-        self.get(&self.path("apis/apps/v1", &format!("statefulsets/{name}"))).await
+        self.get(&self.stateful_set_path(name)).await
+    }
+
+    /// Applies a JSON merge patch. Returns false if it names an outdated version.
+    pub(crate) async fn patch_stateful_set(&self, name: &str, patch: &Value) -> Result<bool> {
+        let path = self.stateful_set_path(name);
+        Ok(self.send(Method::PATCH, &path, Some(patch), StatusCode::CONFLICT).await?.is_some())
+    }
+
+    fn stateful_set_path(&self, name: &str) -> String {
+        self.path("apis/apps/v1", &format!("statefulsets/{name}"))
     }
 
     /// The path of something in this pod's namespace.
@@ -79,12 +89,16 @@ impl Api {
         body: Option<&Value>,
         expected: StatusCode,
     ) -> Result<Option<String>> {
+        let content_type = match method {
+            Method::PATCH => "application/merge-patch+json",
+            _ => "application/json",
+        };
         let once = async || {
             let request = self.client.request(method.clone(), format!("{}{path}", self.origin));
             // The kubelet replaces the token before it expires.
             let mut request = request.bearer_auth(read("token")?);
             if let Some(body) = body {
-                request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
+                request = request.header(CONTENT_TYPE, content_type).body(body.to_string());
             }
             let response = request.send().await?;
             let (status, text) = (response.status(), response.text().await?);

@@ -7,6 +7,7 @@
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 
 mod api;
+mod field_owners;
 mod pod;
 mod rollout;
 mod roster;

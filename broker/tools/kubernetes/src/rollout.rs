@@ -9,6 +9,7 @@ use strandline_admin_api::types::{
 };
 use strandline_admin_api::{Client, Code, Problem};
 
+use crate::field_owners::release_replicas;
 use crate::roster::{Roster, is_running};
 use crate::{Api, Log};
 
@@ -53,8 +54,17 @@ struct Status {
 
 impl Rollout<'_> {
     /// Fails unless the pods can be restarted one by one. Moves all replicas and votes off the
-    /// brokers whose pods will be deleted.
+    /// brokers whose pods will be deleted, and then lets Helm change their number.
     pub async fn prepare(&self) -> Result<()> {
+        self.prepare_brokers().await?;
+        // Older charts lack the right, and only some upgrades need this. Helm reports those itself.
+        if let Err(error) = release_replicas(self.api, self.stateful_set).await {
+            (self.log)(&format!("Helm may need --force-conflicts to change `brokers`: {error:#}"));
+        }
+        Ok(())
+    }
+
+    async fn prepare_brokers(&self) -> Result<()> {
         let Some(set) = self.read_stateful_set().await? else { return Ok(()) };
         let (current, count) = (set.spec.replicas, self.brokers);
         let refusal = || format!("cannot scale from {current} to {count} brokers");
@@ -100,13 +110,16 @@ impl Rollout<'_> {
         Ok(())
     }
 
-    async fn check_restarts(&self, pods: u32) -> Result<()> {
+    async fn check_restarts(&self, current: u32) -> Result<()> {
         let blocker = async || {
-            for broker in self.roster().await?.to_check(pods) {
+            let roster = self.roster().await?;
+            for broker in roster.to_check(current, self.brokers) {
                 let check =
                     self.persist(async || self.admin.call(CheckStop { broker }).await).await?;
                 if let Some(reason) = check.blockers.first() {
-                    return Ok(Some(format!("if broker {broker} restarted, {reason}")));
+                    let reason = format!("if broker {broker} restarted, {reason}");
+                    self.check_abandoned(&roster, current).await.context(reason.clone())?;
+                    return Ok(Some(reason));
                 }
                 for reason in check.unreplicated {
                     (self.log)(&format!("while broker {broker} restarts, {reason}"));
@@ -118,6 +131,21 @@ impl Rollout<'_> {
             "the brokers cannot be restarted safely now. Fix what `strandline cluster status` \
              shows, or accept an interruption with --no-hooks",
         )
+    }
+
+    /// Waiting does not help a broker whose pod `kubectl scale` has deleted, unless this change
+    /// brings it back.
+    async fn check_abandoned(&self, roster: &Roster<'_>, current: u32) -> Result<()> {
+        let departures = self.departures().await?;
+        let needed = roster.pods_for(|broker| !is_draining(&departures, broker.id));
+        ensure!(
+            needed <= current.max(self.brokers),
+            "the pod {}-{} was deleted before its broker was drained; upgrade with brokers={needed} \
+             first",
+            self.stateful_set,
+            needed - 1
+        );
+        Ok(())
     }
 
     async fn drain(&self, roster: &Roster<'_>) -> Result<()> {

@@ -48,10 +48,18 @@ impl Roster<'_> {
         }
     }
 
-    /// The running brokers that must be able to stop before the first `count` pods are restarted.
+    /// The number of replicas with which every selected broker has a pod.
+    pub(crate) fn pods_for(&self, is_selected: impl Fn(&Broker) -> bool) -> u32 {
+        let selected = self.brokers.iter().filter(|broker| is_selected(broker));
+        selected.filter_map(|broker| self.ordinal(broker)).max().map_or(0, |last| last + 1)
+    }
+
+    /// The running brokers that must be able to stop before `current` pods are updated to `wanted`.
     /// Kubernetes restarts the highest ordinal first and waits for each pod, so pods that are down
-    /// at the top do no harm. That lets an upgrade fix the pod that the last one broke.
-    pub(crate) fn to_check(&self, count: u32) -> Vec<i32> {
+    /// at the top do no harm. That lets an upgrade fix the pod that the last one broke, or
+    /// bring back those that `kubectl scale` has deleted.
+    pub(crate) fn to_check(&self, current: u32, wanted: u32) -> Vec<i32> {
+        let count = current.max(wanted.min(self.pods_for(|_| true)));
         let is_up = |at: &u32| self.within(*at..at + 1).any(is_running);
         let up = (0..count).take_while(is_up).count();
         let is_top_down = up < count as usize && (0..count).filter(is_up).count() == up;
@@ -83,10 +91,20 @@ mod tests {
 
     #[test]
     fn only_pods_that_are_restarted_first_may_be_down() {
-        assert_eq!(roster("vvv").to_check(3), [0, 1, 2]);
-        assert_eq!(roster("vvd").to_check(3), [0; 0]);
-        assert_eq!(roster("vdv").to_check(3), [0, 2]);
-        assert_eq!(roster("dvv").to_check(3), [1, 2]);
+        assert_eq!(roster("vvv").to_check(3, 3), [0, 1, 2]);
+        assert_eq!(roster("vvd").to_check(3, 3), [0; 0]);
+        assert_eq!(roster("vdv").to_check(3, 3), [0, 2]);
+        assert_eq!(roster("dvv").to_check(3, 3), [1, 2]);
+    }
+
+    #[test]
+    fn deleted_pods_may_be_down_if_the_change_brings_them_back() {
+        assert_eq!(roster("vvd").to_check(2, 3), [0; 0]);
+        assert_eq!(roster("vvd").to_check(2, 5), [0; 0]);
+        assert_eq!(roster("dvd").to_check(2, 3), [1]);
+        assert_eq!(roster("vvv").to_check(3, 5), [0, 1, 2], "new pods excuse nothing");
+        assert_eq!(roster("vvvdd").to_check(3, 3), [0, 1, 2]);
+        assert_eq!(roster("vvvdd").pods_for(|broker| broker.id != 4), 4);
     }
 
     #[test]

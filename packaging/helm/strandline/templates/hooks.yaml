@@ -20,36 +20,10 @@ spec:
   activeDeadlineSeconds: {{ $.Values.hooks.deadlineSeconds | default 3600 | int }}
   template:
     metadata:
-      labels:
-        {{- $labels := set (include "strandline.releaseLabels" $ | fromYaml) "app.kubernetes.io/component" "hook" }}
-        {{- merge $labels ($.Values.hooks.podLabels | default dict) $.Values.podLabels | toYaml | nindent 8 }}
-      {{- with merge (dict) ($.Values.hooks.podAnnotations | default dict) $.Values.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "strandline.hookPodMetadata" (list $ dict) | nindent 6 }}
     spec:
-      {{- include "strandline.pod" $ | nindent 6 }}
       serviceAccountName: {{ include "strandline.name" $ }}-hooks
-      restartPolicy: Never
-      containers:
-        - name: {{ .command }}
-          {{- include "strandline.container" $ | nindent 10 }}
-          args:
-            {{- concat (list "kubernetes" .command) .args | toYaml | nindent 12 }}
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 512Mi}
-          {{- with .volumes }}
-          volumeMounts:
-            {{- range $index, $path := keys . | sortAlpha }}
-            - {name: volume-{{ $index }}, mountPath: {{ quote $path }}, readOnly: true}
-            {{- end }}
-      volumes:
-        {{- $volumes := . }}
-        {{- range $index, $path := keys . | sortAlpha }}
-        - {{ merge (dict "name" (printf "volume-%d" $index)) (get $volumes $path) | toJson }}
-        {{- end }}
-          {{- end }}
+      {{- include "strandline.hookPodSpec" . | nindent 6 }}
 {{- end }}
 
 {{- $name := include "strandline.name" . }}
@@ -67,7 +41,8 @@ metadata:
   {{- include "strandline.metadata" (list . "-hooks") | nindent 2 }}
   {{- include "strandline.hook" (list $always "-2") | nindent 2 }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  # The patch gives the number of replicas back to Helm after a `kubectl scale`.
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get, patch]}
   {{- if not .Values.credentials.existingSecret }}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   {{- end }}

@@ -98,6 +98,7 @@ fn run(run: &mut Run) -> Result<()> {
         });
         run.check(values, refused);
     }
+    run.check("helm test has a pod", has_a_test());
     run.check("scaling restarts no pod", scaling_keeps_the_template());
     Ok(())
 }
@@ -122,6 +123,14 @@ fn check_variant(run: &Run, values: &str, part: &str) -> Result<()> {
     let file = run.dir().join("strandline.toml");
     std::fs::write(&file, settings.join("\n"))?;
     Broker::command_line()?.args(["config", "--config"]).arg(file).output().map(drop)
+}
+
+/// Without a test hook, `helm test` succeeds.
+fn has_a_test() -> Result<()> {
+    let pod = helm("template strandline --show-only templates/test.yaml", "brokers=1")?.output()?;
+    let bootstrap = "--bootstrap=strandline-0.strandline-brokers.default.svc.cluster.local:9094\n";
+    ensure!(pod.contains("helm.sh/hook: test\n") && pod.contains(bootstrap), "{pod}");
+    Ok(())
 }
 
 fn scaling_keeps_the_template() -> Result<()> {

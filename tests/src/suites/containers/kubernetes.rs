@@ -37,13 +37,15 @@ const RATE: u32 = 100;
 
 type Step = fn(&Release<'_>) -> Result<()>;
 
-const UNDER_LOAD: [(&str, Step); 9] = [
+const UNDER_LOAD: [(&str, Step); 11] = [
     ("applications reach the registry and the catalog, but not the admin port", network::policy),
     ("a pod waits to stop while another is down", network::second_stop),
     ("roll back before the upgrade is finalized", |it| {
         one_at_a_time(it, || it.helm("rollback strandline"))
     }),
     ("finalize", finalize),
+    ("helm test", helm_test),
+    ("upgrade after kubectl has scaled down", undo_kubectl_scale),
     ("refuse to scale to one broker", refuse_one_broker),
     ("scale to five brokers and back", scale),
     ("scale up with the volume of a removed broker", reuse_volume),
@@ -150,6 +152,25 @@ fn finalize(release: &Release<'_>) -> Result<()> {
     wait_until("all brokers have slots", TIMEOUT, || Ok(release.brokers(3)?.len() == 3))
 }
 
+fn helm_test(release: &Release<'_>) -> Result<()> {
+    release.helm("test strandline")?;
+    let pod = release.cluster.get("pod/strandline-test")?;
+    ensure!(pod["status"]["phase"] == "Succeeded", "the test has not run: {pod}");
+    let topics = release.strandline("topic list").output()?;
+    ensure!(!topics.contains("strandline-test"), "its topic is left: {topics}");
+    Ok(())
+}
+
+/// The hook must not wait for the deleted pod, and Helm must get the number of replicas back.
+fn undo_kubectl_scale(release: &Release<'_>) -> Result<()> {
+    let before = release.brokers(3)?;
+    release.cluster.kubectl("scale statefulset/strandline --replicas 2")?.output()?;
+    release.cluster.kubectl("wait --for delete pod/strandline-2 --timeout 90s")?.output()?;
+    release.upgrade("brokers=3")?;
+    ensure!(release.brokers(3)? == before, "other brokers have started");
+    Ok(())
+}
+
 fn refuse_one_broker(release: &Release<'_>) -> Result<()> {
     ensure!(!release.try_upgrade("brokers=1")?.is_success(), "it has scaled");
     let reason = release.hook_logs();
@@ -207,6 +228,7 @@ fn stop_everything(release: &Release<'_>) -> Result<()> {
             "wait --for delete pods --selector app.kubernetes.io/component=broker --timeout 90s",
         )?
         .output()?;
+    ensure!(release.helm("test strandline").is_err(), "helm test passes without brokers");
     release.cluster.kubectl("scale statefulset/strandline --replicas 3")?.output()?;
     (0..3)
         .try_for_each(|at| release.wait_for_new_pod(&format!("strandline-{at}"), &Value::Null))?;

@@ -32,6 +32,15 @@ pub(crate) enum KubernetesCommand {
         #[arg(long)]
         prune: bool,
     },
+    /// Write a record to a temporary topic, and read it back
+    Test {
+        /// The listener TOOLS of the brokers
+        #[arg(long, value_name = "HOST:PORT,...")]
+        bootstrap: String,
+        /// Directory where the Secret of `credentials` is mounted
+        #[arg(long, value_name = "DIR")]
+        credentials: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]
