@@ -330,6 +330,18 @@ impl Tier {
         }
     }
 
+    /// Ends an outage if the store can be used again. A successful write alone does not show that:
+    /// the store may ignore conditions, or belong to another cluster.
+    ///
+    /// # Errors
+    /// As [`Self::claim`].
+    pub async fn probe(&self) -> Result<(), TierError> {
+        self.claim().await?;
+        self.backup().probe().await?;
+        self.report_success();
+        Ok(())
+    }
+
     /// Uploads a segment that is committed, has only decided transactions and continues the tiered
     /// range: put, read back and verify, commit. Only the leader calls it, for one segment of a
     /// partition at a time.

@@ -109,6 +109,11 @@ async fn the_second_cluster_on_a_prefix_refuses() {
     assert!(matches!(error, TierError::PrefixOwned { .. }), "{error}");
     assert!(error.explain().contains("use another prefix"), "{}", error.explain());
     assert!(second.tier.upload(tp(0), 0, log.segment(0, 5)).await.is_err());
+    second.tier.report(None, &error);
+    assert!(second.tier.probe().await.is_err() && second.tier.problem().is_some());
+    first.tier.report(None, &error);
+    first.tier.probe().await.unwrap();
+    assert_eq!(first.tier.problem(), None);
 }
 
 #[tokio::test]

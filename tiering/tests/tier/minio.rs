@@ -2,6 +2,8 @@
 //! usual AWS variables). Ignored unless asked for, as `tests/run minio` does: unit suites must not
 //! need a server.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::sync::Arc;
 
 use futures::TryStreamExt as _;
@@ -103,6 +105,39 @@ async fn a_missing_bucket_is_no_problem_until_the_claim_has_tried_to_create_it()
     tier.claim().await.unwrap();
     tier.report(None, &error);
     assert!(tier.problem().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs credentials: tests/run minio"]
+async fn a_store_that_ignores_conditions_stays_a_problem_although_writes_succeed() {
+    let location = location(&accept_everything(), "garage");
+    let bucket = Some(Bucket::new(location, StoreOptions::default(), false));
+    let tier = Fixture::new(TierOptions { bucket, ..options() }).tier;
+    let error = tier.claim().await.unwrap_err();
+    assert!(error.explain().contains("ignores If-None-Match"), "{}", error.explain());
+    tier.report(None, &error);
+    tier.backup().probe().await.unwrap();
+    assert!(tier.probe().await.is_err() && tier.problem().is_some());
+}
+
+/// Starts a server that answers every request with success and an empty listing. Returns its endpoint.
+fn accept_everything() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = stream.unwrap();
+            let mut lines = BufReader::new(&stream).lines();
+            lines.find(|line| line.as_ref().unwrap().is_empty());
+            let response = "HTTP/1.1 200 OK\r\nETag: \"1\"\r\nConnection: close\r\n\
+                Last-Modified: Mon, 01 Jan 2024 00:00:00 GMT\r\nContent-Length: 19\r\n\r\n\
+                <ListBucketResult/>";
+            stream.write_all(response.as_bytes()).unwrap();
+            // Closing a socket with an unread request body would reset the connection.
+            std::thread::spawn(move || std::io::copy(&mut stream, &mut std::io::sink()));
+        }
+    });
+    endpoint
 }
 
 /// What is wrong with a store. The preflight check and the claim must report the same.

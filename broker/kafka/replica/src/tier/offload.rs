@@ -59,10 +59,9 @@ pub async fn offload(
     let goals = own.map(|partition| Goal::begin(partition, tier)).collect::<Result<Vec<_>, _>>()?;
     let _running = goals.first().map(|goal| Arc::clone(&goal.partition.topic().offloads));
     // After an outage, the driver's next attempt can be a minute away.
-    if tier.problem().is_some()
-        && let Ok(Ok(())) = tokio::time::timeout(OBSTACLE_TIMEOUT, tier.backup().probe()).await
-    {
-        tier.report_success();
+    if tier.problem().is_some() {
+        // If this fails, the problem stays and is reported as an obstacle below.
+        let _ = tokio::time::timeout(OBSTACLE_TIMEOUT, tier.probe()).await;
     }
     let began = Instant::now();
     let mut unobstructed = began;
