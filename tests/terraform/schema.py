@@ -1,7 +1,7 @@
 """Prints the schema of the AWS provider as JSON: only the resources and data sources that are named as arguments.
 
-The provider itself is on no package registry, but its generated Python bindings are, and they have every argument with
-its type. They are read as text from the wheel, not imported.
+The provider itself takes over a gigabyte, so only the suite `terraform` installs it. Its generated Python bindings have
+every argument with its type. They are read as text from the wheel, not imported.
 
     schema.py WHEEL aws_instance data.aws_ami ...
 """

@@ -61,6 +61,8 @@ pub enum Need {
     OtherStores,
     /// Packaging tools, systemd, Prometheus and Terraform.
     Deployment,
+    /// Terraform and the real AWS provider.
+    AwsProvider,
     /// Helm.
     Helm,
     /// What builds the images, runc and Docker Compose.
@@ -123,6 +125,9 @@ impl Need {
             Self::Azurite => tools::azurite().map(drop),
             Self::OtherStores => tools::versitygw().and_then(|_| tools::seaweedfs()).map(drop),
             Self::Deployment => tools::deployment(),
+            Self::AwsProvider => {
+                tools::terraform().and_then(|_| tools::real_aws_provider()).map(drop)
+            }
             Self::Helm => tools::helm().map(drop),
             Self::Containers => tools::containers(),
             Self::Kubernetes => tools::control_plane(),

@@ -13,6 +13,7 @@ use strandline_harness::workspace;
 
 use self::cluster::Site;
 use self::packages::Packages;
+pub(crate) use self::terraform::SUITE as TERRAFORM_SUITE;
 use crate::suite::{Class, Need, Run, Suite, When};
 use crate::tidy::fenced_lines;
 

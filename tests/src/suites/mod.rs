@@ -148,6 +148,7 @@ pub(crate) const SUITES: &[Suite] = &[
     minio::SUITE,
     stores::SUITE,
     deploy::SUITE,
+    deploy::TERRAFORM_SUITE,
     containers::CHART_SUITE,
     containers::SUITE,
     containers::KUBERNETES_SUITE,

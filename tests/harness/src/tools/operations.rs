@@ -80,6 +80,14 @@ pub fn terraform() -> Result<PathBuf> {
     debian::find("terraform").map_or_else(|| conda::program("terraform", "terraform"), Ok)
 }
 
+/// A mirror for `terraform init` with the real AWS provider, from conda-forge.
+///
+/// # Errors
+/// When it cannot be installed, or there is no `micromamba`.
+pub fn real_aws_provider() -> Result<PathBuf> {
+    Ok(conda::environment("terraform-provider-aws", &[])?.join("plugins"))
+}
+
 /// Makes a mirror for `terraform init` in `mirror`: it has a provider that knows the arguments of the AWS provider's
 /// `resources`, and nothing else.
 ///

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
@@ -11,7 +11,18 @@ use strandline_harness::machine::HUB;
 use strandline_harness::{tools, workspace};
 
 use super::cluster::Site;
-use crate::suite::Run;
+use crate::suite::{Class, Need, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "terraform",
+    about: "the Terraform module is validated and tested with the real AWS provider and mocked calls",
+    when: When::Full,
+    class: Class::Cpu,
+    budget_seconds: 180,
+    needs: &[Need::Root, Need::AwsProvider],
+    inputs: &["terraform"],
+    run: with_real_provider,
+};
 
 /// The security group of the clients and of Prometheus, which run at the hub.
 const OF_HUB: &str = "sg-hub";
@@ -24,42 +35,62 @@ pub(super) struct Instance {
     pub(super) firewall: String,
 }
 
-/// Checks the module and returns its instances, with the package and the bucket of `site`.
-pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<Instance>> {
-    let (module, mirror) = (run.dir().join("terraform"), run.dir().join("mirror"));
-    let sources = workspace::root().join("terraform");
-    Cmd::new("cp").arg("--recursive").args([&sources, &module]).output()?;
-    tools::aws_provider(&mirror, &resources(&module)?)?;
-    let config = run.dir().join("terraform.rc");
-    let path = mirror.display();
-    std::fs::write(
-        &config,
-        format!("provider_installation {{\n filesystem_mirror {{\n path = \"{path}\"\n }}\n}}\n"),
-    )?;
-    let terraform = |dir: &Path| -> Result<Cmd> {
-        let command = Cmd::new(tools::terraform()?).dir(dir);
-        Ok(command.env("TF_CLI_CONFIG_FILE", &config).env("CHECKPOINT_DISABLE", "1"))
-    };
-    let validate = |dir: &Path| -> Result<()> {
-        terraform(dir)?.args(["init", "-input=false"]).output()?;
-        terraform(dir)?.arg("validate").output().map(drop)
-    };
-    let format = terraform(&module)?.args(["fmt", "-check", "-diff", "-recursive"]);
-    run.check("terraform fmt", format.output().map(drop));
-    for dir in ["", "examples/small", "examples/large"] {
-        run.check(format_args!("terraform validate {dir}"), validate(&module.join(dir)));
+/// A copy of the module, and where its provider comes from.
+struct Module {
+    dir: PathBuf,
+    config: PathBuf,
+}
+
+impl Module {
+    fn copy(run: &Run, mirror: &Path) -> Result<Self> {
+        let (dir, config) = (run.dir().join("terraform"), run.dir().join("terraform.rc"));
+        let sources = workspace::root().join("terraform");
+        Cmd::new("cp").arg("--recursive").args([&sources, &dir]).output()?;
+        let mirror = format!("filesystem_mirror {{\n path = \"{}\"\n }}", mirror.display());
+        std::fs::write(&config, format!("provider_installation {{\n {mirror}\n}}\n"))?;
+        Ok(Self { dir, config })
     }
-    run.check("terraform test", terraform(&module)?.arg("test").output().map(drop));
-    let instances = render(site, &module, terraform(&module)?)?;
-    // The checks above can fail.
-    std::fs::write(
-        module.join("wrong.tf"),
-        "resource \"aws_s3_bucket\" \"wrong\" {\n  colour = 1\n}\n",
-    )?;
-    let wrong = terraform(&module)?.arg("validate").finish()?;
-    let found = wrong.all().contains("colour");
-    run.check("an unknown argument", found.then_some(()).context("it was accepted"));
-    Ok(instances)
+
+    /// Terraform in a folder of the module. It has no network, so no provider can reach AWS or the
+    /// instance metadata, even if a test lacks its mock.
+    fn terraform(&self, folder: &str) -> Result<Cmd> {
+        let command = Cmd::new("unshare").arg("--net").arg(tools::terraform()?);
+        let command = command.env("TF_CLI_CONFIG_FILE", &self.config);
+        Ok(command.env("CHECKPOINT_DISABLE", "1").dir(&self.dir.join(folder)))
+    }
+
+    fn validate_and_test(&self, run: &mut Run) -> Result<()> {
+        let validate = |folder| -> Result<()> {
+            self.terraform(folder)?.args(["init", "-input=false"]).output()?;
+            self.terraform(folder)?.arg("validate").output().map(drop)
+        };
+        for folder in ["", "examples/small", "examples/large"] {
+            run.check(format_args!("terraform validate {folder}"), validate(folder));
+        }
+        run.check("terraform test", self.terraform("")?.arg("test").output().map(drop));
+        // The checks above can fail.
+        let file = self.dir.join("wrong.tf");
+        std::fs::write(&file, "resource \"aws_s3_bucket\" \"wrong\" {\n  colour = 1\n}\n")?;
+        let found = self.terraform("")?.arg("validate").finish()?.all().contains("colour");
+        run.check("an unknown argument", found.then_some(()).context("it was accepted"));
+        Ok(std::fs::remove_file(file)?)
+    }
+}
+
+fn with_real_provider(run: &mut Run) -> Result<()> {
+    Module::copy(run, &tools::real_aws_provider()?)?.validate_and_test(run)
+}
+
+/// Checks the module with a stand-in for the provider, and returns its instances, with the package
+/// and the bucket of `site`.
+pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<Instance>> {
+    let mirror = run.dir().join("mirror");
+    let module = Module::copy(run, &mirror)?;
+    tools::aws_provider(&mirror, &resources(&module.dir)?)?;
+    let format = module.terraform("")?.args(["fmt", "-check", "-diff", "-recursive"]);
+    run.check("terraform fmt", format.output().map(drop));
+    module.validate_and_test(run)?;
+    render(site, &module.dir, module.terraform("")?)
 }
 
 /// The AWS resources and data sources in the files of `module`.
