@@ -110,7 +110,7 @@ fn replicate(run: &Run, large: &Bytes) -> Result<()> {
         // Another record ends the segment.
         wire.produce_anywhere(TOPIC, 0, &keyed("small", 10)?)?;
         let first = RecordBatch::parse(&wire.fetch(TOPIC, 0, 0, 1)?.records.into());
-        Ok(first.is_ok_and(|first| first.header().records_count == 0))
+        Ok(first.is_ok_and(|first| first.header().base_offset > 0))
     })?;
     read(cluster.bootstrap(), large).context("after compaction")?;
     let mut copy = options(run, "copy").start()?;

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use self::entry::{Entry, start_round};
 pub use self::session::FetchSessions;
-use strandline_replica::read::{Limits, Round, count_records};
+use strandline_replica::read::{Limits, count_records, has_only_gaps};
 use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_resources::{Reservation, TimeSlice};
 use strandline_security::{Operation, Resource};
@@ -36,6 +36,10 @@ const CURRENT_LEADER_FROM: i16 = 16;
 
 /// The longest wait of a fetch, whatever the client sets.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
+
+/// A response with only gaps is sent this long after the client's wait has ended. kafka-go returns to
+/// offset 1 if it gets one earlier, and it rounds the wait in its request down.
+const GAP_DELAY: Duration = Duration::from_millis(10);
 
 /// A response, and the memory that its records take until it is written.
 #[derive(Debug)]
@@ -87,10 +91,10 @@ pub async fn handle(
     let entries = resolve(broker, context, &request, wanted).await;
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = Instant::now() + max_wait.min(WAIT_MAX);
-    let limits = limits(broker, &request, bytes_max);
+    let limits = limits(broker, context, &request, bytes_max);
     let shares = broker.shares_of(context);
-    let round = wait(broker, shares, &entries, limits, deadline).await;
-    let (data, memory) = round.complete(deadline).await;
+    let waits_at_gaps = !max_wait.is_zero() && limits.min_bytes > 0 && !limits.keeps_empty_batches;
+    let (data, memory) = read(broker, shares, &entries, limits, deadline, waits_at_gaps).await;
     if let Some(account) = context.rated_account() {
         let bytes = data.iter().filter_map(|data| data.records.as_ref()).map(Records::len).sum();
         account.pass(Rate::BytesOut, bytes).await;
@@ -123,7 +127,12 @@ fn is_replica(request: &FetchRequest) -> bool {
     request.replica_id >= 0 || request.replica_state.replica_id >= 0
 }
 
-fn limits(broker: &Broker, request: &FetchRequest, bytes_max: Option<usize>) -> Limits {
+fn limits(
+    broker: &Broker,
+    context: &RequestContext,
+    request: &FetchRequest,
+    bytes_max: Option<usize>,
+) -> Limits {
     let cap = broker.fetch_max_bytes.min(request.max_bytes);
     let max_bytes = usize::try_from(cap).unwrap_or(0).min(bytes_max.unwrap_or(usize::MAX));
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0);
@@ -131,24 +140,36 @@ fn limits(broker: &Broker, request: &FetchRequest, bytes_max: Option<usize>) -> 
         isolation: Isolation::from_code(request.isolation_level),
         max_bytes,
         min_bytes: min_bytes.min(max_bytes),
+        keeps_empty_batches: context.is_broker,
     }
 }
 
-/// Waits until the partitions have enough bytes, one of them has an error, or the deadline is reached.
-async fn wait<'a>(
-    broker: &'a Broker,
-    shares: &'a Shares,
-    entries: &'a [Entry],
+/// Reads once the partitions have enough bytes, one of them has an error, or the deadline is reached.
+/// With `waits_at_gaps`, the empty batches of gaps are not enough.
+async fn read(
+    broker: &Broker,
+    shares: &Shares,
+    entries: &[Entry],
     limits: Limits,
     deadline: Instant,
-) -> Round<'a> {
+    waits_at_gaps: bool,
+) -> (Vec<PartitionData>, Option<Reservation>) {
     let partitions = || entries.iter().filter_map(|e| e.partition.as_ref().ok());
     let mut waiting: Option<Arc<DelayedFetch>> = None;
+    let mut until = deadline;
     loop {
         let round = start_round(broker, shares, entries, limits);
-        let over = entries.is_empty() || Instant::now() >= deadline;
+        let over = entries.is_empty() || Instant::now() >= until;
         if over || round.is_satisfied() || broker.stopping.is_cancelled() {
-            return round;
+            let (mut data, memory) = round.complete(deadline).await;
+            until = deadline + GAP_DELAY;
+            if !waits_at_gaps || !has_only_gaps(&data) || Instant::now() >= until {
+                return (data, memory);
+            }
+            if broker.stopping.is_cancelled() {
+                data.iter_mut().for_each(|data| data.records = Some(Records::default()));
+                return (data, None);
+            }
         }
         let Some(wait) = &waiting else {
             // Checks again after registering, so that no change in between is missed.
@@ -164,7 +185,7 @@ async fn wait<'a>(
                 partitions().for_each(|p| p.wake_on_change(&wait));
                 waiting = Some(wait);
             }
-            () = tokio::time::sleep_until(deadline) => {}
+            () = tokio::time::sleep_until(until) => {}
             () = broker.stopping.cancelled() => {}
         }
     }

@@ -330,6 +330,7 @@ impl Fetch<'_> {
             isolation: self.consumer.settings.isolation,
             max_bytes,
             min_bytes: min_bytes.clamp(1, max_bytes.max(1)),
+            keeps_empty_batches: false,
         }
     }
 

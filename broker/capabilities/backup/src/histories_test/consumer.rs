@@ -31,7 +31,12 @@ pub(super) async fn consume(
         blocking: &Blocking::new(1),
         read_ahead: None,
     };
-    let limits = Limits { isolation: Isolation::ReadCommitted, max_bytes: 1 << 20, min_bytes: 1 };
+    let limits = Limits {
+        isolation: Isolation::ReadCommitted,
+        max_bytes: 1 << 20,
+        min_bytes: 1,
+        keeps_empty_batches: false,
+    };
     let replica = Replica(Arc::clone(log));
     let mut delivered = Vec::new();
     let mut offset = log.log_start_offset();

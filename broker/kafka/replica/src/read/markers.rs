@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use parking_lot::Mutex;
-use strandline_log::{AbortedTransaction, LocalRead, Outcome, TransactionOutcomes};
+use strandline_log::{AbortedTransaction, Outcome, TransactionOutcomes};
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::{BatchHeader, RecordBatch};
 use strandline_protocol::{ErrorCode, TopicPartition};
@@ -73,7 +73,8 @@ impl Reader<'_> {
                 // The records are below the last stable offset, so a repair has discarded the marker.
                 break;
             }
-            known.extend(&parse(&self.read_next(partition, wanted).await?)?);
+            let (next, _) = self.read_next(partition, wanted).await?;
+            known.extend(&parse(&next)?);
             if known.end_offset() == offset {
                 // The records have moved between the copies. The client asks again.
                 return Err(ErrorCode::KafkaStorageError);
@@ -88,29 +89,6 @@ impl Reader<'_> {
             Outcome::Committed | Outcome::Open | Outcome::Lost => None,
         });
         Ok(aborted.collect())
-    }
-
-    /// Reads from the local log or the object store.
-    async fn read_next(
-        &self,
-        partition: &dyn Readable,
-        wanted: Wanted,
-    ) -> Result<Records, ErrorCode> {
-        let Wanted { offset, max_bytes, limit_offset, .. } = wanted;
-        let local = match partition.log().read(offset, max_bytes, limit_offset, true) {
-            Ok(LocalRead::Ready(records)) => Ok(records),
-            Ok(LocalRead::Disk(plan)) => {
-                self.blocking.run(move || plan.run()).await.ok_or(ErrorCode::KafkaStorageError)?
-            }
-            Err(error) => Err(error),
-        };
-        match local {
-            Ok(records) => Ok(records),
-            Err(error) => {
-                let tier = self.fallback(partition, offset, &error)?;
-                self.read_stored(tier, partition, wanted).await
-            }
-        }
     }
 }
 

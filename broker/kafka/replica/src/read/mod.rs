@@ -7,7 +7,8 @@
 //! | rule | where |
 //! |---|---|
 //! | An offset is between the committed log start and the end that the isolation level shows. | `range` |
-//! | Only the first batch of a response may exceed its byte limits. | `round` |
+//! | Only the first batch with records may exceed the byte limits of a response. | `round` |
+//! | A consumer gets an empty batch only alone, and only if no records were found after it. | `gap`, `search` |
 //! | Records have reserved memory until the response is written. | `round` |
 //! | A response names the aborted transactions among its batches, and no others that would hide one. | `aborted`, `markers` |
 //!
@@ -15,9 +16,11 @@
 
 mod aborted;
 mod batches;
+mod gap;
 mod markers;
 mod range;
 mod round;
+mod search;
 mod sources;
 
 use std::borrow::Cow;
@@ -29,6 +32,7 @@ use strandline_resources::{Blocking, MemoryBudget};
 use strandline_tiering::{Budget, Tier};
 
 pub use self::batches::count_records;
+pub use self::gap::has_only_gaps;
 pub use self::markers::MarkersAhead;
 pub use self::round::Round;
 use crate::{Isolation, Partition};
@@ -73,6 +77,9 @@ pub struct Limits {
     pub max_bytes: usize,
     /// Bytes that the client waits for.
     pub min_bytes: usize,
+    /// Whether empty batches are sent as they are stored. A table needs the leader epoch of every
+    /// offset, to find out where a restored log differs from what it has read.
+    pub keeps_empty_batches: bool,
 }
 
 /// What a client wants of one partition.

@@ -1,5 +1,6 @@
 //! One pass over the partitions of a request: from memory at once, from files and the object store later.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use strandline_log::{BATCH_BYTES_MAX, LocalRead, ReadPlan};
@@ -13,7 +14,9 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::batches::end_offset;
+use super::gap::{Gap, has_records, may_end_in_gap};
 use super::range::{self, without_records};
+use super::search::Search;
 use super::{Limits, Position, Readable, Reader};
 use crate::Isolation;
 
@@ -36,6 +39,9 @@ struct Read<'a> {
     partition: &'a dyn Readable,
     wanted: Wanted,
     source: Source,
+    /// The client's limit for this partition.
+    partition_bytes: usize,
+    gap: Gap,
 }
 
 enum Source {
@@ -54,7 +60,7 @@ pub struct Round<'a> {
     reads: Vec<Read<'a>>,
     /// Bytes that were read from memory.
     bytes: usize,
-    /// The most bytes that files and the object store are expected to add.
+    /// The most bytes that files, the object store and reads after gaps are expected to add.
     elsewhere: usize,
     /// A result must not wait, or a limit ended a read before the end of the log.
     is_due: bool,
@@ -107,39 +113,55 @@ impl<'a> Round<'a> {
         };
         let (offset, taken) = (position.offset, self.bytes + self.elsewhere);
         let (is_first, left) = (taken == 0, self.limits.max_bytes.saturating_sub(taken));
-        let max_bytes = usize::try_from(position.max_bytes).unwrap_or(0).min(left);
-        if offset >= end || (max_bytes == 0 && !is_first) {
-            self.is_due |= offset < end;
+        if offset >= end {
             return Ok(());
         }
-        let first_bytes_max = if is_first { usize::MAX } else { max_bytes };
-        let wanted = Wanted { offset, max_bytes, first_bytes_max, limit_offset: end };
-        let source = match log.read(offset, max_bytes, end, is_first) {
-            Ok(LocalRead::Ready(records)) => {
-                self.bytes += records.len();
-                if self.bytes < self.limits.min_bytes {
-                    self.is_due |= end_offset(&records).is_some_and(|read| read < end);
+        let partition_bytes = usize::try_from(position.max_bytes).unwrap_or(0);
+        let wanted = wanted(offset..end, partition_bytes.min(left), is_first);
+        let (index, source, gap) = (self.data.len(), Source::Local, Gap::at(offset));
+        let mut read = Read { index, partition, wanted, source, partition_bytes, gap };
+        let mut is_complete = true;
+        if wanted.max_bytes == 0 && !is_first {
+            self.is_due = true;
+        } else {
+            match log.read(offset, wanted.max_bytes, end, is_first) {
+                Ok(LocalRead::Ready(records)) => is_complete = self.take(&mut read, records, data),
+                Ok(LocalRead::Disk(plan)) => read.source = Source::Disk(plan),
+                Err(error) => {
+                    self.reader.fallback(partition, offset, &error)?;
+                    read.source = Source::Store(None);
                 }
-                data.records = Some(records);
-                Source::Local
             }
-            Ok(LocalRead::Disk(plan)) => Source::Disk(plan),
-            Err(error) => {
-                self.reader.fallback(partition, offset, &error)?;
-                Source::Store(None)
-            }
-        };
-        if !matches!(source, Source::Local) {
+        }
+        let is_needed = if !is_complete || !matches!(read.source, Source::Local) {
             // The first batch is read whatever its size.
             let pool = usize::try_from(self.reader.memory.responses().limit());
             let batch = partition.batch_bytes_max().min(pool.unwrap_or(usize::MAX) / FREE_SHARE);
-            self.elsewhere += max_bytes.max(if is_first { batch } else { 0 }).max(1);
-        } else if self.limits.isolation == Isolation::ReadUncommitted {
+            self.elsewhere += wanted.max_bytes.max(if is_first { batch } else { 0 }).max(1);
+            true
+        } else if bytes(data) > 0 {
             // The most frequent read needs no further step, and so no allocation.
-            return Ok(());
+            self.limits.isolation == Isolation::ReadCommitted
+        } else {
+            // It gets the room of an earlier read that finds only a gap.
+            self.elsewhere > 0
+        };
+        if is_needed {
+            self.reads.push(read);
         }
-        self.reads.push(Read { index: self.data.len(), partition, wanted, source });
         Ok(())
+    }
+
+    /// Takes batches from memory. Returns false if they may be only a gap.
+    fn take(&mut self, read: &mut Read<'_>, records: Records, data: &mut PartitionData) -> bool {
+        let skips = !self.limits.keeps_empty_batches;
+        let kept = if skips { read.gap.strip(&records) } else { None };
+        self.bytes += kept.as_ref().unwrap_or(&records).len();
+        if self.bytes < self.limits.min_bytes {
+            self.is_due |= end_offset(&records).is_some_and(|end| end < read.wanted.limit_offset);
+        }
+        let records = data.records.insert(kept.unwrap_or(records));
+        read.gap.is_empty() && !(skips && may_end_in_gap(records, read.wanted.offset))
     }
 
     /// Reads the rest, and reserves memory for all records until the response is written.
@@ -160,6 +182,9 @@ impl<'a> Round<'a> {
         };
         if self.elsewhere > 0 {
             Box::pin(self.read_elsewhere(deadline)).await;
+            if !self.limits.keeps_empty_batches && self.may_have_gaps() {
+                Box::pin(self.skip_gaps(needed.min(self.limits.max_bytes), deadline)).await;
+            }
             let bytes = self.keep_within_limit();
             // The first batch may be larger than expected, and is sent even without memory for it.
             let _ = memory.try_grow(bytes.saturating_sub(memory.bytes()));
@@ -184,18 +209,62 @@ impl<'a> Round<'a> {
         self.read_files().await;
         // Ranges that turned out to be unreadable on disk.
         self.begin_stored();
-        let stored = self.reads.iter().filter(|read| read.is_stored());
-        let batch_bytes = stored.map(|read| read.partition.batch_bytes_max()).max().unwrap_or(0);
-        let millis = batch_bytes.min(BATCH_BYTES_MAX) as u64 / REMOTE_BYTES_PER_MS;
-        let timeout = REMOTE_TIMEOUT_MIN.max(Duration::from_millis(millis));
-        let deadline = deadline.max(Instant::now() + timeout);
+        let deadline = store_deadline(self.reads.iter().filter(|read| read.is_stored()), deadline);
         for read in &mut self.reads {
             // If it is not ready, the client retries.
             if let Source::Store(Some(task)) = &mut read.source
                 && let Ok(Ok(result)) = tokio::time::timeout_at(deadline, task).await
             {
-                set_result(&mut self.data[read.index], result);
+                read.set_result(&mut self.data[read.index], result, self.limits);
             }
+        }
+    }
+
+    fn may_have_gaps(&self) -> bool {
+        self.reads.iter().any(|read| {
+            let records = self.data[read.index].records.as_ref();
+            !read.gap.is_empty()
+                || records.is_some_and(|records| may_end_in_gap(records, read.wanted.offset))
+        })
+    }
+
+    /// Continues the reads that have found only a gap, and gives the room that they do not need to
+    /// those that got none. The response has memory for `reserved` bytes.
+    async fn skip_gaps(&mut self, reserved: usize, deadline: Instant) {
+        let mut search = Search::new(self.reader);
+        for read in &mut self.reads {
+            if let Some(records) = &mut self.data[read.index].records
+                && search.is_consumed(records, read.wanted.offset).await
+            {
+                read.gap.extend(&std::mem::take(records));
+            }
+        }
+        let deadline = store_deadline(self.reads.iter(), deadline);
+        let mut taken: usize = self.data.iter().map(bytes).sum();
+        let mut first = self.data.iter().position(has_records).unwrap_or(usize::MAX);
+        for read in &mut self.reads {
+            let data = &mut self.data[read.index];
+            if data.error_code != 0 || has_records(data) {
+                continue;
+            }
+            let Wanted { offset, limit_offset, max_bytes: tried, .. } = read.wanted;
+            let is_first = read.index < first;
+            let max_bytes = read.partition_bytes.min(reserved.saturating_sub(taken));
+            let mut found = Ok(None);
+            if is_first || max_bytes > if read.gap.is_empty() { tried } else { 0 } {
+                let wanted = wanted(offset..limit_offset, max_bytes, is_first);
+                let searching = search.after(&mut read.gap, read.partition, wanted);
+                found = tokio::time::timeout_at(deadline, searching).await.unwrap_or(Ok(None));
+            }
+            match found {
+                Ok(Some((records, is_stored))) => {
+                    read.source = if is_stored { Source::Store(None) } else { Source::Local };
+                    (data.records, first) = (Some(records), first.min(read.index));
+                }
+                Ok(None) => data.records = Some(read.gap.to_batch()),
+                Err(error) => *data = without_records(data.partition_index, error),
+            }
+            taken += bytes(data);
         }
     }
 
@@ -230,21 +299,24 @@ impl<'a> Round<'a> {
                 read.source = Source::Store(None);
                 Ok(Records::default())
             });
-            set_result(&mut self.data[read.index], result);
+            read.set_result(&mut self.data[read.index], result, self.limits);
         }
     }
 
     /// Drops the records that no longer fit because the first batch was larger than expected. Returns
     /// the bytes that are left.
     fn keep_within_limit(&mut self) -> usize {
-        let mut bytes = 0;
-        for records in self.data.iter_mut().filter_map(|data| data.records.as_mut()) {
-            if bytes > 0 && bytes + records.len() > self.limits.max_bytes {
-                *records = Records::default();
+        let (mut total, mut has_first) = (0, false);
+        for data in &mut self.data {
+            // A client that does not advance past a gap must still get the other partitions.
+            let is_first = total == 0 || (!has_first && has_records(data));
+            if !is_first && total + bytes(data) > self.limits.max_bytes {
+                data.records = Some(Records::default());
             }
-            bytes += records.len();
+            total += bytes(data);
+            has_first |= has_records(data);
         }
-        bytes
+        total
     }
 }
 
@@ -252,11 +324,34 @@ impl Read<'_> {
     fn is_stored(&self) -> bool {
         matches!(self.source, Source::Store(_))
     }
+
+    fn set_result(
+        &mut self,
+        data: &mut PartitionData,
+        result: Result<Records, ErrorCode>,
+        limits: Limits,
+    ) {
+        match result {
+            Ok(records) if limits.keeps_empty_batches => data.records = Some(records),
+            Ok(records) => data.records = Some(self.gap.strip(&records).unwrap_or(records)),
+            Err(error) => *data = without_records(data.partition_index, error),
+        }
+    }
 }
 
-fn set_result(data: &mut PartitionData, result: Result<Records, ErrorCode>) {
-    match result {
-        Ok(records) => data.records = Some(records),
-        Err(error) => *data = without_records(data.partition_index, error),
-    }
+/// Only the first read of a response gets a batch that is larger than `max_bytes`.
+fn wanted(offsets: Range<i64>, max_bytes: usize, is_first: bool) -> Wanted {
+    let first_bytes_max = if is_first { usize::MAX } else { max_bytes };
+    Wanted { offset: offsets.start, max_bytes, first_bytes_max, limit_offset: offsets.end }
+}
+
+fn bytes(data: &PartitionData) -> usize {
+    data.records.as_ref().map_or(0, Records::len)
+}
+
+/// The client's deadline, or a later one if that leaves the object store too little time.
+fn store_deadline<'a>(reads: impl Iterator<Item = &'a Read<'a>>, deadline: Instant) -> Instant {
+    let batch_bytes = reads.map(|read| read.partition.batch_bytes_max()).max().unwrap_or(0);
+    let millis = batch_bytes.min(BATCH_BYTES_MAX) as u64 / REMOTE_BYTES_PER_MS;
+    deadline.max(Instant::now() + REMOTE_TIMEOUT_MIN.max(Duration::from_millis(millis)))
 }

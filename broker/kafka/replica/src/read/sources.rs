@@ -1,8 +1,8 @@
-//! Reads from the object store, and the error codes of both the store and the journal.
+//! Reads from the journal or the object store, and the error codes of both.
 
 use std::sync::Arc;
 
-use strandline_log::ReadError;
+use strandline_log::{LocalRead, ReadError};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::Records;
 use strandline_tiering::{ErrorKind, Tier, TierError, Wanted};
@@ -10,6 +10,30 @@ use strandline_tiering::{ErrorKind, Tier, TierError, Wanted};
 use super::{Readable, Reader};
 
 impl<'a> Reader<'a> {
+    /// Reads from the local log, or else from the object store. Returns whether it was the store.
+    pub(super) async fn read_next(
+        &self,
+        partition: &dyn Readable,
+        wanted: Wanted,
+    ) -> Result<(Records, bool), ErrorCode> {
+        let Wanted { offset, max_bytes, first_bytes_max, limit_offset } = wanted;
+        let at_least_one = first_bytes_max > max_bytes;
+        let local = match partition.log().read(offset, max_bytes, limit_offset, at_least_one) {
+            Ok(LocalRead::Ready(records)) => Ok(records),
+            Ok(LocalRead::Disk(plan)) => {
+                self.blocking.run(move || plan.run()).await.ok_or(ErrorCode::KafkaStorageError)?
+            }
+            Err(error) => Err(error),
+        };
+        match local {
+            Ok(records) => Ok((records, false)),
+            Err(error) => {
+                let tier = self.fallback(partition, offset, &error)?;
+                Ok((self.read_stored(tier, partition, wanted).await?, true))
+            }
+        }
+    }
+
     /// The object store, if it may have what the local log has failed to supply.
     pub(super) fn fallback(
         &self,

@@ -4,9 +4,10 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use rand::Rng as _;
+use rand::seq::IndexedRandom as _;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::fetch_response::PartitionData;
-use strandline_protocol::record_batch::ControlRecord;
+use strandline_protocol::record_batch::{ControlRecord, HEADER_LEN};
 use strandline_replica::Isolation;
 use strandline_replica::read::{Limits, Position, Readable, Reader, Round};
 use tokio::time::Instant;
@@ -16,6 +17,37 @@ use crate::world::{PARTITIONS, World, checksum, tp};
 
 /// The store is in memory, so no read may take this long.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// Continues after the last batch.
+    Java,
+    /// Continues after the last record, so it keeps asking for a gap at the end.
+    Kafkajs,
+    /// Gets the stored batches.
+    Broker,
+}
+
+/// A consumer's position in one partition.
+struct Cursor {
+    kind: Kind,
+    index: usize,
+    /// The offset of the next fetch.
+    next: i64,
+    /// The end of the last batch.
+    covered: i64,
+    /// The readable end.
+    end: i64,
+    delivered: Vec<Record>,
+}
+
+fn bytes(data: &PartitionData) -> usize {
+    data.records.as_ref().unwrap().len()
+}
+
+fn is_gap(data: &PartitionData) -> bool {
+    bytes(data) == HEADER_LEN
+}
 
 impl World {
     /// Reads every partition from a random offset to its end.
@@ -32,27 +64,36 @@ impl World {
             let any = self.random.random_range(reference.log_start..=reference.log_end);
             if self.random.random_bool(0.5) { reference.log_start } else { any }
         });
-        let about = format!("node {node}, {isolation:?}, {max_bytes} and {partition_bytes} bytes");
-        let (mut next, mut delivered) = (starts, [const { Vec::new() }; PARTITIONS]);
-        let limits = Limits { isolation, max_bytes, min_bytes: 1 };
+        let kind = *[Kind::Java, Kind::Kafkajs, Kind::Broker].choose(&mut self.random).unwrap();
+        let about = format!(
+            "{kind:?} on node {node}, {isolation:?}, {max_bytes} and {partition_bytes} bytes"
+        );
+        let mut cursors: [Cursor; PARTITIONS] = std::array::from_fn(|index| {
+            let (next, end) = (starts[index], self.references[index].visible_end(isolation));
+            Cursor { kind, index, next, covered: next, end, delivered: Vec::new() }
+        });
+        let keeps_empty_batches = kind == Kind::Broker;
+        let limits = Limits { isolation, max_bytes, min_bytes: 1, keeps_empty_batches };
         let stored_before = self.tier.stats().reads;
-        while (0..PARTITIONS).any(|at| next[at] < self.references[at].visible_end(isolation)) {
-            let (before, response) = (next, self.fetch(node, limits, partition_bytes, next).await);
-            let mut bytes = 0;
-            for (index, data) in response.iter().enumerate() {
-                let failed =
-                    |error| format!("{about}, partition {index} at {}: {error}", before[index]);
-                self.check_sizes(data, &mut bytes, max_bytes, partition_bytes).map_err(failed)?;
-                self.deliver(data, &mut next[index], &mut delivered[index]).map_err(failed)?;
+        while cursors.iter().any(|cursor| cursor.covered < cursor.end) {
+            let before = cursors.each_ref().map(|cursor| (cursor.next, cursor.covered));
+            let offsets = before.map(|(next, _)| next);
+            let response = self.fetch(node, limits, partition_bytes, offsets).await;
+            let failed = |error| format!("{about}, at {offsets:?}: {error}");
+            self.check_sizes(&response, max_bytes, partition_bytes).map_err(failed)?;
+            let has_records = response.iter().any(|data| !is_gap(data) && bytes(data) > 0);
+            for (data, cursor) in response.iter().zip(&mut cursors) {
+                self.check_gaps(data, cursor, has_records).map_err(failed)?;
+                self.deliver(data, cursor).map_err(failed)?;
             }
-            if next == before {
-                return Err(format!("{about}: nothing at {next:?}"));
+            if cursors.each_ref().map(|cursor| (cursor.next, cursor.covered)) == before {
+                return Err(format!("{about}: nothing at {offsets:?}"));
             }
         }
         self.reach("read from the store", self.tier.stats().reads > stored_before);
         self.reach("read from a follower", node != self.leader);
         for (index, reference) in self.references.iter().enumerate() {
-            let checked = reference.check(starts[index], isolation, &delivered[index]);
+            let checked = reference.check(starts[index], isolation, &cursors[index].delivered);
             checked.map_err(|error| {
                 format!("{about}, partition {index} from {}: {error}", starts[index])
             })?;
@@ -60,7 +101,7 @@ impl World {
         self.check_deleted(node, limits).await
     }
 
-    async fn fetch(
+    pub(crate) async fn fetch(
         &self,
         node: usize,
         limits: Limits,
@@ -90,32 +131,65 @@ impl World {
         Round::start(reader, limits, partitions).complete(Instant::now() + TIMEOUT).await.0
     }
 
-    /// Only the first batch of a response may exceed the limits. `bytes` are those of the partitions before.
+    /// Only the first batch with records may exceed the limits, and the batch of a gap that of its partition.
     fn check_sizes(
         &mut self,
-        data: &PartitionData,
-        bytes: &mut usize,
+        response: &[PartitionData],
         max_bytes: usize,
         partition_bytes: usize,
     ) -> Result<(), String> {
-        let records = data.records.as_ref().unwrap();
-        let is_first_batch = *bytes == 0 && records.batches().count() == 1;
-        *bytes += records.len();
-        let fits = records.is_empty() || (records.len() <= partition_bytes && *bytes <= max_bytes);
-        self.reach("batch above the limit", !fits);
-        if fits || is_first_batch {
-            return Ok(());
+        let (mut total, mut has_first) = (0, false);
+        for data in response.iter().filter(|data| bytes(data) > 0) {
+            let is_single = data.records.as_ref().unwrap().batches().count() == 1;
+            let is_first = is_single && if is_gap(data) { total == 0 } else { !has_first };
+            (total, has_first) = (total + bytes(data), has_first || !is_gap(data));
+            let fits = (bytes(data) <= partition_bytes || is_gap(data)) && total <= max_bytes;
+            self.reach("batch above the limit", !fits);
+            if !fits && !is_first {
+                return Err(format!(
+                    "{} bytes, and {total} in all, exceed the limits",
+                    bytes(data)
+                ));
+            }
         }
-        Err(format!("{} bytes, and {bytes} in the response, exceed the limits", records.len()))
+        Ok(())
+    }
+
+    /// A consumer gets an empty batch only alone, and before the end only if the response has other records.
+    fn check_gaps(
+        &mut self,
+        data: &PartitionData,
+        cursor: &Cursor,
+        has_records: bool,
+    ) -> Result<(), String> {
+        let (reference, mut next) = (&self.references[cursor.index], cursor.next);
+        let (mut is_skipped, mut is_at_end) = (false, false);
+        for batch in data.records.as_ref().unwrap().batches() {
+            let header = *batch.unwrap().header();
+            let last = header.last_offset();
+            let is_allowed = match cursor.kind {
+                Kind::Broker => header.base_offset <= next,
+                _ if header.records_count > 0 => true,
+                _ => is_gap(data) && (has_records || last + 1 == cursor.end),
+            };
+            if !is_allowed || !(next..cursor.end).contains(&last) {
+                return Err(format!("{header:?} comes at offset {next} of {}", cursor.end));
+            }
+            let epoch = reference.epoch_at(last);
+            if epoch != Some(header.partition_leader_epoch) && !reference.is_discarded(last) {
+                return Err(format!("{header:?} does not have the epoch {epoch:?}"));
+            }
+            is_skipped |= header.base_offset > next;
+            is_at_end |= cursor.kind != Kind::Broker && is_gap(data) && !has_records;
+            next = last + 1;
+        }
+        self.reach("gap skipped", is_skipped);
+        self.reach("gap at the end", is_at_end);
+        Ok(())
     }
 
     /// Filters one response as Kafka's `CompletedFetch` does.
-    fn deliver(
-        &mut self,
-        data: &PartitionData,
-        next: &mut i64,
-        delivered: &mut Vec<Record>,
-    ) -> Result<(), String> {
+    fn deliver(&mut self, data: &PartitionData, cursor: &mut Cursor) -> Result<(), String> {
         if data.error_code != 0 {
             return Err(format!("{:?}", ErrorCode::from_code(data.error_code)));
         }
@@ -125,9 +199,8 @@ impl World {
             let batch = batch.unwrap();
             batch.verify_crc().unwrap();
             let header = batch.header();
-            if !(header.base_offset..header.end_offset()).contains(next) {
-                return Err(format!("{header:?} does not have the offset {next}"));
-            }
+            let records = batch.records(usize::MAX).unwrap();
+            let records = || records.iter().map(Result::unwrap);
             while let Some(begun) = coming.next_if(|it| it.first_offset <= header.last_offset()) {
                 aborting.insert(begun.producer_id);
             }
@@ -140,16 +213,19 @@ impl World {
             {
                 self.reach("aborted records hidden", true);
             } else {
-                let records = batch.records(usize::MAX).unwrap();
-                let wanted = records.iter().map(Result::unwrap).filter(|it| it.offset >= *next);
-                delivered.extend(wanted.map(|record| Record {
+                let wanted = records().filter(|record| record.offset >= cursor.next);
+                cursor.delivered.extend(wanted.map(|record| Record {
                     offset: record.offset,
                     key: record.key.unwrap()[0],
                     value: record.value.map(checksum),
                     timestamp: record.timestamp,
                 }));
             }
-            *next = header.end_offset();
+            cursor.covered = cursor.covered.max(header.end_offset());
+            cursor.next = match cursor.kind {
+                Kind::Kafkajs => records().map(|it| it.offset + 1).fold(cursor.next, i64::max),
+                Kind::Java | Kind::Broker => header.end_offset(),
+            };
         }
         Ok(())
     }

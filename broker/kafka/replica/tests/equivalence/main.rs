@@ -8,6 +8,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a test panics, and prints its steps")]
 
 mod consumer;
+mod gaps;
 #[allow(dead_code, clippy::too_many_lines, reason = "it belongs to the tests of the tier")]
 #[path = "../../../../../tiering/tests/tier/memory_log.rs"]
 mod memory_log;
@@ -25,9 +26,11 @@ use crate::world::World;
 const THOROUGH_SEEDS: u64 = 1_000;
 
 /// What the thorough run must have been through.
-const REACHED: [&str; 11] = [
+const REACHED: [&str; 13] = [
     "aborted records hidden",
     "batch above the limit",
+    "gap at the end",
+    "gap skipped",
     "journal compacted",
     "marker removed",
     "merged",

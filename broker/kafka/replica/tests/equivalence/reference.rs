@@ -33,6 +33,8 @@ pub(crate) struct Reference {
     pub(crate) compacted_end: i64,
     /// What repairs have discarded, with the markers there.
     pub(crate) discarded: Vec<Range<i64>>,
+    /// Leader epochs with their first offsets.
+    pub(crate) epochs: Vec<(i32, i64)>,
 }
 
 impl Reference {
@@ -53,7 +55,11 @@ impl Reference {
         open.map_or(self.log_end, |(record, _)| record.offset)
     }
 
-    fn is_discarded(&self, offset: i64) -> bool {
+    pub(crate) fn epoch_at(&self, offset: i64) -> Option<i32> {
+        self.epochs.iter().rfind(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch)
+    }
+
+    pub(crate) fn is_discarded(&self, offset: i64) -> bool {
         self.discarded.iter().any(|range| range.contains(&offset))
     }
 

@@ -58,10 +58,10 @@ impl World {
         let seconds = *[0, 1, 5, 70].choose(&mut self.random).unwrap();
         self.clock.advance(Duration::from_secs(seconds));
         for _ in 0..self.random.random_range(0..3) {
-            if self.random.random_bool(0.7) {
-                self.produce(index)
-            } else {
-                self.end_transaction(index)
+            match self.random.random_range(0..100) {
+                0..65 => self.produce(index),
+                65..93 => self.end_transaction(index),
+                _ => self.leave_gap(index),
             }
             if self.random.random_bool(0.5) {
                 self.log(self.leader, index).roll();
@@ -149,6 +149,22 @@ impl World {
         self.replicate(index);
     }
 
+    /// Appends empty batches, as links and restores do. Kafka also leaves markers without their record.
+    fn leave_gap(&mut self, index: usize) {
+        let log = self.log(self.leader, index);
+        for _ in 0..self.random.random_range(1..4) {
+            let batch = RecordBatchBuilder::default().base_offset(log.log_end_offset());
+            let batch = match self.random.random_bool(0.2) {
+                true => batch.producer(PRODUCERS, 0, -1).transactional().control().covering(0),
+                false => batch.covering(self.random.random_range(0..5)),
+            };
+            let batch = batch.max_timestamp(self.now_ms()).build().unwrap();
+            log.append(batch, self.leader_epoch, AppendOrigin::Linked, None).unwrap();
+        }
+        self.trace(index, format_args!("a gap ends at {}", log.log_end_offset()));
+        self.replicate(index);
+    }
+
     /// The batch that the leader stores for one whose producer may not set the largest timestamp.
     fn accept(&mut self, batch: &[u8]) -> Bytes {
         let mut batch = BytesMut::from(batch);
@@ -178,12 +194,15 @@ impl World {
         self.replicate(index);
     }
 
-    fn replicate(&mut self, index: usize) {
+    pub(crate) fn replicate(&mut self, index: usize) {
         let (leader, follower) = (self.log(self.leader, index), self.log(1 - self.leader, index));
         leader.flush().unwrap();
         let end = leader.log_end_offset();
-        for batch in leader.batches(follower.log_end_offset(), end) {
-            follower.append(batch.unwrap(), 0, AppendOrigin::Replica, None).unwrap();
+        for run in leader.batches(follower.log_end_offset(), end) {
+            for batch in Records::from(run.unwrap()).batches() {
+                let batch = batch.unwrap().into_bytes();
+                follower.append(batch, 0, AppendOrigin::Replica, None).unwrap();
+            }
         }
         follower.flush().unwrap();
         for log in [leader, follower] {

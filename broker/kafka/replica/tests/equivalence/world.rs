@@ -103,8 +103,7 @@ pub(crate) fn open_tier(
 }
 
 impl World {
-    /// Plays the history of a seed.
-    pub(crate) async fn play(seed: u64) -> Result<Self, String> {
+    pub(crate) fn new(seed: u64) -> Self {
         let mut random = SmallRng::seed_from_u64(seed);
         let clock = Arc::new(ManualClock::new(1_750_000_000_000));
         let (store, manifests) = (Arc::new(InMemory::new()), MemoryLog::new());
@@ -126,6 +125,12 @@ impl World {
             manifests,
         };
         world.elect(0);
+        world
+    }
+
+    /// Plays the history of a seed.
+    pub(crate) async fn play(seed: u64) -> Result<Self, String> {
+        let mut world = Self::new(seed);
         for number in 0..STEPS {
             let failed = |error| format!("step {number}: {error}");
             world.step().await.map_err(failed)?;
@@ -146,6 +151,7 @@ impl World {
             self.log(1 - leader, index).follow();
             let log = self.log(leader, index);
             log.lead(self.leader_epoch);
+            self.references[index].epochs.push((self.leader_epoch, log.log_end_offset()));
             log.set_log_start_offset(self.references[index].log_start, 0).unwrap();
         }
     }
