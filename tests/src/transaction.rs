@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use bytes::Bytes;
 use strandline_client::{Client, ClientOptions, Offsets, TransactionalProducer};
 use strandline_harness::batch::batch;
 use tokio::runtime::{Builder, Runtime};
@@ -29,7 +30,11 @@ impl Transaction {
 
     /// Writes records to the first partition.
     pub(crate) fn write(&mut self, topic: &str, records: usize) -> Result<()> {
-        Ok(self.runtime.block_on(self.producer.send(topic, 0, batch(records, 20, 1).into()))?)
+        self.send(topic, 0, batch(records, 20, 1))
+    }
+
+    pub(crate) fn send(&mut self, topic: &str, partition: i32, batch: Bytes) -> Result<()> {
+        Ok(self.runtime.block_on(self.producer.send(topic, partition, batch.into()))?)
     }
 
     pub(crate) fn commit(mut self) -> Result<()> {

@@ -88,6 +88,7 @@ async def consume_group(opts):
         client_id="aiokafka",
         group_id=opts.group,
         auto_offset_reset="earliest",
+        isolation_level="read_committed" if opts.committed else "read_uncommitted",
     )
     await kafka.start()
     while not ended.is_set():

@@ -115,6 +115,7 @@ def consume_group(opts):
         client_id="kafka-python",
         group_id=opts.group,
         auto_offset_reset="earliest",
+        isolation_level="read_committed" if opts.committed else "read_uncommitted",
         **security(opts),
     )
     while not ended.is_set():

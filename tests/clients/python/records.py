@@ -49,6 +49,7 @@ def options():
     parser.add_argument("--acks", action="store_true")
     parser.add_argument("--defaults", action="store_true")
     parser.add_argument("--assign", action="store_true")
+    parser.add_argument("--committed", action="store_true")
     parser.add_argument("--from", dest="start")
     parser.add_argument("--group")
     parser.add_argument("--to")

@@ -90,7 +90,7 @@ fn clients_over_restarts(run: &mut Run) -> Result<()> {
             }
             cluster.stop()
         });
-        let outcome = matrix::run(run, &bootstrap);
+        let outcome = matrix::run(run, &bootstrap, Client::is_idempotent);
         running.store(false, Ordering::Relaxed);
         restarts.join().map_err(|_| anyhow::anyhow!("a restart panicked"))??;
         outcome

@@ -86,6 +86,7 @@ pub(crate) const SUITES: &[Suite] = &[
     differential::FOLLOWERS_SUITE,
     kafka_tools::SUITE,
     clients::SUITE,
+    clients::gaps::SUITE,
     clients::BUCKET_SUITE,
     clients::FOLLOWERS_SUITE,
     clients::ZONES_SUITE,

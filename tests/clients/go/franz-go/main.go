@@ -204,12 +204,16 @@ func protocolContext(options records.Options) context.Context {
 
 func consumeGroup(options records.Options, out *bufio.Writer) {
 	revoked := func(ctx context.Context, client *kgo.Client, _ map[string][]int32) { commit(ctx, client) }
+	isolation := kgo.ReadUncommitted()
+	if options.Committed {
+		isolation = kgo.ReadCommitted()
+	}
 	client := newClient(options,
 		kgo.WithContext(protocolContext(options)),
 		kgo.SeedBrokers(options.Bootstrap...), kgo.ClientID("franz-go"), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ConsumerGroup(options.Group), kgo.ConsumeTopics(options.Topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.BlockRebalanceOnPoll(),
-		kgo.OnPartitionsRevoked(revoked),
+		kgo.OnPartitionsRevoked(revoked), kgo.FetchIsolationLevel(isolation),
 	)
 	ended := records.InputEnded()
 	for running := true; running; {

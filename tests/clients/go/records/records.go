@@ -80,8 +80,8 @@ type Options struct {
 	Bootstrap    []string
 	Count, First int64
 	// Records a second, 0 for as many as possible.
-	Rate int64
-	Assign, Acks bool
+	Rate                    int64
+	Assign, Acks, Committed bool
 	// TLS and SASL.
 	Security map[string]string
 }
@@ -116,6 +116,7 @@ func Parse() Options {
 	flags.Int64Var(&options.Rate, "rate", 0, "")
 	flags.Bool("defaults", false, "these programs change none of them")
 	flags.BoolVar(&options.Assign, "assign", false, "")
+	flags.BoolVar(&options.Committed, "committed", false, "")
 	flags.BoolVar(&options.Acks, "acks", false, "")
 	flags.Parse(os.Args[2:])
 	options.Command = os.Args[1]

@@ -167,6 +167,9 @@ func (h *handler) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama
 func consumeGroup(options records.Options, out *bufio.Writer) {
 	config := config()
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	if options.Committed {
+		config.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
 	group, err := sarama.NewConsumerGroup(options.Bootstrap, options.Group, config)
 	records.Must(err)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -47,6 +47,8 @@ pub enum Client {
     FranzGo,
     /// sarama.
     Sarama,
+    /// kafka-go.
+    KafkaGo,
 }
 
 /// Where reading begins.
@@ -62,7 +64,7 @@ pub enum From {
 
 impl Client {
     /// All of them.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Java,
         Self::Kcat,
         Self::Confluent,
@@ -71,6 +73,7 @@ impl Client {
         Self::Kafkajs,
         Self::FranzGo,
         Self::Sarama,
+        Self::KafkaGo,
     ];
 
     /// Those that know the consumer protocol (KIP-848).
@@ -92,6 +95,7 @@ impl Client {
             Self::Kafkajs => "kafkajs",
             Self::FranzGo => "franz-go",
             Self::Sarama => "sarama",
+            Self::KafkaGo => "kafka-go",
         }
     }
 
@@ -102,6 +106,12 @@ impl Client {
     #[must_use]
     pub const fn prints_all_it_commits(self) -> bool {
         !matches!(self, Self::Kcat)
+    }
+
+    /// Whether its producer writes a record once if it has to send it again.
+    #[must_use]
+    pub const fn is_idempotent(self) -> bool {
+        !matches!(self, Self::KafkaGo)
     }
 
     /// The program, installed where it is missing.
@@ -116,8 +126,9 @@ impl Client {
             Self::KafkaPython => tools::python_client("kafka_python_client"),
             Self::Aiokafka => tools::python_client("aiokafka_client"),
             Self::Kafkajs => tools::node_client(),
-            Self::FranzGo => Ok(Cmd::new(tools::go_client("franz-go")?)),
-            Self::Sarama => Ok(Cmd::new(tools::go_client("sarama")?)),
+            Self::FranzGo | Self::Sarama | Self::KafkaGo => {
+                Ok(Cmd::new(tools::go_client(self.name())?))
+            }
         }
     }
 
@@ -230,13 +241,26 @@ impl Client {
     /// # Errors
     /// When the client cannot be started.
     pub fn join(self, topic: &Topic, group: &str) -> Result<Member> {
+        self.join_with(topic, group, &[])
+    }
+
+    /// The same with `read_committed`.
+    ///
+    /// # Errors
+    /// When the client cannot be started.
+    pub fn join_committed(self, topic: &Topic, group: &str) -> Result<Member> {
+        self.join_with(topic, group, &["--committed"])
+    }
+
+    fn join_with(self, topic: &Topic, group: &str, options: &[&str]) -> Result<Member> {
         let program = self.program()?;
         if self == Self::Kcat {
             return Member::start(self, kcat::join(program, topic, group));
         }
         let command = program
             .args(["consume", "--bootstrap", &topic.bootstrap, "--topic", &topic.name])
-            .args(["--group", group]);
+            .args(["--group", group])
+            .args(options);
         Member::start(self, command)
     }
 

@@ -1,4 +1,4 @@
-//! Go: the client programs for franz-go and sarama, and object stores.
+//! Go: the client programs for franz-go, sarama and kafka-go, and object stores.
 
 use std::path::{Path, PathBuf};
 
@@ -22,6 +22,7 @@ pub fn go_client(name: &str) -> Result<PathBuf> {
         "franz-go/producers.go",
         "sarama/main.go",
         "sarama/copier.go",
+        "kafka-go/main.go",
     ];
     let mut pins = format!("{:?}", versions()?.section("go")?);
     for file in files {

@@ -20,14 +20,19 @@ pub(in crate::suites) fn create_topic(bootstrap: &str) -> Result<()> {
     Wire::connect(bootstrap)?.create_topic(TOPIC, PARTITIONS, &CONFIGS)
 }
 
-pub(in crate::suites) fn run(run: &mut Run, bootstrap: &str) -> Result<()> {
+/// `writes` selects the client libraries that write. All of them read.
+pub(in crate::suites) fn run(
+    run: &mut Run,
+    bootstrap: &str,
+    writes: fn(Client) -> bool,
+) -> Result<()> {
     let count = run.amount(10_000, 100_000);
     let mut wire = Wire::connect(bootstrap)?;
     let topic = Topic { bootstrap: bootstrap.to_owned(), name: TOPIC.to_owned() };
     let mut ends = vec![0; usize::try_from(PARTITIONS)?];
     let span = Span { first: 0, count };
     let mut writers = Vec::new();
-    for party in parties() {
+    for party in parties().filter(|party| party.is_none_or(writes)) {
         let name = name(party);
         let wrote = match party {
             Some(client) => client.produce(&topic, name, span, &CODECS),

@@ -1,5 +1,6 @@
 //! `clients`: every client reads what every other wrote; groups hand over without a gap.
 
+pub(super) mod gaps;
 pub(super) mod groups;
 pub(super) mod matrix;
 
@@ -12,7 +13,7 @@ use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "clients",
-    about: "eight client libraries: matrix, codecs on the wire, groups, restart, rewind, seek",
+    about: "nine client libraries: matrix, codecs on the wire, groups, restart, rewind, seek",
     when: When::Always,
     class: Class::Cpu,
     budget_seconds: 320,
@@ -68,6 +69,6 @@ fn show(run: &mut Run, server: &mut Server) -> Result<()> {
         client.install()?;
     }
     matrix::create_topic(&server.bootstrap())?;
-    matrix::run(run, &server.bootstrap())?;
+    matrix::run(run, &server.bootstrap(), |_| true)?;
     groups::run(run, server)
 }
