@@ -87,6 +87,10 @@ impl World {
                 self.deliver(data, cursor).map_err(failed)?;
             }
             if cursors.each_ref().map(|cursor| (cursor.next, cursor.covered)) == before {
+                // The response has no room for a gap at the end of each partition. No record may be missing.
+                if kind == Kind::Kafkajs && max_bytes < PARTITIONS * HEADER_LEN {
+                    break;
+                }
                 return Err(format!("{about}: nothing at {offsets:?}"));
             }
         }
