@@ -1,0 +1,85 @@
+//! The leader's side of replication.
+
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use strandline_protocol::Uuid;
+
+use super::Partition;
+use crate::epoch_history::{EpochHistory, Resumption};
+use crate::follower_session::FollowerSession;
+use crate::leader::{Event, IsrProposal};
+use crate::push_compression::PushCompressor;
+
+impl Partition {
+    /// Accepts the session of a follower, which is the `registered` process and whose log is `follower`. Returns where it
+    /// continues; see [`Replica::accept_session`].
+    pub(crate) fn accept_session(
+        &self,
+        (session, registered): (&Arc<FollowerSession>, Option<Uuid>),
+        leader_epoch: i32,
+        follower: &EpochHistory,
+        tiered_end: i64,
+    ) -> Option<Resumption> {
+        let mut state = self.state.lock();
+        let replica = session.replica;
+        let logs = (&self.epoch_history(), follower, tiered_end);
+        let begun =
+            state.replica.accept_session((replica, session.id), registered, leader_epoch, logs);
+        let resumption = begun?;
+        let is_in_isr = state.replica.leader().is_some_and(|l| l.is_in_isr(replica));
+        session.set_catching_up(!is_in_isr);
+        state.followers.retain(|known| known.upgrade().is_some_and(|f| f.replica != replica));
+        state.followers.push(Arc::downgrade(session));
+        self.log.serve_followers();
+        match resumption {
+            Resumption::TruncateTo(_) => session.set_local_start(follower.start, -1),
+            Resumption::RestartAt(offset) => {
+                session.set_local_start(offset, -1);
+                session.restart_at(offset);
+            }
+        }
+        Some(resumption)
+    }
+
+    /// The compressor that the sessions of its followers share.
+    pub(crate) fn compressor(&self) -> Arc<Mutex<PushCompressor>> {
+        let mut state = self.state.lock();
+        let compressor = state.compressor.upgrade().unwrap_or_default();
+        state.compressor = Arc::downgrade(&compressor);
+        compressor
+    }
+
+    /// Where the logs of all followers start on their disks, with the version of the manifest that
+    /// each knew then. `None` while one is unavailable, or if this broker does not lead.
+    pub fn local_starts(&self) -> Option<Vec<(i64, i64)>> {
+        let state = self.state.lock();
+        let leader = state.replica.leader()?;
+        let sessions: Vec<_> = state.followers.iter().filter_map(Weak::upgrade).collect();
+        let of = |replica: i32| {
+            let mut sessions = sessions.iter();
+            sessions.find(|s| s.replica == replica && leader.has_session(replica, s.id))
+        };
+        leader.followers().map(|replica| of(replica).map(|session| session.local_start())).collect()
+    }
+
+    /// Processes a message of a follower.
+    pub(crate) fn handle(&self, event: Event<'_>) {
+        let mut state = self.state.lock();
+        state.replica.handle(event);
+        self.publish(state);
+        if matches!(event, Event::Stalled { .. }) {
+            self.wake_tier();
+        }
+    }
+
+    /// The in-sync replicas to propose, if they are to change; see [`Leader::propose`].
+    pub(crate) fn propose_isr(
+        &self,
+        is_alive: impl Fn(i32, Option<Uuid>) -> bool,
+    ) -> Option<IsrProposal> {
+        let mut state = self.state.lock();
+        state.isr_changes = false;
+        state.replica.propose(is_alive)
+    }
+}
