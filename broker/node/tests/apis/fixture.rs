@@ -1,7 +1,9 @@
 //! For tests of handlers: a whole node with a client.
 
+use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +11,6 @@ use strandline_broker::api::dispatch::{self, Reply, StartedRequest};
 use strandline_broker::api::request::Incoming;
 use strandline_broker::api::{Listener, RequestContext};
 use strandline_client::Connection;
-use strandline_harness::ports::free_pair;
 use strandline_metadata::records::{CreateTopic, PartitionAssignment};
 use strandline_node::diagnostics::Warnings;
 use strandline_node::{Internals, cluster};
@@ -63,7 +64,7 @@ impl Node {
         settings: &[&str],
     ) -> [Self; 2] {
         let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let ports = [(); 2].map(|()| free_pair().unwrap());
+        let ports = [(); 2].map(|()| free_pair());
         let own = [0, 1].map(|index| {
             [
                 format!("node.id={}", 2 - index),
@@ -233,4 +234,17 @@ pub(crate) fn one_record() -> Bytes {
     let mut batch = RecordBatchBuilder::new(Codec::None);
     batch.append(1, Some(b"k"), Some(b"v"), &[]).unwrap();
     batch.build().unwrap()
+}
+
+/// The first of two free ports. They lie below those that the kernel assigns, so that no outgoing
+/// connection takes them before the broker does.
+fn free_pair() -> u16 {
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let start = 6_000 + u16::try_from(std::process::id() % 1_500).unwrap() * 2;
+    let is_free = |port| {
+        let address = ("127.0.0.1", port);
+        UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok()
+    };
+    let mut ports = std::iter::repeat_with(|| start + NEXT.fetch_add(2, Ordering::Relaxed));
+    ports.find(|port| is_free(*port) && is_free(port + 1)).unwrap()
 }

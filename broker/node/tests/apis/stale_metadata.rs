@@ -8,11 +8,12 @@ use futures::future::join_all;
 use strandline_auth::{ITERATIONS_DEFAULT, ScramCredential, ScramHash};
 use strandline_broker::api;
 use strandline_client::Connection;
-use strandline_harness::http;
 use strandline_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use strandline_protocol::{ApiKey, ErrorCode, Uuid};
 use strandline_resources::random_id;
 use strandline_security::{AllowAll, DenyAll, alteration, credential_record};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
 use crate::deny_all::{Target, answer, codes, has_access};
 use crate::fixture::Node;
@@ -50,10 +51,28 @@ async fn errors(node: &Node, api: ApiKey, target: &Target) -> Vec<ErrorCode> {
     codes.into_iter().map(ErrorCode::from_code).collect()
 }
 
+/// Returns the whole response. `login` is empty, or a line of the header.
+async fn request(address: &str, line: &str, login: &str, json: &str) -> String {
+    let length = json.len();
+    let request = format!(
+        "{line} HTTP/1.0\r\nHost: {address}\r\n{login}Content-Type: application/json\r\n\
+         Content-Length: {length}\r\n\r\n{json}"
+    );
+    let (mut stream, mut response) = (TcpStream::connect(address).await.unwrap(), String::new());
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.read_to_string(&mut response).await.unwrap();
+    response
+}
+
+/// The status of a request, with the local administrator's token if the port offers one.
 async fn status(address: &str, line: &str, json: &str) -> u16 {
-    let [address, line, json] = [address, line, json].map(str::to_owned);
-    let request = move || http::request(&address, &line, &json, TIMEOUT);
-    tokio::task::spawn_blocking(request).await.unwrap().unwrap().0
+    let version = request(address, "GET /version", "", "").await;
+    let file = version.lines().find_map(|line| line.strip_prefix("strandline-token-file: "));
+    let login = file.map_or_else(String::new, |file| {
+        let text = std::fs::read_to_string(file).unwrap();
+        format!("Authorization: Local {}\r\n", text.lines().nth(1).unwrap())
+    });
+    request(address, line, &login, json).await.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
