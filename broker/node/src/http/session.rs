@@ -101,7 +101,14 @@ impl Session {
     }
 
     async fn handle(&self, route: &'static Route, request: Value) -> Result<Value> {
-        let handled = handlers::handle(self, route.name, request.clone()).await;
+        let mut handled = handlers::handle(self, route.name, request.clone()).await;
+        // Only a broker with a controller can know that something does not exist.
+        if handled.as_ref().is_err_and(|problem| problem.code == Code::NotFound)
+            && let Ok(metadata) = self.metadata()
+            && let Err(stale) = Box::pin(metadata.catch_up_briefly()).await
+        {
+            handled = Err(Code::Unavailable.because(stale));
+        }
         if let Some(tenant) =
             request["tenant"].as_str().filter(|_| handled.is_ok() && !route.is_change())
         {

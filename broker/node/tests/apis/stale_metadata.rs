@@ -187,6 +187,7 @@ async fn the_admin_api_shows_its_health_and_no_outdated_state() {
         ("GET /v1/erasures/AAAAAAAAAAAAAAAAAAAAAQ", "", 404, 503),
         ("POST /v1/topics/new/erase", "{}", 404, 503),
         ("GET /v1/tables/new", "", 404, 503),
+        ("GET /v1/links/new", "", 404, 503),
         ("GET /v1/link-definitions", "", 200, 503),
         ("POST /v1/users/new/check", r#"{"password": "secret"}"#, 200, 503),
         ("DELETE /v1/tier/move", "", 200, 503),

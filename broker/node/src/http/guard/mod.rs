@@ -271,6 +271,13 @@ async fn refuse_login(
     if let Some((authenticator, _)) = login {
         authenticator.delay_refusal().await;
     }
+    if code == Code::Unauthenticated && claimed.is_some() {
+        let users = &access.users;
+        let confirmed = async { users.confirm_refusal(users.begin_login().await).await };
+        if let Err(stale) = Box::pin(confirmed).await {
+            return Code::Unavailable.because(format!("the login has failed, but {stale}"));
+        }
+    }
     match code {
         Code::Unauthenticated => code.because("the username, password or token is wrong"),
         _ => code.because(reason),
