@@ -56,6 +56,9 @@ async fn recover(
         note(format!(
             "Broker {own} has the metadata up to entry {last}, and the object store has a newer \
              state. If other brokers remain, first try this command on them.\n\n\
+             If this broker has exited because the others have another history, that state is \
+             theirs. Changes and records that only this broker has are then lost, and the table \
+             does not list them as missing.\n\n\
              The cluster will be restored from the store, with this broker as its only member. \
              Its own records are kept where they continue the store's. Transactions that were \
              committed after the store's last restore point are aborted, because their offsets \
