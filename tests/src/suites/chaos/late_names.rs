@@ -86,7 +86,9 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     let replicas = [[1, 2, 3], [2, 3, 1], [3, 1, 2]];
     wire.create_topic_at(TOPIC, &replicas, &[("min.insync.replicas", "2")])?;
     cluster.cut_power()?;
+    let seed = format!("{}:{}", name(NODES[0]), cluster.cluster_port(NODES[0])?);
     for node in NODES {
+        cluster.set(node, "cluster.join", &seed)?;
         let address = format!("{}:{}", name(node), cluster.cluster_port(node)?);
         cluster.set(node, "cluster.advertised.listener", &address)?;
         hosts.publish(node, Ipv4Addr::LOCALHOST)?;
