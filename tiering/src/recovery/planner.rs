@@ -207,7 +207,7 @@ impl Planner {
             _ if original.is_latest => return Ok(Verdict::Leave),
             Some((_, "segment" | "page" | "tail" | "life" | "usage")) => Phase::Records,
             Some((_, "point" | "trash")) => Phase::References,
-            Some((_, "parquet" | "avro")) if is_of_table => Phase::Records,
+            Some((_, "parquet" | "avro" | "keys" | "txt")) if is_of_table => Phase::Records,
             Some((_, "json")) if is_of_table => Phase::References,
             _ => return Ok(Verdict::Leave),
         };
