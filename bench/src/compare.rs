@@ -1,5 +1,6 @@
 //! Runs the systems in alternating order, only one at a time, and collects the results.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -11,13 +12,13 @@ use crate::machine::KernelSetting;
 use crate::metrics::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
     headline, history, idle, latency, link, neighbour, packet_loss, partitions, perf_test, produce,
-    production, rebalance, recovery, recovery_point, replay, replication, schemas, soak, start,
-    tables, tails, tenants, tls, transactions, upsert, zones,
+    production, rebalance, recovery, recovery_point, replay, replicated, replication, schemas,
+    soak, start, tables, tails, tenants, tls, transactions, upsert, zones,
 };
-use crate::report;
 use crate::rounds::Rounds;
 use crate::row::Row;
 use crate::system::{Strandline, System};
+use crate::{interrupt, report};
 
 /// What to compare and how long.
 #[derive(Debug)]
@@ -36,6 +37,7 @@ pub(crate) struct Options {
     pub(crate) charts: Option<PathBuf>,
     /// Where brokers keep their data; wants 40 GB.
     pub(crate) dir: PathBuf,
+    pub(crate) production: production::Options,
 }
 
 impl Options {
@@ -45,7 +47,7 @@ impl Options {
         }
         self.all
             || ["production", "headline"].contains(&group)
-            || (["production-tls", "cloud"].contains(&group) && self.against.is_none())
+            || (group == "cloud" && self.against.is_none())
     }
 }
 
@@ -60,6 +62,9 @@ pub(crate) struct Run {
     /// For the files with which free memory is filled.
     pub(crate) memory: TempDir,
     pub(crate) quick: bool,
+    pub(crate) production: production::Options,
+    /// What could not be measured. A run takes an hour, so it continues with the rest.
+    pub(crate) failed: RefCell<Vec<String>>,
 }
 
 impl Run {
@@ -145,13 +150,11 @@ type Metric = fn(&Run) -> Result<Vec<Row>>;
 /// Groups of metrics in the order of the table.
 const METRICS: &[(&str, Metric)] = &[
     ("production", production::rows),
-    ("production-tls", production::tls_rows),
-    ("production-small", production::small_rows),
     ("packet-loss", packet_loss::rows),
     ("headline", headline::rows),
     ("crowd", crowd::rows),
     ("neighbour", neighbour::rows),
-    ("ceilings", production::ceiling_rows),
+    ("ceilings", replicated::ceiling_rows),
     ("tails", tails::rows),
     ("recovery-point", recovery_point::rows),
     ("cloud", cloud::rows),
@@ -202,6 +205,8 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// Measures, prints the table to standard output and writes the JSON file.
 pub(crate) fn run(options: &Options) -> Result<()> {
     std::fs::create_dir_all(&options.dir)?;
+    let dir = tempfile::Builder::new().prefix("run-").tempdir_in(options.dir.canonicalize()?)?;
+    interrupt::clean_up_on_signal(dir.path().to_owned())?;
     let (other, flushed): (Box<dyn System>, _) = match &options.against {
         Some(binary) => (Box::new(Strandline::build_of(binary.clone())), None),
         None => {
@@ -213,15 +218,17 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         strandline: Strandline::build()?,
         other,
         flushed,
-        dir: options.dir.clone(),
-        memory: tempfile::Builder::new().prefix("memory-").tempdir_in(&options.dir)?,
+        dir: dir.path().to_owned(),
+        memory: tempfile::Builder::new().prefix("memory-").tempdir_in(dir.path())?,
         quick: options.quick,
+        production: options.production.clone(),
+        failed: RefCell::default(),
     };
     // The default on some machines paces loopback.
     let cubic = || KernelSetting::set("net/ipv4/tcp_congestion_control", "cubic");
     // The recovery point does not depend on the speed of loopback, so the machine can stay as it is.
     let _prepared = (options.only != ["recovery-point"]).then(cubic).transpose()?;
-    let (mut rows, mut failed) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
     for (name, metric) in METRICS.iter().filter(|(name, _)| options.selects(name)) {
         eprintln!("{name}");
         let started = Instant::now();
@@ -230,8 +237,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
                 rows.extend(measured.into_iter().map(Row::without_cold_kafka));
             }
             Ok(measured) => rows.extend(measured),
-            // A run takes an hour: what can be measured is.
-            Err(error) => failed.push(format!("metric `{name}`: {error:#}")),
+            Err(error) => run.failed.borrow_mut().push(format!("metric `{name}`: {error:#}")),
         }
         eprintln!("  took {} s", started.elapsed().as_secs());
         // After every metric, so that an interrupted run leaves what it measured.
@@ -239,7 +245,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             report::save(path, &rows)?;
         }
     }
-    report::print(&rows, run.other.name(), options.charts.as_deref())?;
+    // The rows of `production` name the system that they compare with.
+    let has_both = options.against.is_some() && options.selects("production");
+    let other = if has_both { "other system" } else { run.other.name() };
+    report::print(&rows, other, options.charts.as_deref())?;
+    let failed = run.failed.take();
     ensure!(failed.is_empty(), "{}", failed.join("\n"));
     Ok(())
 }

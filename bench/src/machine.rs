@@ -3,35 +3,67 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::os::fd::AsFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use strandline_harness::machine::Network;
 
-/// A setting of the kernel that is changed until this is dropped.
+/// The settings of the kernel that are changed now, with their former values, oldest first.
+static CHANGED: Mutex<Vec<(PathBuf, String)>> = Mutex::new(Vec::new());
+
+/// A setting of the kernel that is changed until this is dropped, or a signal ends the process.
 #[derive(Debug)]
 pub(crate) struct KernelSetting {
     path: PathBuf,
-    former: String,
 }
 
 impl KernelSetting {
     /// # Errors
     /// If it cannot be set.
     pub(crate) fn set(name: &str, value: &str) -> Result<Self> {
-        let path = Path::new("/proc/sys").join(name);
+        let (path, mut changed) = (Path::new("/proc/sys").join(name), changed());
         let former = fs::read_to_string(&path)?;
         fs::write(&path, value).with_context(|| format!("set {name} to {value}"))?;
-        Ok(Self { path, former })
+        changed.push((path.clone(), former));
+        Ok(Self { path })
+    }
+
+    /// Restores all settings. None can be changed again while the result exists.
+    pub(crate) fn restore_all() -> impl Sized {
+        let mut changed = changed();
+        changed.drain(..).rev().for_each(restore);
+        changed
     }
 }
 
 impl Drop for KernelSetting {
     fn drop(&mut self) {
-        // The machine's setting is put back on a best effort; nothing depends on it.
-        let _ = fs::write(&self.path, self.former.trim());
+        let mut changed = changed();
+        if let Some(at) = changed.iter().rposition(|(path, _)| *path == self.path) {
+            restore(changed.remove(at));
+        }
     }
+}
+
+fn changed() -> MutexGuard<'static, Vec<(PathBuf, String)>> {
+    CHANGED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn restore((path, former): (PathBuf, String)) {
+    if let Err(error) = fs::write(&path, former.trim()) {
+        eprintln!("cannot set {} back to {}: {error}", path.display(), former.trim());
+    }
+}
+
+/// The bytes that all processes and the kernel have written to the device of `dir`. `None` without one, as on tmpfs.
+pub(crate) fn device_written_bytes(dir: &Path) -> Option<u64> {
+    let device = dir.metadata().ok()?.dev();
+    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+    let stat = fs::read_to_string(format!("/sys/dev/block/{major}:{minor}/stat")).ok()?;
+    Some(stat.split_whitespace().nth(6)?.parse::<u64>().ok()? * 512)
 }
 
 /// Runs `work`, and the threads and processes that it starts, in a network whose loopback interface has the MTU of
@@ -43,6 +75,8 @@ pub(crate) fn with_ethernet_mtu<T>(work: impl FnOnce() -> Result<T>) -> Result<T
     let (former, network) = (File::open("/proc/thread-self/ns/net")?, Network::new()?);
     network.set_loopback_mtu(1_500)?;
     network.enter()?;
+    // Without its name, the network ends with its last process, even after a signal.
+    drop(network);
     let done = work();
     move_into_link_name_space(former.as_fd(), Some(LinkNameSpaceType::Network))?;
     done

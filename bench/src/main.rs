@@ -12,6 +12,7 @@ mod chart;
 mod cloud;
 mod compare;
 mod connection;
+mod interrupt;
 mod load;
 mod machine;
 mod metrics;
@@ -41,7 +42,7 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Runs the systems in alternating order and prints a table. By default it measures the groups `production`,
-    /// `headline`, `production-tls` and `cloud`, the last two not with `--against`.
+    /// `headline` and `cloud`, the last not with `--against`.
     Compare {
         /// Only these groups of metrics, separated by commas.
         #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(compare::names()))]
@@ -52,7 +53,7 @@ enum Command {
         /// Fewer rounds with less data, and no Kafka with `flush.messages=1`.
         #[arg(long)]
         quick: bool,
-        /// Compare with this binary of Strandline instead of Apache Kafka.
+        /// Compare with this binary of Strandline instead of Apache Kafka. `production` compares with both.
         #[arg(long, value_name = "BINARY")]
         against: Option<PathBuf>,
         /// Write the rows to this file as JSON, one a line.
@@ -64,6 +65,8 @@ enum Command {
         /// Where the brokers keep their data while measured.
         #[arg(long, default_value = "target/bench")]
         dir: PathBuf,
+        #[command(flatten)]
+        production: metrics::production::Options,
     },
     /// Prints the table of rows that were measured before.
     Report {
@@ -81,8 +84,17 @@ enum Command {
 
 fn main() -> Result<()> {
     match Arguments::parse().command {
-        Command::Compare { only, all, quick, against, json, charts, dir } => {
-            compare::run(&compare::Options { only, all, quick, against, json, charts, dir })
+        Command::Compare { only, all, quick, against, json, charts, dir, production } => {
+            compare::run(&compare::Options {
+                only,
+                all,
+                quick,
+                against,
+                json,
+                charts,
+                dir,
+                production,
+            })
         }
         Command::Report { json, charts } => {
             report::print(&report::read(&json)?, "Apache Kafka", charts.as_deref())

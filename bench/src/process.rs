@@ -131,8 +131,13 @@ pub(crate) fn machine_cpu_time() -> Result<Duration> {
 
 /// The id of the process that `pid` has started.
 pub(crate) fn only_child(pid: u32) -> Result<u32> {
+    children(pid)?.pop().context("the process has no child")
+}
+
+/// The ids of all processes that `pid` has started.
+pub(crate) fn children(pid: u32) -> Result<Vec<u32>> {
     let tasks = fs::read_dir(format!("/proc/{pid}/task"))?.flatten();
-    let mut children =
-        tasks.filter_map(|task| fs::read_to_string(task.path().join("children")).ok());
-    children.find_map(|text| text.trim().parse().ok()).context("the process has no child")
+    let lists = tasks.filter_map(|task| fs::read_to_string(task.path().join("children")).ok());
+    let ids = lists.collect::<Vec<_>>().join(" ");
+    Ok(ids.split_whitespace().map(str::parse).collect::<Result<_, _>>()?)
 }

@@ -193,15 +193,15 @@ impl Strandline {
         start(command, &dir.join("diagnostics.txt"), bootstrap)
     }
 
-    /// Starts a broker of a cluster in a zone of its own, optionally with one more setting.
+    /// Starts a broker of a cluster in a zone of its own, with `more` settings.
     pub(crate) fn spawn_in_zone(
         &self,
         dir: &Path,
         node: usize,
-        setting: Option<String>,
+        more: Vec<String>,
     ) -> Result<Broker> {
         let Node { bootstrap, mut settings, diagnostics, .. } = node_settings(dir, node)?;
-        settings.extend(setting);
+        settings.extend(more);
         settings.push(format!("broker.rack=zone-{node}"));
         // As much as Kafka's heap.
         settings.push("memory=1GiB".to_owned());
@@ -296,7 +296,11 @@ impl System for Strandline {
     }
 
     fn spawn_encrypted_node(&self, dir: &Path, node: usize, url: Option<&str>) -> Result<Broker> {
-        self.spawn_in_zone(dir, node, url.map(|url| format!("tier.url={url}")))
+        // A steady load writes more than the disk holds, so uploaded records must leave it soon.
+        let tiered = |url| {
+            vec![format!("tier.url={url}"), "log.retention.check.interval.ms=2000".to_owned()]
+        };
+        self.spawn_in_zone(dir, node, url.map(tiered).unwrap_or_default())
     }
 
     fn spawn_tiered(&self, dir: &Path, disk: &SlowDisk, url: &str) -> Result<Broker> {

@@ -22,7 +22,7 @@ use crate::system::{Broker, System};
 const COMPILER_THREADS: [&str; 2] = ["C1 CompilerThre", "C2 CompilerThre"];
 
 /// The last passes, which are compared with as many before them.
-const FLAT_PASSES: usize = 3;
+pub(crate) const FLAT_PASSES: usize = 3;
 
 /// They must take at least this share of the CPU time of those.
 const FLAT_SHARE: f64 = 0.93;
@@ -63,7 +63,7 @@ impl Running {
     }
 
     /// The CPU seconds of all brokers, and those of their compilers.
-    fn cpu_seconds(&self) -> Result<(f64, f64)> {
+    pub(crate) fn cpu_seconds(&self) -> Result<(f64, f64)> {
         let mut seconds = (0.0, 0.0);
         for broker in &self.brokers {
             seconds.0 += cpu_time(broker.pid())?.as_secs_f64();
@@ -94,7 +94,13 @@ pub(crate) struct Series {
 }
 
 impl Series {
-    fn is_warm(&self) -> bool {
+    /// Adds the CPU time of a pass, from what [`Running::cpu_seconds`] gave before and after it.
+    pub(crate) fn add_cpu(&mut self, work: f64, before: (f64, f64), after: (f64, f64)) {
+        self.cpu.push((after.0 - before.0) / work);
+        self.compiler_shares.push((after.1 - before.1).max(0.0) / (after.0 - before.0));
+    }
+
+    pub(crate) fn is_warm(&self) -> bool {
         let Some(start) = self.cpu.len().checked_sub(2 * FLAT_PASSES) else { return false };
         let (before, last) = self.cpu[start..].split_at(FLAT_PASSES);
         mean(last) >= FLAT_SHARE * mean(before)
@@ -133,13 +139,11 @@ pub(crate) fn measure(
         let Running { name, .. } = systems[at];
         let before = systems[at].cpu_seconds()?;
         let Pass { work, figure } = pass(at).with_context(|| format!("measuring {name}"))?;
-        let after = systems[at].cpu_seconds()?;
-        let cpu = (after.0 - before.0) / work;
-        let compiler_share = (after.1 - before.1).max(0.0) / (after.0 - before.0);
+        series.add_cpu(work, before, systems[at].cpu_seconds()?);
+        let last = series.figures.len();
+        let (cpu, compiler_share) = (series.cpu[last], series.compiler_shares[last]);
         eprintln!("    {name}: {figure:.2}, CPU {cpu:.2}, compilers {:.0} %", compiler_share * 1e2);
         series.figures.push(figure);
-        series.cpu.push(cpu);
-        series.compiler_shares.push(compiler_share);
         clean_up(at)
     };
     let mut all = Vec::new();

@@ -8,4 +8,4 @@ mod store;
 
 pub(crate) use disk::SlowDisk;
 pub(crate) use network::Network;
-pub(crate) use store::{Store, Traffic};
+pub(crate) use store::{Received, Store, Traffic};

@@ -45,7 +45,17 @@ pub(crate) fn consume<'a>(
 pub(super) fn consume_between(
     leader: Address<'_>,
     topic: &str,
+    wanted: BTreeMap<i32, Range<i64>>,
+) -> Result<Consumed> {
+    consume_while(leader, topic, wanted, |_| true)
+}
+
+/// The same, but only as long as `continues` agrees, which sees the totals after each fetch.
+pub(crate) fn consume_while(
+    leader: Address<'_>,
+    topic: &str,
     mut wanted: BTreeMap<i32, Range<i64>>,
+    mut continues: impl FnMut(&Consumed) -> bool,
 ) -> Result<Consumed> {
     let mut connection = Connection::open(leader)?;
     let mut consumed = Consumed { bytes: 0, records: 0, elapsed: Duration::ZERO };
@@ -73,6 +83,9 @@ pub(super) fn consume_between(
                 wanted.get_mut(&partition.partition_index).context("unknown partition")?;
             check(records.to_bytes(), &mut offsets.start, &mut consumed)?;
             progressed = Instant::now();
+        }
+        if !continues(&consumed) {
+            break;
         }
     }
     consumed.elapsed = started.elapsed();

@@ -13,18 +13,20 @@ mod stream;
 mod topic;
 mod transaction;
 
-pub(crate) use consumer::{Consumed, consume};
-pub(crate) use crowd::{Answered, Crowd};
+pub(crate) use consumer::{Consumed, consume, consume_while};
+pub(crate) use crowd::{Answered, Client, Crowd, drive};
 pub(crate) use events::json_events;
 pub(crate) use fetch::{FETCH_VERSION, FETCH_WAIT_MS, fetch_request};
 pub(crate) use leader::Leader;
 pub(crate) use paced::Paced;
 pub(crate) use periodic::Periodic;
-pub(crate) use producer::{ProduceLoad, Produced, batch, check, frame, produce, produce_one};
+pub(crate) use producer::{
+    ProduceLoad, Produced, batch, check, frame, frame_of_all, produce, produce_one,
+};
 pub(crate) use sink::generator_limit;
-pub(crate) use stream::{Events, Stream};
+pub(crate) use stream::{Events, IN_FLIGHT, Stream};
 pub(crate) use topic::{
-    create_led_topic, create_replicated_topic, create_topic, delete_records, end_offsets,
-    offsets_at, set_topic_config, wait_until_served,
+    create_led_topic, create_replicated_topic, create_topic, delete_records, delete_topic,
+    end_offsets, offsets_at, set_topic_config, trim, wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

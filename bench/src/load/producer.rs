@@ -176,7 +176,14 @@ pub(crate) fn check(connection: &mut Connection, id: i32, frame: &Frame) -> Resu
 
 /// A batch of incompressible values.
 pub(crate) fn batch(record_bytes: usize, records: usize) -> Result<Bytes> {
-    let mut rng = SmallRng::seed_from_u64(0);
+    random_batch(&mut SmallRng::seed_from_u64(0), record_bytes, records)
+}
+
+pub(super) fn random_batch(
+    rng: &mut SmallRng,
+    record_bytes: usize,
+    records: usize,
+) -> Result<Bytes> {
     let mut value = vec![0; record_bytes];
     let mut builder = RecordBatchBuilder::new(Codec::None);
     let clock = SystemClock::default();
@@ -193,7 +200,7 @@ pub(crate) fn frame(topic: &str, partition: i32, batch: &Bytes) -> Result<Frame>
 }
 
 /// A request with one batch for each of several partitions.
-pub(super) fn frame_of_all<'a>(
+pub(crate) fn frame_of_all<'a>(
     topic: &str,
     batches: impl IntoIterator<Item = (i32, &'a Bytes)>,
 ) -> Result<Frame> {

@@ -11,11 +11,11 @@ use strandline_protocol::compression::Codec;
 
 use super::consumer::consume_between;
 use super::events::json_events;
-use super::producer::{check, frame_of_all};
+use super::producer::{check, frame_of_all, random_batch};
 use crate::connection::Connection;
 
 /// As in the Java producer.
-const IN_FLIGHT: usize = 5;
+pub(crate) const IN_FLIGHT: usize = 5;
 
 /// A partition gets this many bytes before a batch repeats, so that no compressor sees one twice.
 const DISTINCT_BYTES: usize = 8 << 20;
@@ -23,7 +23,9 @@ const DISTINCT_BYTES: usize = 8 << 20;
 /// Batches that all have the same number of events.
 pub(crate) struct Events {
     batches: Vec<Bytes>,
-    per_batch: i64,
+    pub(crate) per_batch: i64,
+    /// The size of all batches before compression.
+    original_bytes: usize,
 }
 
 impl Events {
@@ -35,13 +37,28 @@ impl Events {
                 json_events(&mut random.clone(), now - 1_000..now, per_batch, Codec::None)?.len();
             batches.push(json_events(&mut random, now - 1_000..now, per_batch, codec)?);
         }
-        Ok(Self { batches, per_batch })
+        Ok(Self { batches, per_batch, original_bytes: bytes })
     }
 
-    /// The size of the batches that hold `bytes` of uncompressed ones.
-    pub(crate) fn compressed(&self, bytes: usize) -> usize {
-        self.batches_in(bytes) * self.batches.iter().map(Bytes::len).sum::<usize>()
-            / self.batches.len()
+    /// Records of 1 KiB that do not compress.
+    pub(crate) fn random(per_batch: usize) -> Result<Self> {
+        let mut random = SmallRng::seed_from_u64(0);
+        let batches = (0..DISTINCT_BYTES / (per_batch << 10))
+            .map(|_| random_batch(&mut random, 1 << 10, per_batch))
+            .collect::<Result<Vec<_>>>()?;
+        let original_bytes = batches.iter().map(Bytes::len).sum();
+        Ok(Self { batches, per_batch: i64::try_from(per_batch)?, original_bytes })
+    }
+
+    /// The batch that a partition gets after `number` others.
+    pub(crate) fn batch(&self, partition: i32, number: usize) -> &Bytes {
+        // Neighbours in a tail object must not have the same batches either.
+        &self.batches[(number + partition.unsigned_abs() as usize * 977) % self.batches.len()]
+    }
+
+    /// The mean size of a record before compression, with its share of the batch's header.
+    pub(crate) fn record_bytes(&self) -> f64 {
+        self.original_bytes as f64 / self.batches.len() as f64 / self.per_batch as f64
     }
 
     /// The number of batches that make up `bytes` before compression.
@@ -87,9 +104,7 @@ impl Stream<'_> {
                 check(&mut connection, id, &frame)?;
             }
             let batches = self.partitions.iter().map(|partition| {
-                // Neighbours in a tail object must not have the same batches either.
-                let at = number + partition.unsigned_abs() as usize * 977;
-                let batch = &events.batches[at % events.batches.len()];
+                let batch = events.batch(*partition, number);
                 bytes += batch.len() as u64;
                 (*partition, batch)
             });

@@ -18,7 +18,7 @@ use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, 
 use strandline_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use strandline_protocol::messages::metadata_request::MetadataRequestTopic;
 use strandline_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DescribeConfigsRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
     IncrementalAlterConfigsRequest, ListOffsetsRequest, MetadataRequest,
 };
 
@@ -29,6 +29,7 @@ use crate::warm::Running;
 
 const CREATE_TOPICS_VERSION: i16 = 5;
 const CREATE_PARTITIONS_VERSION: i16 = 2;
+const DELETE_TOPICS_VERSION: i16 = 4;
 const ALTER_CONFIGS_VERSION: i16 = 1;
 const DESCRIBE_CONFIGS_VERSION: i16 = 1;
 const METADATA_VERSION: i16 = 8;
@@ -174,6 +175,28 @@ pub(crate) fn delete_records(system: &Running, name: &str, partitions: i32) -> R
             Ok(answer.results[0].configs.iter().any(|config| config.value.as_deref() == Some("-1")))
         })
     })
+}
+
+/// Deletes all but the last `kept` records of each partition of such a topic.
+pub(crate) fn trim(brokers: &[Broker], name: &str, partitions: i32, kept: i64) -> Result<()> {
+    for (first, leader) in (0..partitions).zip(brokers) {
+        let led: Vec<_> = (first..partitions).step_by(brokers.len()).collect();
+        let mut wire = Wire::connect(&leader.bootstrap)?;
+        for (partition, end) in ends_of(&leader.bootstrap, name, &led)? {
+            wire.delete_records(name, partition, (end - kept).max(0))?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes such a topic. Its records go first, so that nothing is left to do in the background.
+pub(crate) fn delete_topic(system: &Running, name: &str, partitions: i32) -> Result<()> {
+    delete_records(system, name, partitions)?;
+    let topic_names = vec![name.into()];
+    let request = DeleteTopicsRequest { topic_names, timeout_ms: 60_000, ..Default::default() };
+    let answer = Connection::open(system.bootstrap())?.call(&request, DELETE_TOPICS_VERSION)?;
+    ensure!(answer.responses[0].error_code == 0, "delete {name}: {:?}", answer.responses[0]);
+    Ok(())
 }
 
 /// The size of a topic's segment files in Kafka's directories below `dir`.

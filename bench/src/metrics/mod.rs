@@ -25,6 +25,7 @@ pub(crate) mod rebalance;
 pub(crate) mod recovery;
 pub(crate) mod recovery_point;
 pub(crate) mod replay;
+pub(crate) mod replicated;
 pub(crate) mod replication;
 pub(crate) mod schemas;
 pub(crate) mod soak;

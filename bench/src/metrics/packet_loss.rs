@@ -4,7 +4,7 @@
 use anyhow::Result;
 use strandline_harness::command::Cmd;
 
-use super::production::{LZ4, Load, start, sum};
+use super::replicated::{LZ4, Load, start, sum};
 use crate::compare::Run;
 use crate::machine::{KernelSetting, with_ethernet_mtu};
 use crate::row::{Row, Target};
@@ -23,7 +23,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let (mut rows, best) = with_buffers("4194304", || lossy(run))?;
     let rates = with_buffers("212992", || {
         let ours = start(run, &run.strandline, true, None)?;
-        let mut load = Load::new(run, &ours, LZ4, None)?;
+        let mut load = Load::new(run, &ours, LZ4)?;
         let clean_up = load.clean_up();
         // As many passes before the first round as the other cluster has had.
         (1..LOSSES.len()).try_for_each(|_| load.pass().and_then(|_| clean_up()))?;
@@ -43,7 +43,7 @@ fn with_buffers<T>(bytes: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
 /// The rows, and the rates without losses.
 fn lossy(run: &Run) -> Result<(Vec<Row>, Vec<f64>)> {
     let ours = start(run, &run.strandline, true, None)?;
-    let mut load = Load::new(run, &ours, LZ4, None)?;
+    let mut load = Load::new(run, &ours, LZ4)?;
     let clean_up = load.clean_up();
     let counts = || {
         let sent = sum(&ours, "strandline_link_sent_bytes_total", "bulk")?;

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 use super::history::{CONFIGS, Tiered, beside_replays, raw_gets};
 use super::produce::{PARTITIONS, load};
-use super::production::LARGE;
+use super::replicated::LARGE;
 use super::{TOPIC, grouped, share_of};
 use crate::cloud::Store;
 use crate::compare::Run;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 
 use super::TOPIC;
-use super::production::LARGE;
+use super::replicated::LARGE;
 use crate::cloud::Store;
 use crate::compare::Run;
 use crate::load::{Events, Stream, create_topic};

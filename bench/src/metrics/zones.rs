@@ -79,7 +79,7 @@ fn measure_paths(run: &Run) -> Result<[Vec<Measured>; 2]> {
     let dir = run.empty_directory()?;
     run.strandline.prepare_cluster(dir.path())?;
     let brokers = cluster::spawn_with(cluster::NODES, |node| {
-        run.strandline.spawn_in_zone(dir.path(), node, Some(format!("{URL}={}", store.url())))
+        run.strandline.spawn_in_zone(dir.path(), node, vec![format!("{URL}={}", store.url())])
     })?;
     let system = Running { name: run.strandline.name(), is_kafka: false, brokers, dir };
     let time = Duration::from_secs(if run.quick { 8 } else { 20 });

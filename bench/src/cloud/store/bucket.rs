@@ -1,13 +1,14 @@
 //! The S3 operations on objects in memory.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::{Bound, Range};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::http::{Request, Response};
+use super::{Received, SEGMENT, TAIL};
 
 #[derive(Debug, Default)]
 pub(super) struct Bucket {
@@ -16,19 +17,26 @@ pub(super) struct Bucket {
     uploads: HashMap<String, BTreeMap<u32, Bytes>>,
     /// The source of entity tags and upload ids.
     requests: u64,
+    /// How long the content of segments and tails is kept, if not forever.
+    pub(super) content_lifetime: Option<Duration>,
+    /// Their keys with the end of that time, oldest first.
+    expiring: VecDeque<(Instant, String)>,
+    pub(super) received: Received,
 }
 
 #[derive(Debug)]
 struct Object {
     /// Kept as they were uploaded, because joining them would cost a copy.
     parts: Vec<Bytes>,
+    size: usize,
+    is_forgotten: bool,
     tag: String,
     modified: SystemTime,
 }
 
 impl Bucket {
     pub(super) fn sizes(&self) -> impl Iterator<Item = (&str, usize)> {
-        self.objects.iter().map(|(key, object)| (key.as_str(), object.size()))
+        self.objects.iter().map(|(key, object)| (key.as_str(), object.size))
     }
 
     pub(super) fn handle(&mut self, request: &Request) -> Response {
@@ -47,6 +55,10 @@ impl Bucket {
             }
             ("PUT", _) if !request.headers.contains_key("x-amz-copy-source") => self.put(request),
             ("GET" | "HEAD", key) => match self.objects.get(key) {
+                Some(object) if object.is_forgotten && request.method == "GET" => {
+                    self.received.late_reads += 1;
+                    error(500, "InternalError")
+                }
                 Some(object) => object.get(request.headers.get("range")),
                 None => error(404, "NoSuchKey"),
             },
@@ -62,9 +74,27 @@ impl Bucket {
         format!("\"{}\"", self.requests)
     }
 
-    fn object(&self, parts: Vec<Bytes>) -> Object {
+    fn insert(&mut self, key: &str, parts: Vec<Bytes>) {
         let since_1970 = Duration::from_millis(SystemClock::default().unix_millis().unsigned_abs());
-        Object { parts, tag: self.new_tag(), modified: SystemTime::UNIX_EPOCH + since_1970 }
+        let (size, modified) =
+            (parts.iter().map(Bytes::len).sum(), SystemTime::UNIX_EPOCH + since_1970);
+        let object = Object { parts, size, is_forgotten: false, tag: self.new_tag(), modified };
+        self.objects.insert(key.to_owned(), object);
+        if key.ends_with(SEGMENT) {
+            self.received.segment_bytes += size;
+        } else if key.ends_with(TAIL) {
+            self.received.tail_bytes += size;
+        } else {
+            return;
+        }
+        let now = Instant::now();
+        self.expiring.extend(self.content_lifetime.map(|time| (now + time, key.to_owned())));
+        let expired = self.expiring.partition_point(|(end, _)| *end <= now);
+        for (_, key) in self.expiring.drain(..expired) {
+            if let Some(object) = self.objects.get_mut(&key) {
+                (object.parts, object.is_forgotten) = (Vec::new(), true);
+            }
+        }
     }
 
     fn put(&mut self, request: &Request) -> Response {
@@ -73,8 +103,7 @@ impl Bucket {
         if exists || request.headers.get("if-match").is_some_and(|tag| Some(tag) != current) {
             return error(412, "PreconditionFailed");
         }
-        let object = self.object(vec![request.body.clone()]);
-        self.objects.insert(request.key.clone(), object);
+        self.insert(&request.key, vec![request.body.clone()]);
         self.stored()
     }
 
@@ -92,7 +121,7 @@ impl Bucket {
             }
             "POST" => {
                 let parts = self.uploads.remove(id)?.into_values().collect();
-                self.objects.insert(request.key.clone(), self.object(parts));
+                self.insert(&request.key, parts);
                 Some(xml("CompleteMultipartUploadResult", &element("ETag", self.new_tag())))
             }
             "DELETE" => self.uploads.remove(id).map(|_| Response::new(204, "")),
@@ -111,7 +140,7 @@ impl Bucket {
             match key[prefix.len()..].find('/').filter(|_| parameter("delimiter") == "/") {
                 Some(at) => drop(folders.insert(element("Prefix", &key[..=prefix.len() + at]))),
                 None => {
-                    let fields = element("Key", key) + &element("Size", object.size());
+                    let fields = element("Key", key) + &element("Size", object.size);
                     let modified = humantime::format_rfc3339_millis(object.modified);
                     contents += &element("Contents", fields + &element("LastModified", modified));
                 }
@@ -132,29 +161,25 @@ impl Bucket {
 }
 
 impl Object {
-    fn size(&self) -> usize {
-        self.parts.iter().map(Bytes::len).sum()
-    }
-
     fn get(&self, range: Option<&String>) -> Response {
         let mut headers = vec![
             ("ETag", self.tag.clone()),
             ("Last-Modified", httpdate::fmt_http_date(self.modified)),
         ];
         let Some(range) = range else {
-            return Response { status: 200, headers, body: self.parts.clone() };
+            return Response { status: 200, headers, body: self.parts.clone(), length: self.size };
         };
-        let Some(Range { start, end }) = parse_range(range, self.size()) else {
+        let Some(Range { start, end }) = parse_range(range, self.size) else {
             return error(416, "InvalidRange");
         };
-        headers.push(("Content-Range", format!("bytes {start}-{}/{}", end - 1, self.size())));
+        headers.push(("Content-Range", format!("bytes {start}-{}/{}", end - 1, self.size)));
         let (mut body, mut position) = (Vec::new(), 0);
         for part in &self.parts {
             let within = |at: usize| at.saturating_sub(position).min(part.len());
             body.push(part.slice(within(start)..within(end)));
             position += part.len();
         }
-        Response { status: 206, headers, body }
+        Response { status: 206, headers, body, length: end - start }
     }
 }
 

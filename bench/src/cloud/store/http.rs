@@ -79,15 +79,18 @@ pub(super) struct Response {
     pub(super) status: u16,
     pub(super) headers: Vec<(&'static str, String)>,
     pub(super) body: Vec<Bytes>,
+    /// That of the body, which a response to HEAD need not have.
+    pub(super) length: usize,
 }
 
 impl Response {
     pub(super) fn new(status: u16, body: impl Into<Bytes>) -> Self {
-        Self { status, headers: Vec::new(), body: vec![body.into()] }
+        let body: Bytes = body.into();
+        Self { status, headers: Vec::new(), length: body.len(), body: vec![body] }
     }
 
     pub(super) fn write(&self, mut writer: impl Write, is_head_only: bool) -> Result<()> {
-        let length: usize = self.body.iter().map(Bytes::len).sum();
+        let length = self.length;
         let mut head = format!("HTTP/1.1 {} \r\nContent-Length: {length}\r\n", self.status);
         head.extend(self.headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
         writer.write_all((head + "\r\n").as_bytes())?;

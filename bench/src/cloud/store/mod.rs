@@ -24,6 +24,7 @@ const FIRST_BYTE: Duration = Duration::from_millis(30);
 
 /// The end of the key of a segment. Other objects are manifests and backups.
 const SEGMENT: &str = ".segment";
+const TAIL: &str = ".tail";
 
 /// A running store.
 #[derive(Debug)]
@@ -69,6 +70,15 @@ impl Losses {
 pub(crate) struct Traffic {
     pub(crate) written: usize,
     pub(crate) read: usize,
+}
+
+/// What a store has received since its start.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct Received {
+    pub(crate) segment_bytes: usize,
+    pub(crate) tail_bytes: usize,
+    /// GETs that failed because of [`Store::forget_after`].
+    pub(crate) late_reads: usize,
 }
 
 /// The segments in a store.
@@ -117,6 +127,16 @@ impl Store {
     /// The numbers of lost PUTs and of all PUTs since [`Self::lose_puts`].
     pub(crate) fn lost_puts(&self) -> (usize, usize) {
         lock(&self.state).losses.as_ref().map_or((0, 0), |it| (it.lost, it.puts.values().sum()))
+    }
+
+    /// Drops the content of each segment and tail after `time`, because a steady load uploads more than fits into
+    /// memory. They are still listed.
+    pub(crate) fn forget_after(&self, time: Duration) {
+        lock(&self.state).bucket.content_lifetime = Some(time);
+    }
+
+    pub(crate) fn received(&self) -> Received {
+        lock(&self.state).bucket.received
     }
 
     /// Without latency, years of history are written in minutes.
@@ -211,6 +231,18 @@ mod tests {
         assert_eq!(client.head(&key).await.unwrap().size, 11);
         let uploaded = store.uploaded();
         assert_eq!((uploaded.segments, uploaded.bytes), (1, 11));
+    }
+
+    #[tokio::test]
+    async fn forgotten_tail_keeps_its_size_and_other_objects_their_content() {
+        let store = Store::start().unwrap();
+        store.forget_after(Duration::ZERO);
+        let (client, tail, other) = (store.client().unwrap(), "0.tail".into(), "manifest".into());
+        client.put(&other, "other".into()).await.unwrap();
+        client.put(&tail, "records".into()).await.unwrap();
+        assert_eq!(client.head(&tail).await.unwrap().size, 7);
+        assert_eq!(client.get_range(&other, 0..5).await.unwrap(), "other");
+        assert_eq!(store.received().tail_bytes, 7);
     }
 
     #[tokio::test]

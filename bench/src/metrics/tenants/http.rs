@@ -3,8 +3,9 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
+use std::os::fd::{AsRawFd as _, RawFd};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use rand::SeedableRng as _;
@@ -15,8 +16,7 @@ use strandline_harness::events::Events;
 
 use super::site::{PASSWORD, Site, authorization, create_topic};
 use crate::compare::Run;
-use crate::connection::{Connection, Frame};
-use crate::load::{batch, check, frame};
+use crate::load::{Client, Crowd, drive};
 use crate::metrics::TOPIC;
 use crate::metrics::produce::PARTITIONS;
 use crate::process::usage;
@@ -48,19 +48,6 @@ const LOADS: [Load; 2] = [
 ];
 
 /// A connection that repeats one request.
-trait Writer {
-    fn send(&mut self) -> Result<()>;
-
-    /// Fails unless all records were written.
-    fn receive(&mut self) -> Result<()>;
-}
-
-struct KafkaWriter {
-    connection: Connection,
-    frame: Frame,
-    correlation_id: i32,
-}
-
 struct HttpWriter {
     stream: BufReader<TcpStream>,
     request: String,
@@ -91,38 +78,25 @@ fn compare(run: &Run, load: &Load) -> Result<Row> {
     let dir = run.empty_directory()?;
     let site = start(run, dir.path())?;
     let time = Duration::from_secs(if run.quick { 1 } else { 2 });
-    let mut writers: [Vec<Box<dyn Writer>>; 2] = Default::default();
-    for partition in (0..PARTITIONS).cycle().take(load.clients) {
-        let frame = frame(TOPIC, partition, &batch(RECORD_BYTES, load.records_per_request)?)?;
-        writers[0].push(Box::new(KafkaWriter {
-            connection: site.connect(TENANT)?,
-            frame,
-            correlation_id: 0,
-        }));
-        writers[1].push(Box::new(HttpWriter::connect(&site, load.records_per_request)?));
-    }
-    // A new broker first has to get its memory and files.
-    writers.iter_mut().try_for_each(|all| requests_per_second(all, time).map(drop))?;
+    let records = load.records_per_request;
+    let mut crowd = Crowd::of((0..load.clients).map(|_| site.connect(TENANT)))?;
+    let writers = (0..load.clients).map(|_| HttpWriter::connect(&site, records));
+    let mut writers = writers.collect::<Result<Vec<_>>>()?;
+    let mut rate = |at| {
+        let answered = match at {
+            0 => crowd.produce_batches((TOPIC, PARTITIONS), records, None, time)?,
+            _ => drive(&mut writers, None, time)?,
+        };
+        anyhow::Ok(answered.per_second * records as f64)
+    };
     let mut rates = [Vec::new(), Vec::new()];
-    for at in order(writers.len(), run.warm_rounds()) {
-        rates[at]
-            .push(requests_per_second(&mut writers[at], time)? * load.records_per_request as f64);
+    // A new broker first has to get its memory and files.
+    (0..rates.len()).try_for_each(|at| rate(at).map(drop))?;
+    for at in order(rates.len(), run.warm_rounds()) {
+        rates[at].push(rate(at)?);
     }
     let [kafka, http] = rates;
     Ok(Row::new(load.metric, "1/s", &http, &[], Target::OfLimitAtLeast(0.5, &kafka)))
-}
-
-/// One thread serves the writers in turn, because a thread for each would measure the scheduler.
-fn requests_per_second(writers: &mut [Box<dyn Writer>], time: Duration) -> Result<f64> {
-    let started = Instant::now();
-    writers.iter_mut().try_for_each(|writer| writer.send())?;
-    let mut sent = writers.len();
-    while started.elapsed() < time {
-        writers.iter_mut().try_for_each(|writer| writer.receive().and_then(|()| writer.send()))?;
-        sent += writers.len();
-    }
-    writers.iter_mut().try_for_each(|writer| writer.receive())?;
-    Ok(sent as f64 / started.elapsed().as_secs_f64())
 }
 
 /// What the streams add to a new broker, which has no freed memory to reuse. Afterwards each of
@@ -144,17 +118,6 @@ fn idle_megabytes(run: &Run) -> Result<f64> {
         ensure!(event.data["offset"] == 0, "expected the record, got {event:?}");
     }
     Ok(added as f64 / 1e6)
-}
-
-impl Writer for KafkaWriter {
-    fn send(&mut self) -> Result<()> {
-        self.correlation_id = self.connection.send(&mut self.frame)?;
-        Ok(())
-    }
-
-    fn receive(&mut self) -> Result<()> {
-        check(&mut self.connection, self.correlation_id, &self.frame)
-    }
 }
 
 impl HttpWriter {
@@ -182,7 +145,11 @@ impl HttpWriter {
     }
 }
 
-impl Writer for HttpWriter {
+impl Client for HttpWriter {
+    fn socket(&self) -> RawFd {
+        self.stream.get_ref().as_raw_fd()
+    }
+
     fn send(&mut self) -> Result<()> {
         Ok(self.stream.get_mut().write_all(self.request.as_bytes())?)
     }

@@ -1,0 +1,161 @@
+//! Steady loads on the configuration that people run: three replicas in three zones with `acks=all`, an MTU of 1,500,
+//! and the store of the cloud profile. Kafka has no uploads. Bytes count before compression.
+//!
+//! Each system's cluster is started once. For each load, the systems take turns, and each result is printed at once.
+
+mod clients;
+mod options;
+mod turn;
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+pub(crate) use self::options::Options;
+use self::options::{Clients, Load, NO_PACKING, Selection, Side};
+use self::turn::{Cluster, Measured, Turn};
+use super::replicated::start;
+use crate::apache_kafka::ApacheKafka;
+use crate::cloud::Store;
+use crate::compare::Run;
+use crate::load::Events;
+use crate::machine::with_ethernet_mtu;
+use crate::raw::durable_append;
+use crate::row::{Row, Target};
+use crate::system::System;
+
+/// Long enough for a broker to read each upload back.
+const CONTENT_LIFETIME: Duration = Duration::from_secs(15);
+
+pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
+    let plan: Vec<_> = run.production.loads.iter().map(|it| (it, sides(run, it))).collect();
+    let all_sides = || plan.iter().flat_map(|(_, sides)| sides.iter().copied());
+    let has_old = all_sides().any(|side| side == Side::Old);
+    ensure!(!has_old || !run.other.is_kafka(), "the system `old` needs `--against`");
+    let disk_limit = durable_append(&run.dir, 256 << 10, 512 << 20)?;
+    eprintln!("  the disk alone takes {disk_limit:.0} MB/s of durable writes");
+    with_ethernet_mtu(|| {
+        let mut clusters: Vec<Cluster> = Vec::new();
+        for side in all_sides().map(Side::cluster) {
+            if clusters.iter().all(|cluster| cluster.side != side) {
+                clusters.push(start_cluster(run, side)?);
+            }
+        }
+        let mut rows = Vec::new();
+        for (selection, sides) in &plan {
+            let results = take_turns(run, selection, sides, &mut clusters)?;
+            rows.extend(compare(&selection.load, &results, disk_limit));
+        }
+        Ok(rows)
+    })
+}
+
+/// The systems that get a load.
+fn sides(run: &Run, selection: &Selection) -> Vec<Side> {
+    if !selection.sides.is_empty() {
+        return selection.sides.clone();
+    }
+    let mut sides = run.production.systems.clone();
+    if sides.is_empty() {
+        sides.push(Side::New);
+        sides.extend((!run.other.is_kafka()).then_some(Side::Old));
+        sides.push(Side::Kafka);
+        sides.extend(selection.load.is_latency().then_some(Side::KafkaFlush));
+    }
+    sides.retain(|side| *side == Side::New || selection.load.config != Some(NO_PACKING));
+    sides
+}
+
+fn start_cluster(run: &Run, side: Side) -> Result<Cluster> {
+    let (running, store) = if matches!(side, Side::New | Side::Old) {
+        let store = Store::start()?;
+        store.forget_after(CONTENT_LIFETIME);
+        let system: &dyn System = if side == Side::New { &run.strandline } else { &*run.other };
+        (start(run, system, true, Some(&store))?, Some(store))
+    } else {
+        (start(run, &ApacheKafka::assemble()?, side == Side::KafkaTls, None)?, None)
+    };
+    Ok(Cluster { side, running, store, turns: 0 })
+}
+
+/// Returns the results that count. The others fail the run in the end.
+fn take_turns(
+    run: &Run,
+    selection: &Selection,
+    sides: &[Side],
+    clusters: &mut [Cluster],
+) -> Result<Vec<(Side, Measured)>> {
+    let load = selection.load;
+    let seconds = selection.seconds.or(run.production.seconds);
+    let time = Duration::from_secs(seconds.unwrap_or(if run.quick { 20 } else { 60 }));
+    let events = &match (load.shape, load.clients) {
+        (Some(shape), _) => shape.events()?,
+        (None, Clients::Singles(_)) => Events::random(1)?,
+        (None, _) => Events::random(62)?,
+    };
+    let mut results = Vec::new();
+    for &side in sides {
+        let cluster = clusters.iter_mut().find(|cluster| cluster.side == side.cluster());
+        let (cluster, started) = (cluster.expect("all clusters are started"), Instant::now());
+        let measured = Turn { run, cluster, side, load, events, time }.measure();
+        cluster.turns += 1;
+        let (name, took) = (format!("{}, {}", load.name, side.name()), started.elapsed().as_secs());
+        let problem = match measured {
+            Ok(measured) => {
+                eprintln!("  {name}: {}; took {took} s", measured.summary);
+                if measured.objections.is_empty() {
+                    results.push((side, measured));
+                    continue;
+                }
+                format!("{name} does not count: {}", measured.objections.join("; "))
+            }
+            Err(error) => format!("{name} failed: {error:#}"),
+        };
+        eprintln!("  {problem}");
+        run.failed.borrow_mut().push(problem);
+    }
+    Ok(results)
+}
+
+/// The rows of this build against each other system, or alone.
+fn compare(load: &Load, results: &[(Side, Measured)], disk_limit: f64) -> Vec<Row> {
+    let Some((_, ours)) = results.iter().find(|(side, _)| *side == Side::New) else {
+        return Vec::new();
+    };
+    let mut rows = Vec::new();
+    for (side, theirs) in results.iter().filter(|(side, _)| *side != Side::New) {
+        let (rate_min, cpu_max) = match side {
+            Side::Old => (load.old_rate_min, 1.0 / load.old_rate_min),
+            _ => (load.kafka_rate_min, load.kafka_cpu_max),
+        };
+        let mut row = |what: &str, unit, of: fn(&Measured) -> f64, target| {
+            let metric = format!("production, {}: {what}, against {}", load.name, side.name());
+            let mut row = Row::new(metric, unit, &[of(ours)], &[of(theirs)], target);
+            row.is_warm = true;
+            rows.push(row);
+        };
+        if load.is_latency() {
+            row("p50", ours.unit, |it| it.figure, Target::RatioAtMost(1.0 / rate_min));
+        } else {
+            row("rate", ours.unit, |it| it.figure, Target::RatioAtLeast(rate_min));
+            row("CPU", "CPU-s/GB", |it| it.cpu_per_gigabyte, Target::RatioAtMost(cpu_max));
+        }
+    }
+    let alone = |what: &str, unit, figure: f64, target| {
+        Row::new(format!("production, {}: {what}", load.name), unit, &[figure], &[], target)
+    };
+    if rows.is_empty() {
+        rows.push(alone("result", ours.unit, ours.figure, Target::AtLeast(0.0)));
+        rows.push(alone("CPU", "CPU-s/GB", ours.cpu_per_gigabyte, Target::AtLeast(0.0)));
+    }
+    // On tmpfs, nothing is written to a disk.
+    if let Some(most) = load.disk_max.filter(|_| ours.disk_per_byte > 0.0) {
+        let what = "bytes written to the disk per byte and replica";
+        rows.push(alone(what, "ratio", ours.disk_per_byte, Target::AtMost(most)));
+        let limits = [disk_limit];
+        let (rate, target) = (ours.disk_megabytes_per_second, Target::OfLimitAtMost(1.0, &limits));
+        let metric = format!("production, {}: written to the disk", load.name);
+        rows.push(Row::new(metric, "MB/s", &[rate], &[], target));
+    }
+    rows
+}
