@@ -9,6 +9,7 @@
 //! [`HealthMonitor`]. A job of the supervisor that is in trouble, and a broker that does not answer,
 //! are findings without one. A broker that cannot reach the controller makes the report itself.
 
+mod agreement;
 mod alerts;
 mod cluster;
 mod jobs;
@@ -19,6 +20,7 @@ mod replication_store;
 mod report;
 mod view;
 
+pub use agreement::SharedSettings;
 pub use alerts::AlertWatch;
 pub use cluster::{clock_problems, unregistered};
 pub use monitor::{Freshness, HealthMonitor, HealthOptions};

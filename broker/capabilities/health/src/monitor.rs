@@ -17,6 +17,7 @@ use strandline_settings::Settings;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_transport::{Json, Lane, Link, LinkError, Rpc, Service};
 
+use crate::agreement::{self, SettingsWatch};
 use crate::report::Report;
 use crate::{cluster, jobs, partitions};
 
@@ -72,14 +73,16 @@ struct Inner {
     restore_point_ms: Mutex<Option<i64>>,
     meter: Mutex<Option<Arc<RecoveryPointMeter>>>,
     last: Mutex<Arc<Report>>,
+    watch: Mutex<SettingsWatch>,
 }
 
 impl HealthMonitor {
     /// Answers other brokers, and renews the report until the broker stops.
     #[must_use]
     pub fn start(options: HealthOptions) -> Self {
-        let (sources, restore_point_ms, meter, last) = Default::default();
-        let monitor = Self(Arc::new(Inner { options, sources, restore_point_ms, meter, last }));
+        let (sources, restore_point_ms, meter, last, watch) = Default::default();
+        let monitor =
+            Self(Arc::new(Inner { options, sources, restore_point_ms, meter, last, watch }));
         let HealthOptions { supervisor, link, .. } = &monitor.0.options;
         let serving = HEALTH.serve(link.clone(), monitor.clone(), Self::answer);
         supervisor.spawn("health_requests", Phase::Background, serving);
@@ -163,6 +166,11 @@ impl HealthMonitor {
         if topology.tier_store_id != Uuid::ZERO || self.0.meter.lock().is_some() {
             report.join_recovery_points(answers.iter().flatten(), leaders, asked.elapsed());
         }
+        let own_settings = report.settings.take();
+        let shared = answers.iter().flatten().map(|part| (part.broker, &part.settings));
+        let shared = shared.chain([(own, &own_settings)]);
+        let shared: Vec<_> = shared.filter_map(|(id, it)| Some((id, it.as_ref()?))).collect();
+        report.findings.extend(agreement::findings(&shared, &topology, settings));
         let fenced =
             topology.brokers.values().filter(|it| it.is_fenced).map(|it| Err((it.broker_id, None)));
         for answer in answers.into_iter().chain(fenced) {
@@ -203,7 +211,7 @@ impl HealthMonitor {
 
     /// What only this broker knows.
     fn local(&self) -> Report {
-        let HealthOptions { metadata, supervisor, .. } = &self.0.options;
+        let HealthOptions { metadata, settings, supervisor, .. } = &self.0.options;
         let (broker, time_ms) = (metadata.broker_id(), metadata.cluster_now_ms());
         let jobs = supervisor.jobs().into_iter().filter_map(|job| jobs::finding(job, time_ms));
         let sources = self.sources();
@@ -219,6 +227,7 @@ impl HealthMonitor {
             restore_point_ms,
             recovery_point_ms: point.filter(|it| !it.is_unknown).map(|it| it.age_ms),
             is_recovery_point_unknown: point.is_some_and(|it| it.is_unknown),
+            settings: self.0.watch.lock().read(metadata, settings),
         }
     }
 

@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::HealthFinding;
 
+use crate::agreement::SharedSettings;
+
 /// Findings of one kind that a report keeps for the operator, and for each tenant.
 const FINDINGS_MAX: usize = 50;
 
@@ -29,6 +31,9 @@ pub struct Report {
     /// There is an object store, but that age is not known.
     #[serde(default)]
     pub is_recovery_point_unknown: bool,
+    /// Only in the findings of one broker, and not in those of an older version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SharedSettings>,
 }
 
 /// What makes two findings the same one, on different brokers or at different times.

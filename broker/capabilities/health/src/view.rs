@@ -13,6 +13,8 @@ pub struct Viewer<'a> {
     pub sees: &'a dyn Fn(&str) -> bool,
     /// Whether it may read text that can name any topic, or any of its tenant.
     pub sees_all_topics: bool,
+    /// Whether it is the operator, who inspects the tenant.
+    pub is_inspecting: bool,
 }
 
 impl std::fmt::Debug for Viewer<'_> {
@@ -64,7 +66,17 @@ impl Viewer<'_> {
         }
         shown.is_notice |= self.tenant.is_empty() && finding.is_up_to_tenant;
         match &finding.topic {
-            Some(topic) => shown.topic = Some(self.own_name(topic)?.to_owned()),
+            Some(label) => {
+                let name = self.own_name(label)?;
+                shown.topic = Some(name.to_owned());
+                // Findings name topics in full. The tenant's own commands must omit the tenant.
+                if !self.is_inspecting {
+                    let remedies = shown.remedies.iter_mut().map(|remedy| &mut remedy.text);
+                    for text in remedies.chain([&mut shown.remedy]).chain(&mut shown.cause) {
+                        *text = text.replace(label, name);
+                    }
+                }
+            }
             None if !self.sees_all_topics && can_name_topics(finding.kind) => shown.cause = None,
             None => {}
         }
@@ -127,12 +139,30 @@ mod tests {
             restore_point_ms: Some(1_000),
             time_ms: 8_000,
             broker: 1,
+            settings: None,
         }
     }
 
     fn view(tenant: &str, sees_all_topics: bool) -> Health {
         let sees = |topic: &str| sees_all_topics || !topic.contains("secret");
-        Viewer { tenant, sees: &sees, sees_all_topics }.view(&report())
+        Viewer { tenant, sees: &sees, sees_all_topics, is_inspecting: false }.view(&report())
+    }
+
+    #[test]
+    fn only_the_tenant_gets_commands_without_the_tenant() {
+        let finding = HealthFinding {
+            topic: Some("acme/a".to_owned()),
+            ..HealthKind::Table.finding("off", "", "table drop acme/a").of_tenant("acme")
+        };
+        for (tenant, is_inspecting, remedy) in [
+            ("", false, "table drop acme/a"),
+            ("acme", true, "table drop acme/a"),
+            ("acme", false, "table drop a"),
+        ] {
+            let viewer = Viewer { tenant, sees: &|_| true, sees_all_topics: true, is_inspecting };
+            let shown = viewer.show(&finding).unwrap();
+            assert_eq!([&shown.remedy, &shown.remedies[0].text], [remedy; 2]);
+        }
     }
 
     #[test]

@@ -20,6 +20,14 @@ impl Secret {
     pub fn reveal(&self) -> &str {
         &self.0
     }
+
+    /// 32 bits of a salted hash, with which brokers compare secrets without sending them. It can
+    /// confirm a guess, so users must not see it.
+    #[must_use]
+    pub fn fingerprint(&self, salt: &str) -> u32 {
+        let hash = digest(&SHA256, format!("{salt}\0{}", self.0).as_bytes());
+        hash.as_ref().first_chunk().map_or(0, |bytes| u32::from_be_bytes(*bytes))
+    }
 }
 
 impl PartialEq for Secret {
@@ -47,6 +55,7 @@ mod tests {
         let secret = Secret::new("pencil");
         assert_eq!(secret, Secret::new("pencil"));
         assert_ne!(secret, Secret::new("pencil "));
-        assert_eq!(format!("{:?}", Some(secret)), "Some([hidden])");
+        assert_eq!(format!("{:?}", Some(&secret)), "Some([hidden])");
+        assert_ne!(secret.fingerprint("a"), secret.fingerprint("b"));
     }
 }

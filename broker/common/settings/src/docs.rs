@@ -50,7 +50,10 @@ Kafka.
 const BROKER_INTRO: &str = "\
 In `strandline.toml` a dot in a name may be written as a table: `[log.retention]` and `ms = \"7d\"` is
 `log.retention.ms = \"7d\"`. A name that is a prefix of another name must be quoted:
-`\"max.connections\" = 500`.";
+`\"max.connections\" = 500`.
+
+Each setting says whether brokers must agree on it. If they do not, the
+[health report](operations/health.md#settings-that-differ) says so.";
 const TOPIC_INTRO: &str = "\
 Set when a topic is created or with IncrementalAlterConfigs. A topic that does not set one takes the broker
 setting named after \"inherits\".";
@@ -90,6 +93,7 @@ fn entry(page: &mut String, setting: &Setting) {
     if setting.scope.is_broker() {
         facts.push(format!("changes {}", setting.scope.name().trim_start_matches("broker, ")));
     }
+    facts.extend(setting.agreement.map(|agreement| agreement.name().to_owned()));
     if setting.per_listener {
         facts.push(format!("for one listener `{}`", name_of_listener("NAME", setting.name)));
     }

@@ -14,102 +14,102 @@ settings! {
     /// The limits, which are settings of the broker.
     GROUP_LIMITS;
 
-    GROUP_CONSUMER_MIN_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.consumer.min.heartbeat.interval.ms",
+    GROUP_CONSUMER_MIN_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic(Same) "group.consumer.min.heartbeat.interval.ms",
         "The lowest consumer.heartbeat.interval.ms that can be set for a group." {
             default: Fallback::Text("5000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_CONSUMER_MAX_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.consumer.max.heartbeat.interval.ms",
+    GROUP_CONSUMER_MAX_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic(Same) "group.consumer.max.heartbeat.interval.ms",
         "The highest consumer.heartbeat.interval.ms that can be set for a group." {
             default: Fallback::Text("15000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_CONSUMER_MIN_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.consumer.min.session.timeout.ms",
+    GROUP_CONSUMER_MIN_SESSION_TIMEOUT_MS: i32 = BrokerStatic(Same) "group.consumer.min.session.timeout.ms",
         "The lowest consumer.session.timeout.ms that can be set for a group." {
             default: Fallback::Text("45000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_CONSUMER_MAX_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.consumer.max.session.timeout.ms",
+    GROUP_CONSUMER_MAX_SESSION_TIMEOUT_MS: i32 = BrokerStatic(Same) "group.consumer.max.session.timeout.ms",
         "The highest consumer.session.timeout.ms that can be set for a group." {
             default: Fallback::Text("60000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_SHARE_MIN_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.share.min.heartbeat.interval.ms",
+    GROUP_SHARE_MIN_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic(Same) "group.share.min.heartbeat.interval.ms",
         "The lowest share.heartbeat.interval.ms that can be set for a group." {
             default: Fallback::Text("5000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_SHARE_MAX_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.share.max.heartbeat.interval.ms",
+    GROUP_SHARE_MAX_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic(Same) "group.share.max.heartbeat.interval.ms",
         "The highest share.heartbeat.interval.ms that can be set for a group." {
             default: Fallback::Text("15000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_SHARE_MIN_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.share.min.session.timeout.ms",
+    GROUP_SHARE_MIN_SESSION_TIMEOUT_MS: i32 = BrokerStatic(Same) "group.share.min.session.timeout.ms",
         "The lowest share.session.timeout.ms that can be set for a group." {
             default: Fallback::Text("45000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_SHARE_MAX_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.share.max.session.timeout.ms",
+    GROUP_SHARE_MAX_SESSION_TIMEOUT_MS: i32 = BrokerStatic(Same) "group.share.max.session.timeout.ms",
         "The highest share.session.timeout.ms that can be set for a group." {
             default: Fallback::Text("60000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MIN_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.streams.min.heartbeat.interval.ms",
+    GROUP_STREAMS_MIN_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic(Same) "group.streams.min.heartbeat.interval.ms",
         "The lowest streams.heartbeat.interval.ms that can be set for a group." {
             default: Fallback::Text("5000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MAX_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic "group.streams.max.heartbeat.interval.ms",
+    GROUP_STREAMS_MAX_HEARTBEAT_INTERVAL_MS: i32 = BrokerStatic(Same) "group.streams.max.heartbeat.interval.ms",
         "The highest streams.heartbeat.interval.ms that can be set for a group." {
             default: Fallback::Text("15000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MIN_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.streams.min.session.timeout.ms",
+    GROUP_STREAMS_MIN_SESSION_TIMEOUT_MS: i32 = BrokerStatic(Same) "group.streams.min.session.timeout.ms",
         "The lowest streams.session.timeout.ms that can be set for a group." {
             default: Fallback::Text("45000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MAX_SESSION_TIMEOUT_MS: i32 = BrokerStatic "group.streams.max.session.timeout.ms",
+    GROUP_STREAMS_MAX_SESSION_TIMEOUT_MS: i32 = BrokerStatic(Same) "group.streams.max.session.timeout.ms",
         "The highest streams.session.timeout.ms that can be set for a group." {
             default: Fallback::Text("60000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_SHARE_MIN_RECORD_LOCK_DURATION_MS: i32 = BrokerStatic "group.share.min.record.lock.duration.ms",
+    GROUP_SHARE_MIN_RECORD_LOCK_DURATION_MS: i32 = BrokerStatic(Same) "group.share.min.record.lock.duration.ms",
         "The lowest share.record.lock.duration.ms that can be set for a group." {
             default: Fallback::Text("15000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_SHARE_MAX_RECORD_LOCK_DURATION_MS: i32 = BrokerStatic "group.share.max.record.lock.duration.ms",
+    GROUP_SHARE_MAX_RECORD_LOCK_DURATION_MS: i32 = BrokerStatic(Same) "group.share.max.record.lock.duration.ms",
         "The highest share.record.lock.duration.ms that can be set for a group." {
             default: Fallback::Text("60000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MIN_TASK_OFFSET_INTERVAL_MS: i32 = BrokerStatic "group.streams.min.task.offset.interval.ms",
+    GROUP_STREAMS_MIN_TASK_OFFSET_INTERVAL_MS: i32 = BrokerStatic(Same) "group.streams.min.task.offset.interval.ms",
         "The lowest streams.task.offset.interval.ms that can be set for a group." {
             default: Fallback::Text("15000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MAX_STANDBY_REPLICAS: i32 = BrokerStatic "group.streams.max.standby.replicas",
+    GROUP_STREAMS_MAX_STANDBY_REPLICAS: i32 = BrokerStatic(Same) "group.streams.max.standby.replicas",
         "The highest streams.num.standby.replicas that can be set for a group." {
             default: Fallback::Text("2"),
             validator: Validator::AtLeast(0),
         };
-    GROUP_STREAMS_MAX_WARMUP_REPLICAS: i32 = BrokerStatic "group.streams.max.warmup.replicas",
+    GROUP_STREAMS_MAX_WARMUP_REPLICAS: i32 = BrokerStatic(Same) "group.streams.max.warmup.replicas",
         "The highest streams.num.warmup.replicas that can be set for a group." {
             default: Fallback::Text("20"),
             validator: Validator::AtLeast(0),

@@ -25,6 +25,7 @@
 )]
 
 mod address_range;
+mod agreement;
 pub mod broker_settings;
 pub mod change;
 mod control_group;
@@ -59,6 +60,7 @@ mod validator;
 mod value;
 
 pub use address_range::AddressRange;
+pub use agreement::{Agreement, Fingerprints};
 pub use control_group::ControlGroup;
 pub use destinations::allows_destination;
 pub use java_regex::whole_match_regex;

@@ -81,93 +81,92 @@ const PRICE: Validator = Validator::BetweenDouble(0.0, 1_000_000.0);
 settings! {
     OWN;
 
-    ADMIN_ANONYMOUS: bool = BrokerStatic "admin.anonymous",
+    ADMIN_ANONYMOUS: bool = BrokerStatic(Same) "admin.anonymous",
         "Whether the admin port serves requests without a login even though clients need one or an \
          authorizer is set. Anyone who can reach the port can then clone any topic and change the \
          cluster." {
             default: Fallback::Text("false"),
         };
-    ADMIN_LISTENER: Option<String> = BrokerStatic "admin.listener",
+    ADMIN_LISTENER: Option<String> = BrokerStatic(Own) "admin.listener",
         "The HTTP address for health, readiness and metrics, as HOST:PORT. Port 0 picks a free one." {
             default: Fallback::Text("127.0.0.1:9644"),
             validator: ADDRESS,
         };
-    SCHEMA_REGISTRY_LISTENER: Option<String> = BrokerStatic "schema.registry.listener",
+    SCHEMA_REGISTRY_LISTENER: Option<String> = BrokerStatic(Own) "schema.registry.listener",
         "A port for applications, as HOST:PORT, with the TLS and the logins of the admin port. It \
          serves only the schema registry, and the table catalog under /iceberg. The admin port \
          always serves both, the registry under /registry." {
             validator: ADDRESS,
         };
-    AUDIT_FILE: Option<String> = BrokerStatic "audit.file",
+    AUDIT_FILE: Option<String> = BrokerStatic(Own) "audit.file",
         "The file for the audit log: logins, refused accesses and administrative changes, one JSON object \
          per line." {
             validator: Validator::NonEmpty,
         };
-    AUDIT_ROTATE_COUNT: i32 = BrokerStatic "audit.rotate.count",
+    AUDIT_ROTATE_COUNT: i32 = BrokerStatic(Own) "audit.rotate.count",
         "Number of rotated audit log files to keep, named NAME.1 and so on." {
             default: Fallback::Text("9"),
             validator: Validator::Between(0, 1_000),
         };
-    AUDIT_ROTATE_SIZE: i64 = BrokerStatic "audit.rotate.size",
+    AUDIT_ROTATE_SIZE: i64 = BrokerStatic(Own) "audit.rotate.size",
         "The size at which the audit log file is rotated." {
             default: Fallback::Text("104857600"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(1 << 10),
         };
-    AUDIT_TOPIC: Option<String> = BrokerStatic "audit.topic",
+    AUDIT_TOPIC: Option<String> = BrokerStatic(Same) "audit.topic",
         "An existing topic to write the audit log to, with or without audit.file. Each broker \
          writes to a partition that it leads, so the topic needs as many partitions as there are \
          brokers." {
             validator: Validator::NonEmpty,
         };
-    BALANCER_ENABLE: bool = BrokerDynamic "balancer.enable",
+    BALANCER_ENABLE: bool = BrokerDynamic(Same) "balancer.enable",
         "Whether replicas are moved automatically, for example to a new broker, until all brokers \
          have equal shares of replicas, data and leaders. Replicas are moved off drained or \
          removed brokers regardless of this setting." {
             default: Fallback::Text("true"),
             dev: Some("false"),
         };
-    BALANCER_MOVES_MAX: i32 = BrokerDynamic "balancer.moves.max",
+    BALANCER_MOVES_MAX: i32 = BrokerDynamic(Same) "balancer.moves.max",
         "Maximum number of partitions that the balancer moves at once." {
             default: Fallback::Text("4"),
             validator: Validator::Between(1, 1_000),
         };
-    BALANCER_RATE: u64 = BrokerDynamic "balancer.rate",
+    BALANCER_RATE: u64 = BrokerDynamic(Own) "balancer.rate",
         "Maximum bytes per second that a broker sends for the balancer's moves." {
             default: Fallback::Text("52428800"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(1_024),
         };
-    DEFAULT_LEADER_ZONES: Vec<String> = BrokerDynamic "default.leader.zones",
-        "The zones for the leaders of topics that do not set leader.zones. Give all brokers the \
-         same value." {
+    DEFAULT_LEADER_ZONES: Vec<String> = BrokerDynamic(Same) "default.leader.zones",
+        "The zones for the leaders of topics that do not set leader.zones." {
             default: Fallback::Text(""),
             validator: super::topic_settings::ZONES,
             since: "0.7",
         };
-    BROKER_DRAIN: bool = BrokerDynamic "broker.drain",
+    BROKER_DRAIN: bool = BrokerDynamic(Own) "broker.drain",
         "Whether the replicas of this broker move to others, for example before it is removed. \
          `strandline cluster drain` sets it." {
             default: Fallback::Text("false"),
         };
-    BROKER_HELD: bool = BrokerDynamic "broker.held",
+    BROKER_HELD: bool = BrokerDynamic(Own) "broker.held",
         "Whether a new broker gets no partitions or groups yet. `strandline cluster add --hold` sets \
          it before the broker joins; it has no effect in a file." {
             since: "0.7",
             default: Fallback::Text("false"),
         };
-    CLUSTER_ADVERTISED: Option<String> = BrokerStatic "cluster.advertised.listener",
+    CLUSTER_ADVERTISED: Option<String> = BrokerStatic(Own) "cluster.advertised.listener",
         "The address that other brokers connect to, as HOST:PORT; cluster.listener if not set. If \
          that listens on all interfaces, the address on the default route is used." {
             validator: ADDRESS,
         };
-    CLUSTER_CERTIFICATES: Option<String> = BrokerStatic "cluster.certificates",
+    CLUSTER_CERTIFICATES: Option<String> = BrokerStatic(Own) "cluster.certificates",
         "The directory with ca.pem and node.pem, which prove to other brokers that this one \
          belongs to the cluster. The default is `certificates` in the data directory. New files \
          are picked up without a restart." {
             validator: Validator::NonEmpty,
         };
-    CLUSTER_JOIN: Vec<String> = BrokerStatic "cluster.join",
+    CLUSTER_JOIN: Vec<String> = BrokerStatic(Own) "cluster.join",
         "The cluster that this broker joins when its data directory is empty: addresses of its \
          brokers, or an object store through which the brokers discover each other. The first \
          broker to use the store creates the cluster; the others get a certificate, and an id if \
@@ -175,24 +174,29 @@ settings! {
             default: Fallback::Text(""),
             validator: JOIN_RULE,
         };
-    CLUSTER_LISTENER: Option<String> = BrokerStatic "cluster.listener",
+    CLUSTER_LISTENER: Option<String> = BrokerStatic(Own) "cluster.listener",
         "The address for connections from other brokers, as HOST:PORT. Brokers use UDP on this \
          port and the next one. A TCP connection to the same port lets other brokers detect \
          immediately that this process has exited. If not set, the broker runs standalone." {
             validator: ADDRESS,
         };
-    CLUSTER_ID: Option<String> = BrokerStatic "cluster.id",
+    CLUSTER_ID: Option<String> = BrokerStatic(Own) "cluster.id",
         "The id of a new cluster, 22 characters as Kafka prints ids; random if not set. An existing \
          cluster keeps its id, and a broker with a different value here does not start." {
             validator: Validator::NonEmpty,
         };
-    DEFAULT_REPLICATION_PATH: String = BrokerDynamic "default.replication.path",
+    DEFAULT_PACKING_ENABLE: bool = BrokerDynamic(Same) "default.packing.enable",
+        "The default of the topic setting packing.enable." {
+            default: Fallback::Text("true"),
+            since: "0.8",
+        };
+    DEFAULT_REPLICATION_PATH: String = BrokerDynamic(Same) "default.replication.path",
         "The default of the topic setting replication.path." {
             default: Fallback::Text("direct"),
             validator: super::topic_settings::REPLICATION_PATHS,
             since: "0.7",
         };
-    REPLICATION_STORE_LINGER_MS: Duration = BrokerStatic "replication.store.linger.ms",
+    REPLICATION_STORE_LINGER_MS: Duration = BrokerStatic(Own) "replication.store.linger.ms",
         "How long a leader gathers records for one object in replication.store.url, unless they \
          reach 8 MiB sooner. A shorter time lowers the latency, and costs more requests." {
             default: Fallback::Text("200"),
@@ -200,7 +204,7 @@ settings! {
             validator: Validator::Between(1, 1_000),
             since: "0.7",
         };
-    REPLICATION_STORE_MIN_BYTES: i32 = BrokerStatic "replication.store.min.bytes",
+    REPLICATION_STORE_MIN_BYTES: i32 = BrokerStatic(Own) "replication.store.min.bytes",
         "If a leader has gathered fewer bytes than this, it sends them directly, because that is \
          cheaper than the requests to replication.store.url. It also does so for a connection that \
          has less than a fourteenth of this." {
@@ -209,7 +213,7 @@ settings! {
             validator: Validator::Between(0, 4 << 20),
             since: "0.7",
         };
-    REPLICATION_STORE_SWEEP_MS: Duration = BrokerStatic "replication.store.sweep.ms",
+    REPLICATION_STORE_SWEEP_MS: Duration = BrokerStatic(Own) "replication.store.sweep.ms",
         "How often this broker deletes the objects that dead brokers have left in \
          replication.store.url. It deletes its own objects within seconds." {
             default: Fallback::Text("900000"),
@@ -217,14 +221,14 @@ settings! {
             validator: Validator::Between(100, 86_400_000),
             since: "0.7",
         };
-    REPLICATION_STORE_URL: Option<String> = BrokerStatic "replication.store.url",
+    REPLICATION_STORE_URL: Option<String> = BrokerStatic(Same) "replication.store.url",
         "The bucket through which topics with replication.path=store are replicated between zones. \
-         It must be the same on all brokers, and must not be the bucket of tier.url, whose forms and \
+         It must not be the bucket of tier.url, whose forms and \
          credentials it shares." {
             validator: TIER_URL_RULE,
             since: "0.7",
         };
-    CLUSTER_REPLICATION_COMPRESSION: String = BrokerStatic "cluster.replication.compression",
+    CLUSTER_REPLICATION_COMPRESSION: String = BrokerStatic(Own) "cluster.replication.compression",
         "Which followers get records compressed with zstd, from level 7 on: `all`, those in other \
          `zones` (`broker.rack`), or `none`. Batches that producers have compressed are sent as they \
          are, and every replica stores the original bytes." {
@@ -232,7 +236,7 @@ settings! {
             default: Fallback::Text("all"),
             validator: Validator::OneOf(&["all", "zones", "none"]),
         };
-    CLUSTER_REPLICATION_CONNECTIONS: i32 = BrokerStatic "cluster.replication.connections",
+    CLUSTER_REPLICATION_CONNECTIONS: i32 = BrokerStatic(Own) "cluster.replication.connections",
         "Number of connections over which this broker replicates from each other broker. \
          Partitions are spread over them by a hash. It is also the number of threads for \
          replication. Each connection stays on one of them, and buffers up to 16 MiB." {
@@ -242,7 +246,17 @@ settings! {
             ),
             validator: Validator::Between(1, 8),
         };
-    CLUSTER_SLOT: Option<String> = BrokerStatic "cluster.slot",
+    CLUSTER_SETTINGS_GRACE: Duration = BrokerDynamic(Same) "cluster.settings.grace",
+        "How long brokers may differ in a setting that must be the same before the health report \
+         has a finding instead of a notice. The time starts again whenever a broker has restarted \
+         and caught up, or such a setting changes, so it only has to cover the pause between two \
+         steps of a rolling change." {
+            default: Fallback::Text("600000"),
+            unit: Unit::Milliseconds,
+            validator: Validator::AtLeast(1_000),
+            since: "0.8",
+        };
+    CLUSTER_SLOT: Option<String> = BrokerStatic(Own) "cluster.slot",
         "A name for this broker's place in the cluster that outlives its disk, such as the name of \
          its pod. A new broker in the slot of a dead one replaces it automatically, if each of its \
          partitions has another live in-sync replica. Every broker needs a different slot." {
@@ -254,51 +268,51 @@ settings! {
                 }
             }),
         };
-    CONSOLE_ENABLE: bool = BrokerStatic "console.enable",
+    CONSOLE_ENABLE: bool = BrokerStatic(Own) "console.enable",
         "Whether the admin port serves the web console." {
             default: Fallback::Text("true"),
         };
-    CONSOLE_HOSTS: Vec<String> = BrokerStatic "console.hosts",
+    CONSOLE_HOSTS: Vec<String> = BrokerStatic(Own) "console.hosts",
         "Host names or addresses, without a port, under which other machines may use the console \
          even though the admin port does not have TLS and a login, for example behind a proxy or \
          in a container. Anyone who can reach the port can claim to use these names." {
             default: Fallback::Text(""),
         };
-    CONSOLE_OIDC_AUDIENCE: Option<String> = BrokerStatic "console.oidc.audience",
+    CONSOLE_OIDC_AUDIENCE: Option<String> = BrokerStatic(Own) "console.oidc.audience",
         "The `audience` parameter that the console sends to the identity provider. Auth0 needs it \
          to issue an access token for one of sasl.oauthbearer.expected.audience." {
             validator: Validator::NonEmpty,
         };
-    CONSOLE_OIDC_CLIENT_ID: Option<String> = BrokerStatic "console.oidc.client.id",
+    CONSOLE_OIDC_CLIENT_ID: Option<String> = BrokerStatic(Own) "console.oidc.client.id",
         "The console's client id at the identity provider named by \
          sasl.oauthbearer.expected.issuer. If it is set and OAUTHBEARER is enabled, users can log \
          in with OpenID Connect." {
             validator: Validator::NonEmpty,
         };
-    CONSOLE_OIDC_CLIENT_SECRET: Option<Secret> = BrokerStatic "console.oidc.client.secret",
+    CONSOLE_OIDC_CLIENT_SECRET: Option<Secret> = BrokerStatic(Own) "console.oidc.client.secret",
         "The secret of console.oidc.client.id, if the provider has given it one." {
             sensitive: true,
         };
-    CONSOLE_OIDC_SCOPE: String = BrokerStatic "console.oidc.scope",
+    CONSOLE_OIDC_SCOPE: String = BrokerStatic(Own) "console.oidc.scope",
         "The scopes that the console requests from the identity provider, separated by spaces. \
          Okta and Auth0 issue refresh tokens only for the scope offline_access." {
             default: Fallback::Text("openid"),
         };
-    CONSOLE_TRUSTED_PROXIES: Vec<String> = BrokerStatic "console.trusted.proxies",
+    CONSOLE_TRUSTED_PROXIES: Vec<String> = BrokerStatic(Own) "console.trusted.proxies",
         "Addresses or ranges of the proxies in front of the console. For their requests, the \
          client's address is taken from X-Forwarded-For, which they must set or append to. It is \
          used to limit failed logins, in ACLs and in the audit log." {
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
         };
-    SUPER_USER_NETWORKS: Vec<String> = BrokerStatic "super.user.networks",
+    SUPER_USER_NETWORKS: Vec<String> = BrokerStatic(Same) "super.user.networks",
         "Addresses or ranges from which the users in super.users can log in, on all listeners and \
          the admin port. If it is empty, they can log in from anywhere." {
             since: "0.7",
             default: Fallback::Text(""),
             validator: ADDRESS_RANGES,
         };
-    PROXY_PROTOCOL_NETWORKS: Vec<String> = BrokerStatic "proxy.protocol.networks",
+    PROXY_PROTOCOL_NETWORKS: Vec<String> = BrokerStatic(Own) "proxy.protocol.networks",
         "Addresses or ranges of the load balancers in front of a listener. Their connections must \
          begin with a PROXY header of version 1 or 2, which names the client's address. Others \
          connect without one." {
@@ -306,43 +320,43 @@ settings! {
             validator: ADDRESS_RANGES,
             per_listener: true,
         };
-    ADVERTISED_ADMIN: Option<String> = BrokerStatic "advertised.admin",
+    ADVERTISED_ADMIN: Option<String> = BrokerStatic(Same) "advertised.admin",
         "The HOST:PORT at which tenants reach the admin port of any broker. Their client properties \
          name it for commands, the schema registry and the table catalog." {
             since: "0.7",
             validator: ADDRESS,
         };
-    ADVERTISED_BOOTSTRAP: Option<String> = BrokerStatic "advertised.bootstrap",
+    ADVERTISED_BOOTSTRAP: Option<String> = BrokerStatic(Same) "advertised.bootstrap",
         "The HOST:PORT that leads to any broker of a listener, for the client properties that \
          tenants get. Without it, they list all brokers." {
             validator: ADDRESS,
             per_listener: true,
         };
-    SSL_PINNED_CERTIFICATES: Option<String> = BrokerStatic "ssl.pinned.certificates.location",
+    SSL_PINNED_CERTIFICATES: Option<String> = BrokerStatic(AllOrNone) "ssl.pinned.certificates.location",
         "A PEM file with client certificates that are accepted byte for byte, and never as issuers. \
          A new file is used without a restart, and closes the connections of those that it lacks." {
             validator: Validator::NonEmpty,
             per_listener: true,
         };
-    SSL_CRL_LOCATION: Option<String> = BrokerStatic "ssl.crl.location",
+    SSL_CRL_LOCATION: Option<String> = BrokerStatic(AllOrNone) "ssl.crl.location",
         "A PEM or DER file with revocation lists for client certificates. A new file is used \
          without a restart, and closes the connections that it names." {
             validator: Validator::NonEmpty,
             per_listener: true,
         };
-    DIAGNOSTICS_FORMAT: String = BrokerStatic "diagnostics.format",
+    DIAGNOSTICS_FORMAT: String = BrokerStatic(Own) "diagnostics.format",
         "The format of the broker's log output: human or json; auto is human on a terminal and \
          json elsewhere." {
             default: Fallback::Text("auto"),
             validator: Validator::OneOf(&["auto", "human", "json"]),
         };
-    DIAGNOSTICS_LEVEL: String = BrokerStatic "diagnostics.level",
+    DIAGNOSTICS_LEVEL: String = BrokerStatic(Own) "diagnostics.level",
         "The lowest log level that is printed. RUST_LOG, if set, takes precedence and allows a \
          level per module." {
             default: Fallback::Text("info"),
             validator: Validator::OneOf(&["error", "warn", "info", "debug", "trace"]),
         };
-    ERASURE_DEADLINE: Duration = BrokerStatic "erasure.deadline",
+    ERASURE_DEADLINE: Duration = BrokerStatic(Same) "erasure.deadline",
         "The time within which an erasure has to remove the records of a topic or a tenant from \
          every disk and object. The work begins at once; after this time the erasure is reported \
          as overdue." {
@@ -350,7 +364,7 @@ settings! {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1000),
         };
-    ERASURE_DELETED_DELAY: Option<Duration> = BrokerStatic "erasure.deleted.delay",
+    ERASURE_DELETED_DELAY: Option<Duration> = BrokerStatic(Same) "erasure.deleted.delay",
         "The time after the ordinary deletion of a topic, or after the compaction of a topic with \
          max.compaction.lag.ms, at which each broker begins to remove the deleted records from its \
          journal files and caches. Such a pass copies the other records in these files, and covers \
@@ -358,54 +372,54 @@ settings! {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    HTTP_ALLOWED_ORIGINS: Vec<String> = BrokerStatic "http.allowed.origins",
+    HTTP_ALLOWED_ORIGINS: Vec<String> = BrokerStatic(Same) "http.allowed.origins",
         "The origins of the web pages that may write and read records through http.listener, such \
          as https://shop.example.com." {
             default: Fallback::Text(""),
             validator: ORIGINS,
             since: "0.7",
         };
-    HTTP_HOSTS: Vec<String> = BrokerStatic "http.hosts",
+    HTTP_HOSTS: Vec<String> = BrokerStatic(Own) "http.hosts",
         "Further host names, without a port, under which http.listener answers if it has no TLS, for \
          example that of a proxy. It accepts passwords and tokens from other machines under these \
          names." {
             default: Fallback::Text(""),
             since: "0.7",
         };
-    HTTP_LISTENER: Option<String> = BrokerStatic "http.listener",
+    HTTP_LISTENER: Option<String> = BrokerStatic(Own) "http.listener",
         "The address for writing and reading records over HTTP, as HOST:PORT. Its name in \
          listener.security.protocol.map is HTTP. `dev` uses 127.0.0.1:8082, or a free port if its \
          port is taken." {
             validator: ADDRESS,
             since: "0.7",
         };
-    JOURNAL_DIRECT_IO: bool = BrokerStatic "journal.direct.io",
+    JOURNAL_DIRECT_IO: bool = BrokerStatic(Own) "journal.direct.io",
         "Whether the journal bypasses the page cache (O_DIRECT, on Linux only). Otherwise, and where the file system does \
          not support it, each group of writes goes through the page cache and is flushed, which is as \
          durable, but slower." {
             default: Fallback::Text("true"),
         };
-    JOURNAL_FILE_SIZE: Option<i64> = BrokerStatic "journal.file.size",
+    JOURNAL_FILE_SIZE: Option<i64> = BrokerStatic(Own) "journal.file.size",
         "The size of a journal file. If not set: 64 MiB, or a 1024th of the disk if that is more. On a \
          small or full disk files are smaller, but not below 4 MiB." {
             unit: Unit::Bytes,
             validator: Validator::Between(4 << 20, 64 << 30),
         };
-    JOURNAL_PREALLOC: i64 = BrokerStatic "journal.prealloc",
+    JOURNAL_PREALLOC: i64 = BrokerStatic(Own) "journal.prealloc",
         "Maximum size of all preallocated, unused journal files together." {
             default: Fallback::Text("4294967296"),
             dev: Some("268435456"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(16 << 20),
         };
-    JOURNAL_SCRUB_INTERVAL: Duration = BrokerStatic "journal.scrub.interval",
+    JOURNAL_SCRUB_INTERVAL: Duration = BrokerStatic(Own) "journal.scrub.interval",
         "How often each journal file is read and verified against its checksums. Damage is repaired \
          from another copy. 0 means never." {
             default: Fallback::Text("604800000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    MEMORY: i64 = BrokerStatic "memory",
+    MEMORY: i64 = BrokerStatic(Own) "memory",
         "Maximum memory for requests, responses, caches, read-ahead, indexes, replication buffers, \
          coordinators and producer state together. Divided into named pools; the newest records use \
          memory that no other pool or program needs. Network buffers are not included." {
@@ -416,13 +430,13 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(64 << 20),
         };
-    METADATA_INITIAL_LEVEL: Option<i32> = BrokerStatic "metadata.initial.level",
+    METADATA_INITIAL_LEVEL: Option<i32> = BrokerStatic(Own) "metadata.initial.level",
         "The metadata level of a new cluster; by default, the highest that this version supports. \
          A lower level lets brokers of an older version join, until you run `strandline cluster \
          upgrade --finalize`." {
             validator: Validator::AtLeast(1),
         };
-    METADATA_RESERVE: i64 = BrokerStatic "metadata.reserve",
+    METADATA_RESERVE: i64 = BrokerStatic(Own) "metadata.reserve",
         "Disk space reserved for the Raft log, its snapshot and the next snapshot, regardless of \
          how much space records use. Without space for them, offset commits, new groups and new \
          topics are refused." {
@@ -431,7 +445,7 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(16 << 20),
         };
-    METADATA_VOTERS: i32 = BrokerStatic "metadata.voters",
+    METADATA_VOTERS: i32 = BrokerStatic(Same) "metadata.voters",
         "Number of brokers that vote on metadata changes, if the cluster has that many; the \
          others only follow. The cluster is available as long as a majority of the voters is." {
             default: Fallback::Text("3"),
@@ -440,12 +454,12 @@ settings! {
                 _ => Err("must be 1, 3 or 5".to_owned()),
             }),
         };
-    METRICS_SERIES_MAX: i32 = BrokerStatic "metrics.series.max",
+    METRICS_SERIES_MAX: i32 = BrokerStatic(Own) "metrics.series.max",
         "Maximum number of series in /metrics; topics and groups beyond it are shown as one sum." {
             default: Fallback::Text("2000"),
             validator: Validator::AtLeast(100),
         };
-    OFFSETS_MEMORY_MAX: Option<i64> = BrokerStatic "offsets.memory.max",
+    OFFSETS_MEMORY_MAX: Option<i64> = BrokerStatic(Own) "offsets.memory.max",
         "Maximum memory for committed offsets and stored groups, in addition to `memory`. Every \
          broker holds all of them: about 50 bytes for an offset, and 1 KiB for a group. Beyond it \
          new groups and offsets are rejected; existing offsets can still be committed. A tenant \
@@ -453,72 +467,72 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(64 << 10),
         };
-    OFFSETS_TOPIC_ENABLE: bool = BrokerDynamic "offsets.topic.enable",
+    OFFSETS_TOPIC_ENABLE: bool = BrokerDynamic(Same) "offsets.topic.enable",
         "Whether brokers write committed offsets and groups to the topic __consumer_offsets, for \
          lag monitors that read it. Set it on all brokers. The offsets themselves stay in the \
          metadata." {
             default: Fallback::Text("false"),
             since: "0.8",
         };
-    OTLP_ENDPOINT: Option<String> = BrokerStatic "otlp.endpoint",
+    OTLP_ENDPOINT: Option<String> = BrokerStatic(Own) "otlp.endpoint",
         "An OpenTelemetry collector that accepts OTLP over HTTP, such as http://localhost:4318. \
          It gets the metrics of the broker and its clients, and traces of slow requests. If \
          not set, the variables OTEL_EXPORTER_OTLP_* apply." {
             validator: HTTP_URL,
         };
-    OTLP_HEADERS: Option<Secret> = BrokerStatic "otlp.headers",
+    OTLP_HEADERS: Option<Secret> = BrokerStatic(Own) "otlp.headers",
         "Headers for the collector, as NAME=VALUE,NAME=VALUE. Values may be percent-encoded." {
             sensitive: true,
         };
-    OTLP_INTERVAL: Duration = BrokerStatic "otlp.interval",
+    OTLP_INTERVAL: Duration = BrokerStatic(Own) "otlp.interval",
         "How often the collector gets metrics and traces." {
             default: Fallback::Text("30000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(100),
         };
-    OTLP_SLOW_REQUEST: Duration = BrokerStatic "otlp.slow.request",
+    OTLP_SLOW_REQUEST: Duration = BrokerStatic(Own) "otlp.slow.request",
         "Requests that take at least this long are traced. Time that the client asked the broker \
          to wait is not counted." {
             default: Fallback::Text("500"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TELEMETRY_SERIES_MAX: i32 = BrokerStatic "telemetry.series.max",
+    TELEMETRY_SERIES_MAX: i32 = BrokerStatic(Own) "telemetry.series.max",
         "Maximum number of series of all clients' metrics together. Further ones are counted and dropped." {
             default: Fallback::Text("10000"),
             validator: Validator::AtLeast(0),
         };
-    TENANT_LINK_ALLOWED_ADDRESSES: Vec<String> = BrokerDynamic "tenant.link.allowed.addresses",
+    TENANT_LINK_ALLOWED_ADDRESSES: Vec<String> = BrokerDynamic(Same) "tenant.link.allowed.addresses",
         "The addresses to which the links of tenants may connect, such as 10.1.0.0/16:9092-9094. \
          An item that begins with ! excludes addresses. Every connection is checked after name \
          resolution. By default, tenants cannot link from anywhere." {
             default: Fallback::Text(""),
             validator: DESTINATIONS,
         };
-    TENANT_LISTENER: Option<String> = BrokerStatic "tenant.listener",
+    TENANT_LISTENER: Option<String> = BrokerStatic(Same) "tenant.listener",
         "The listener whose address tenants are given. By default it is the first that accepts \
          passwords, preferably one with its own advertised.bootstrap, and then one with TLS." {
             since: "0.7",
             validator: Validator::NonEmpty,
         };
-    TENANT_USAGE_INTERVAL: Duration = BrokerStatic "tenant.usage.interval",
+    TENANT_USAGE_INTERVAL: Duration = BrokerStatic(Own) "tenant.usage.interval",
         "How often a broker measures what tenants store, and reports their traffic to the cluster." {
             default: Fallback::Text("10000"),
             unit: Unit::Milliseconds,
             validator: Validator::Between(100, 600_000),
         };
-    TENANT_USERS: bool = BrokerStatic "tenant.users",
+    TENANT_USERS: bool = BrokerStatic(Same) "tenant.users",
         "Whether a user with a name like TENANT/NAME belongs to that tenant: it is User:NAME \
          there, and sees only topics, groups, transactional ids, ACLs and quotas of the tenant. \
          The quota of user TENANT/ limits all of them together." {
             default: Fallback::Text("false"),
         };
-    THREADS: i32 = BrokerStatic "threads",
+    THREADS: i32 = BrokerStatic(Own) "threads",
         "Number of threads that serve requests." {
             default: Fallback::Derived("one for each CPU that the process may use", threads),
             validator: Validator::Between(1, 1_024),
         };
-    TIER_CACHE_SIZE: i64 = BrokerStatic "tier.cache.size",
+    TIER_CACHE_SIZE: i64 = BrokerStatic(Own) "tier.cache.size",
         "Local disk space for the cache of data read from the object store. If not set, it is also \
          at most a tenth of the disk." {
             default: Fallback::Text("1073741824"),
@@ -526,129 +540,129 @@ settings! {
             unit: Unit::Bytes,
             validator: Validator::AtLeast(0),
         };
-    TIER_CHECK_INTERVAL: Duration = BrokerStatic "tier.check.interval",
+    TIER_CHECK_INTERVAL: Duration = BrokerStatic(Own) "tier.check.interval",
         "Time between two checks of the bucket's configuration, whose problems `strandline status` \
          shows. While it has problems, it is checked every ten minutes. 0 means never." {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TIER_COMPRESSION: String = BrokerStatic "tier.compression",
+    TIER_COMPRESSION: String = BrokerStatic(Own) "tier.compression",
         "How new objects are compressed in the object store: segments from level 5 on, and tails \
          from level 6 on. Clients get the original bytes, and retention, limits and bills count those." {
             default: Fallback::Text("zstd"),
             validator: Validator::OneOf(&["zstd", "none"]),
         };
-    TIER_CREATE_BUCKET: bool = BrokerStatic "tier.create.bucket",
+    TIER_CREATE_BUCKET: bool = BrokerStatic(Own) "tier.create.bucket",
         "Whether the buckets of tier.url, replication.store.url and cluster.join are created if \
          they do not exist. Those of Google are not." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };
-    TIER_DEFAULT_ENABLE: bool = BrokerDynamic "tier.default.enable",
+    TIER_DEFAULT_ENABLE: bool = BrokerDynamic(Same) "tier.default.enable",
         "Whether topics that do not set remote.storage.enable are tiered. Requires tier.url. If \
          this setting is not set and tier.url is, new topics are created with \
          remote.storage.enable=true, and existing topics are unchanged." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };
-    TIER_DRILL_INTERVAL: Duration = BrokerStatic "tier.drill.interval",
+    TIER_DRILL_INTERVAL: Duration = BrokerStatic(Same) "tier.drill.interval",
         "Time between two automatic restore drills, which check that the newest restore point is \
          complete and matches the cluster. 0 means never." {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TIER_LOCAL_DISK_PERCENT: i32 = BrokerDynamic "tier.local.disk.percent",
+    TIER_LOCAL_DISK_PERCENT: i32 = BrokerDynamic(Own) "tier.local.disk.percent",
         "The share of the journal's space, in percent, above which uploaded records leave the disk, \
          oldest first and whatever their local retention is. If uploads fall behind, producers are \
          throttled. 100 turns both off." {
             default: Fallback::Text("50"),
             validator: Validator::Between(0, 100),
         };
-    TIER_MERGE_MIN_AGE: Duration = BrokerStatic "tier.merge.min.age",
+    TIER_MERGE_MIN_AGE: Duration = BrokerStatic(Same) "tier.merge.min.age",
         "How long a small segment is in the object store before it may be merged with others." {
             default: Fallback::Text("3600000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TIER_MERGE_RATE: u64 = BrokerStatic "tier.merge.rate",
+    TIER_MERGE_RATE: u64 = BrokerStatic(Own) "tier.merge.rate",
         "The bytes per second that a broker reads to merge small segments in the object store, \
          from level 5 on. A segment counts at least 64 KiB. 0 turns merging off." {
             default: Fallback::Text("8388608"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(0),
         };
-    TIER_ORPHAN_RETENTION: Duration = BrokerStatic "tier.orphan.retention",
+    TIER_ORPHAN_RETENTION: Duration = BrokerStatic(Same) "tier.orphan.retention",
         "How long the store keeps an uploaded object that never became part of a log, for example after a \
          crash." {
             default: Fallback::Text("3600000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TIER_PRICE_CLASSES: Vec<String> = BrokerStatic "tier.price.classes",
+    TIER_PRICE_CLASSES: Vec<String> = BrokerStatic(Same) "tier.price.classes",
         "The price of a gigabyte for a month in each storage class, for `strandline tier cost`. \
          Classes that are not listed cost tier.price.storage." {
             default: Fallback::Text("STANDARD_IA:0.0125,ONEZONE_IA:0.01,GLACIER_IR:0.004"),
             validator: CLASS_PRICES,
         };
-    TIER_PRICE_GET: f64 = BrokerStatic "tier.price.get",
+    TIER_PRICE_GET: f64 = BrokerStatic(Same) "tier.price.get",
         "The price of 1,000 read requests to the object store, for `strandline tier cost`. The \
          default prices are those of S3 Standard in US dollars." {
             default: Fallback::Text("0.0004"),
             validator: PRICE,
         };
-    TIER_PRICE_PUT: f64 = BrokerStatic "tier.price.put",
+    TIER_PRICE_PUT: f64 = BrokerStatic(Same) "tier.price.put",
         "The price of 1,000 write requests to the object store, for `strandline tier cost`." {
             default: Fallback::Text("0.005"),
             validator: PRICE,
         };
-    TIER_PRICE_STORAGE: f64 = BrokerStatic "tier.price.storage",
+    TIER_PRICE_STORAGE: f64 = BrokerStatic(Same) "tier.price.storage",
         "The price of storing one gigabyte for a month in the object store, for `strandline tier \
          cost`." {
             default: Fallback::Text("0.023"),
             validator: PRICE,
         };
-    TIER_PRICE_TRANSFER: f64 = BrokerStatic "tier.price.transfer",
+    TIER_PRICE_TRANSFER: f64 = BrokerStatic(Same) "tier.price.transfer",
         "The price of a gigabyte that crosses between zones, for `strandline tier cost`. AWS bills \
          half of it on each side." {
             default: Fallback::Text("0.02"),
             validator: PRICE,
         };
-    TIER_READ_ONLY: bool = BrokerStatic "tier.read.only",
+    TIER_READ_ONLY: bool = BrokerStatic(Same) "tier.read.only",
         "Whether this broker is a read-only replica: it serves consumers from what another cluster writes to tier.url, and \
          never writes there." {
             default: Fallback::Text("false"),
         };
-    TIER_RESTORE_INTERVAL: Duration = BrokerStatic "tier.restore.interval",
+    TIER_RESTORE_INTERVAL: Duration = BrokerStatic(Same) "tier.restore.interval",
         "Time between two restore points, each a snapshot of the whole cluster. Restore points \
          are kept as long as deleted objects (tier.trash.retention)." {
             default: Fallback::Text("60000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1_000),
         };
-    TIER_SCRUB_INTERVAL: Duration = BrokerStatic "tier.scrub.interval",
+    TIER_SCRUB_INTERVAL: Duration = BrokerStatic(Own) "tier.scrub.interval",
         "How often each object in the store is read and verified against its checksums. Damage \
          is repaired from another copy. 0 means never." {
             default: Fallback::Text("2592000000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TIER_SEAL_MAX_AGE: Duration = BrokerDynamic "tier.seal.max.age",
+    TIER_SEAL_MAX_AGE: Duration = BrokerDynamic(Same) "tier.seal.max.age",
         "The age at which a segment of a tiered topic is sealed for upload, regardless of \
          segment.ms." {
             default: Fallback::Text("3600000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1_000),
         };
-    TIER_STORAGE_CLASS: Vec<String> = BrokerStatic "tier.storage.class",
+    TIER_STORAGE_CLASS: Vec<String> = BrokerStatic(Same) "tier.storage.class",
         "The storage classes of objects by age, such as STANDARD_IA:30d,GLACIER_IR:90d. A \
          lifecycle rule of the bucket moves the objects: `strandline tier setup` creates it for \
          S3, and brokers warn if it is missing. The scrub does not read objects of these ages." {
             default: Fallback::Text(""),
             validator: CLASS_AGES,
         };
-    TIER_TAIL_INTERVAL: Duration = BrokerStatic "tier.tail.interval",
+    TIER_TAIL_INTERVAL: Duration = BrokerStatic(Same) "tier.tail.interval",
         "Maximum time until new records of tiered topics are backed up to the object store for a \
          restore. Segments are uploaded later, when they are sealed. A read-only replica polls \
          for new records ten times per interval." {
@@ -656,88 +670,88 @@ settings! {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(100),
         };
-    TIER_TRASH_RETENTION: Duration = BrokerStatic "tier.trash.retention",
+    TIER_TRASH_RETENTION: Duration = BrokerStatic(Same) "tier.trash.retention",
         "How far back the cluster can be restored, and how long the store keeps deleted records and \
          topics." {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
-    TIER_UPLOAD_MEMORY: Option<i64> = BrokerStatic "tier.upload.memory",
+    TIER_UPLOAD_MEMORY: Option<i64> = BrokerStatic(Own) "tier.upload.memory",
         "Maximum memory for uploads to the object store, which determines how many segments and \
          parts are uploaded at once. It is used only while segments wait for upload. If not set: \
          an eighth of `memory`, 128 MiB to 4 GiB." {
             unit: Unit::Bytes,
             validator: Validator::Between(64 << 20, 64 << 30),
         };
-    TIER_URL: Option<String> = BrokerStatic "tier.url",
+    TIER_URL: Option<String> = BrokerStatic(Same) "tier.url",
         "The object store for sealed segments: a directory, or a bucket of S3, Google or Azure. \
          Credentials come from the cloud's usual variables, files and identities. Without it there is no tiering; dev \
          uses a directory in its data directory." {
             validator: TIER_URL_RULE,
         };
-    TABLE_RETENTION_WAIT: Duration = BrokerStatic "table.retention.wait",
+    TABLE_RETENTION_WAIT: Duration = BrokerStatic(Same) "table.retention.wait",
         "How long retention keeps records for an Iceberg table that is behind. After that they are \
          deleted, and the table counts the gap." {
             default: Fallback::Text("86400000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1_000),
         };
-    TABLE_WRITER_THREADS: usize = BrokerStatic "table.writer.threads",
+    TABLE_WRITER_THREADS: usize = BrokerStatic(Own) "table.writer.threads",
         "The number of tables whose files a broker's table writer encodes at a time. Each takes up \
          to 400 MiB, in addition to `memory`." {
             default: Fallback::Derived("2, or 1 on a machine with less than 2 GiB", writer_threads),
             validator: Validator::Between(1, 64),
         };
-    TABLE_WRITER_RATE: u64 = BrokerStatic "table.writer.rate",
+    TABLE_WRITER_RATE: u64 = BrokerStatic(Own) "table.writer.rate",
         "The bytes per second that a broker's table writer may read, from topics and from the files \
          that it rewrites." {
             default: Fallback::Text("67108864"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(1 << 20),
         };
-    TABLE_CATALOG_URL: Option<String> = BrokerStatic "table.catalog.url",
+    TABLE_CATALOG_URL: Option<String> = BrokerStatic(Same) "table.catalog.url",
         "An Iceberg REST catalog that owns the tables, instead of the built-in one." {
             validator: HTTP_URL,
         };
-    TABLE_CATALOG_WAREHOUSE: Option<String> = BrokerStatic "table.catalog.warehouse",
+    TABLE_CATALOG_WAREHOUSE: Option<String> = BrokerStatic(Same) "table.catalog.warehouse",
         "The warehouse in that catalog, if it has several." {
             validator: Validator::NonEmpty,
         };
-    TABLE_CATALOG_TOKEN: Option<Secret> = BrokerStatic "table.catalog.token",
+    TABLE_CATALOG_TOKEN: Option<Secret> = BrokerStatic(Own) "table.catalog.token",
         "A bearer token for that catalog." {
             sensitive: true,
         };
-    TABLE_CATALOG_CREDENTIAL: Option<Secret> = BrokerStatic "table.catalog.credential",
+    TABLE_CATALOG_CREDENTIAL: Option<Secret> = BrokerStatic(Own) "table.catalog.credential",
         "CLIENT_ID:SECRET, with which tokens for that catalog are requested by OAuth's client \
          credentials grant." {
             sensitive: true,
         };
-    TABLE_CATALOG_OAUTH_URL: Option<String> = BrokerStatic "table.catalog.oauth.url",
+    TABLE_CATALOG_OAUTH_URL: Option<String> = BrokerStatic(Same) "table.catalog.oauth.url",
         "The token endpoint for table.catalog.credential. If not set: that of the catalog." {
             validator: HTTP_URL,
         };
-    TABLE_AZURE_LOCATION: String = BrokerStatic "table.azure.location",
+    TABLE_AZURE_LOCATION: String = BrokerStatic(Same) "table.azure.location",
         "How new tables at Azure name their files: `blob` and `dfs` are `abfss://` with that endpoint, \
          and `wasbs` is `wasbs://`. Trino needs `dfs` or `wasbs`; `dfs` fails in a flat account with soft delete." {
             default: Fallback::Text("blob"),
             validator: Validator::OneOf(&["blob", "dfs", "wasbs"]),
         };
-    TABLE_CATALOG_OAUTH_SCOPE: String = BrokerStatic "table.catalog.oauth.scope",
+    TABLE_CATALOG_OAUTH_SCOPE: String = BrokerStatic(Same) "table.catalog.oauth.scope",
         "The scope of those tokens. Polaris needs one such as `PRINCIPAL_ROLE:ALL`." {
             default: Fallback::Text("catalog"),
         };
-    TABLE_CATALOG_SIGV4_REGION: Option<String> = BrokerStatic "table.catalog.sigv4.region",
+    TABLE_CATALOG_SIGV4_REGION: Option<String> = BrokerStatic(Same) "table.catalog.sigv4.region",
         "Signs requests to that catalog for this AWS region, as Glue requires. The credentials come \
          from the AWS default chain." {
             validator: Validator::NonEmpty,
         };
-    TABLE_CATALOG_SIGV4_SERVICE: String = BrokerStatic "table.catalog.sigv4.service",
+    TABLE_CATALOG_SIGV4_SERVICE: String = BrokerStatic(Same) "table.catalog.sigv4.service",
         "The service name in those signatures. With `glue`, new columns get lower-case names." {
             default: Fallback::Text("glue"),
             validator: Validator::NonEmpty,
         };
-    TIME_RESET: bool = BrokerStatic "time.reset",
+    TIME_RESET: bool = BrokerStatic(Own) "time.reset",
         "Confirms that this machine's clock is correct even though the metadata log has later \
          timestamps or the last write was long ago. Set it once after a standalone broker ran \
          with a clock that was ahead, or was stopped for more than four days; until then, \

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use strandline_auth::Secret;
 
+use super::agreement::Agreement;
 use super::machine::Machine;
 use super::validator::Validator;
 use super::value::Value;
@@ -175,6 +176,8 @@ pub struct Setting {
     /// The check beyond the type.
     pub validator: Validator,
     pub scope: Scope,
+    /// Whether brokers must agree on it. Other scopes have none: their values are in the metadata.
+    pub agreement: Option<Agreement>,
     pub sensitive: bool,
     /// Whether it can also be set for one listener.
     pub per_listener: bool,
@@ -201,6 +204,7 @@ impl Setting {
             dev: None,
             validator: Validator::Any,
             scope,
+            agreement: None,
             sensitive: false,
             per_listener: false,
             acting: Acting::Acts,
@@ -436,11 +440,12 @@ impl<T: Typed> Typed for Option<T> {
     }
 }
 
-/// Declares settings: a [`Key`] each, and the list of them all.
+/// Declares settings: a [`Key`] each, and the list of them all. The scope of a broker setting is
+/// followed by its [`Agreement`], as in `BrokerStatic(Same)`.
 macro_rules! settings {
     (
         $(#[$list_doc:meta])* $list:ident;
-        $( $key:ident: $type:ty = $scope:ident $name:literal, $doc:literal
+        $( $key:ident: $type:ty = $scope:ident $(($agreement:ident))? $name:literal, $doc:literal
            $({ $($field:ident: $value:expr),* $(,)? })?; )*
     ) => {
         $(
@@ -448,6 +453,7 @@ macro_rules! settings {
             pub static $key: $crate::setting::Key<$type> =
                 $crate::setting::Key::new(&$crate::setting::Setting {
                     kind: <$type as $crate::setting::Typed>::KIND,
+                    $(agreement: Some($crate::agreement::Agreement::$agreement),)?
                     $($($field: $value,)*)?
                     ..$crate::setting::Setting::base(
                         $name,

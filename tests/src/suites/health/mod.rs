@@ -2,6 +2,7 @@
 
 mod operations;
 mod report;
+mod settings;
 
 use std::time::Duration;
 
@@ -40,20 +41,26 @@ struct Site {
 
 type Check = fn(&mut Site) -> Result<()>;
 
-const CHECKS: [(&str, Check); 2] = [
+const CHECKS: [(&str, Check); 3] = [
     ("one broker loses the bucket", report::one_broker_loses_the_bucket),
     ("operations are killed with their broker", operations::killed),
+    ("settings differ between brokers", settings::differ),
 ];
 
 fn run(run: &mut Run) -> Result<()> {
     let dir = run.dir().to_owned();
-    let outcomes = parallel::map(&CHECKS, CHECKS.len(), |(name, check)| {
+    let selected = std::env::var("STRANDLINE_TEST_PARTS").unwrap_or_default();
+    let checks: Vec<_> = CHECKS.into_iter().filter(|(name, _)| name.contains(&selected)).collect();
+    let outcomes = parallel::map(&checks, CHECKS.len(), |(name, check)| {
         check(&mut Site::start(dir.join(name.replace(' ', "-")))?)
     });
-    for ((name, _), outcome) in CHECKS.iter().zip(outcomes) {
+    for ((name, _), outcome) in checks.iter().zip(outcomes) {
         run.check(name, outcome);
     }
-    run.check("refused commits are reported", report::refused_commits(&dir.join("commits")));
+    let name = "refused commits are reported";
+    if name.contains(&selected) {
+        run.check(name, report::refused_commits(&dir.join("commits")));
+    }
     Ok(())
 }
 

@@ -116,6 +116,18 @@ pub(super) fn expect(world: &World, kinds: &[&str]) -> Result<()> {
     persist(|| check(world, kinds))
 }
 
+/// Waits until every report has a finding about `subject`, or until none has.
+pub(super) fn expect_subject(world: &World, subject: &str, is_expected: bool) -> Result<()> {
+    world.note(format_args!("every report has {subject:?}: {is_expected}"));
+    persist(|| {
+        for (id, found) in findings(world)? {
+            let has_it = found.as_array().into_iter().flatten().any(|it| it["subject"] == subject);
+            ensure!(has_it == is_expected, "broker {id} is wrong about {subject:?}: {found}");
+        }
+        Ok(())
+    })
+}
+
 fn check(world: &World, kinds: &[&str]) -> Result<()> {
     for (id, found) in findings(world)? {
         let reported: BTreeSet<_> =
@@ -142,6 +154,9 @@ fn expect_healthy(world: &mut World) -> Result<()> {
             }
             if all.iter().any(|it| it["subject"] == "offsets_topic_off") {
                 super::offsets_topic::enable(world, true)?;
+            }
+            if all.iter().any(|it| it["subject"] == "not_tiered") {
+                super::untiered::decide_tiering(world)?;
             }
             for table in all.iter().filter(|it| it["kind"] == "table_differs") {
                 let topic = table["topic"].as_str().unwrap_or_default();

@@ -1,4 +1,5 @@
 //! Runs all brokers without `tier.url` for a while. They report it, deny no offset, and lose nothing.
+//! A topic that they create meanwhile is tiered. While only some lack it, all report the difference.
 
 use anyhow::{Context as _, Result, ensure};
 use rand::rngs::SmallRng;
@@ -7,6 +8,7 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 
+use super::create::draw_topic;
 use super::produce::write_some;
 use super::{Done, Needs, Operation, Role, health};
 use crate::suites::model::reference::Mismatch;
@@ -36,15 +38,29 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         persist(|| fetch_oldest(world, &name, partition))?;
     }
     write_some(world, random, &name)?;
+    create_by_default(world, random)?;
     restart_all(world, false)?;
     world.compare().map(|()| Done::Yes)
 }
 
+fn create_by_default(world: &mut World, random: &mut SmallRng) -> Result<()> {
+    let Some(name) = world.pick_free_name(random, "") else { return Ok(()) };
+    let topic = draw_topic(world, random, true);
+    let mut asked = topic.clone();
+    asked.configs.remove("remote.storage.enable");
+    world.note(format_args!("create {name} without a store: {:?}", asked.configs));
+    persist(|| world.cluster.address().create_topic(&name, &asked))?;
+    world.put_topic(&name, topic)?;
+    write_some(world, random, &name)
+}
+
 fn restart_all(world: &mut World, lacks_store: bool) -> Result<()> {
-    for index in 0..world.cluster.nodes.len() {
+    let count = world.cluster.nodes.len();
+    for index in 0..count {
         world.cluster.nodes[index].stop()?;
         world.cluster.nodes[index].lacks_store = lacks_store;
         world.heal()?;
+        health::expect_subject(world, "setting tier.url", index + 1 < count)?;
     }
     Ok(())
 }

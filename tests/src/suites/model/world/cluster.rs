@@ -211,6 +211,7 @@ impl Cluster {
         if tools::mixed_program()?.is_none() {
             settings.push(format!("{}=file://{}", carriers::URL, self.carriers().display()));
             settings.push("replication.store.sweep.ms=3000".to_owned());
+            settings.push("cluster.settings.grace=1000".to_owned());
             settings.extend(carriers::SETTINGS.map(|(name, value)| format!("{name}={value}")));
         }
         if node.dir != self.founder {
