@@ -123,6 +123,7 @@ fn from_kafka(run: &mut Run) -> Result<()> {
     let noticed = bad_days::lose_records(run, &mut kafka[0], &cluster);
     run.check("a source that has lost records is noticed", noticed);
     run.check("a missed tombstone is noticed", bad_days::lose_tombstone(&kafka[0], &cluster));
+    run.check("a missed marker blocks the copy", bad_days::lose_marker(&kafka[0], &cluster));
     drop(kafka);
     run.check("clean stop", cluster.stop());
     if run.is_full() {

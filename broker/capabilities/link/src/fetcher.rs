@@ -24,6 +24,7 @@ use tokio::time::Instant;
 
 use crate::entries::BatchLimit;
 use crate::links::Inner;
+use crate::markers::OpenTransaction;
 use crate::notes::Finding;
 use crate::overlap;
 use crate::position::{self, Position};
@@ -103,18 +104,15 @@ impl LinkedPartition {
         self.partition.topic_partition().partition
     }
 
-    /// A warning if the batch shows that tombstones may be gone.
-    fn check_tombstones(&self, header: &BatchHeader) -> Option<Finding> {
-        let config = self.partition.topic().config();
+    /// Whether the batch shows holes in the source, at a time when they may have held tombstones or
+    /// markers for records of the copy.
+    fn may_miss_deletions(&self, header: &BatchHeader) -> bool {
         let end = self.partition.log().log_end_offset().max(self.position.log_start);
-        let behind_for = || self.complete_at.lock().map(|at| at.elapsed());
-        let may_miss = config.cleanup_compact
-            && position::has_holes(header, end)
-            && position::may_miss_tombstones(behind_for(), config.delete_retention);
-        let text = "the source has compacted records that were not copied yet, so keys that were \
-                    deleted there may still have values here; check with `strandline link verify \
-                    --full`";
-        may_miss.then(|| Finding::Note(LinkNoteKind::Compacted, text.to_owned()))
+        position::has_holes(header, end)
+            && position::may_miss_tombstones(
+                self.complete_at.lock().map(|at| at.elapsed()),
+                self.partition.topic().config().delete_retention,
+            )
     }
 }
 
@@ -140,6 +138,12 @@ enum FetchError {
     )]
     Diverged(i64),
     #[error(
+        "the source may have removed the marker of the transaction at offset {0} before it was \
+         copied, so its outcome is unknown. Delete the topic here so that it is copied again, or \
+         promote it, which aborts the transaction"
+    )]
+    MarkerLost(i64),
+    #[error(
         "the batch at offset {0} is larger than this cluster can store: delete it in the source \
          with DeleteRecords, or leave the topic out"
     )]
@@ -162,7 +166,7 @@ enum FetchError {
 impl FetchError {
     fn kind(&self) -> LinkNoteKind {
         match self {
-            Self::Diverged(_) => LinkNoteKind::Diverged,
+            Self::Diverged(_) | Self::MarkerLost(_) => LinkNoteKind::Diverged,
             Self::Forbidden => LinkNoteKind::Forbidden,
             Self::TooLarge(_) => LinkNoteKind::BatchTooLarge,
             _ => LinkNoteKind::Stalled,
@@ -359,8 +363,11 @@ impl Fetcher {
         linked.is_clear = false;
         // The source topic may have been recreated by then. These would come back only after
         // the check, which clears the block in between.
-        linked.position.is_checked &=
-            is_oversize || matches!(error, FetchError::Starved | FetchError::Limit(_));
+        linked.position.is_checked &= is_oversize
+            || matches!(
+                error,
+                FetchError::Starved | FetchError::Limit(_) | FetchError::MarkerLost(_)
+            );
     }
 
     /// Appends what the source has sent.
@@ -394,20 +401,29 @@ impl Fetcher {
         }
         let (mut epoch, mut is_checked) =
             (linked.position.epoch, linked.position.is_checked || is_empty);
-        let (mut has_warned, limit) = (false, BatchLimit::of(&self.inner.tenant));
+        let (mut has_holes, limit) = (false, BatchLimit::of(&self.inner.tenant));
+        let copied_end = log.log_end_offset();
+        // A protected copy keeps its records when the source has deleted the markers after them.
+        if linked.position.log_start > copied_end
+            && self.is_protected(linked)
+            && let Some(open) = OpenTransaction::all_of(log).first()
+        {
+            return Err(FetchError::MarkerLost(open.offsets.start));
+        }
         for batch in records.batches() {
             let batch = batch?;
             batch.verify_crc()?;
+            // Only this cluster's own leaders may mark a batch as packed.
+            batch.header().attributes.codec().map_err(BatchError::from)?;
             self.check_offset(batch.header().base_offset)?;
             if !is_checked && overlap::contradicts(&linked.partition, &batch, limit).await? {
                 return Err(FetchError::Diverged(log.log_end_offset()));
             }
             (epoch, is_checked) = (Some(batch.header().partition_leader_epoch), true);
-            // The warning is stored first, because nothing shows the holes once they are copied.
-            if !has_warned && let Some(warning) = linked.check_tombstones(batch.header()) {
-                let finding = [(linked.partition.topic_partition(), warning)];
-                has_warned = self.inner.note(&self.link, &finding).await;
-                has_warned.then_some(()).ok_or(FetchError::Moved)?;
+            if !has_holes && linked.may_miss_deletions(batch.header()) {
+                has_holes = true;
+                self.check_markers(linked, copied_end, data.log_start_offset).await?;
+                self.warn_of_tombstones(linked).await?;
             }
             self.append_new(linked, batch).await?;
         }
@@ -418,6 +434,44 @@ impl Fetcher {
             self.move_log_start(linked, !is_empty).await?;
         }
         Ok(Position { is_checked, epoch, ..Position::default() })
+    }
+
+    /// Fails if a hole in the source may have held the marker of a transaction that is open in the
+    /// copy. Batches from `copied_end` on came with the hole, so their markers were still there.
+    async fn check_markers(
+        &self,
+        linked: &LinkedPartition,
+        copied_end: i64,
+        source_start: i64,
+    ) -> Result<(), FetchError> {
+        let retention = linked.partition.topic().config().delete_retention;
+        let (source, now_ms) =
+            ((&*linked.source, linked.number()), self.inner.options.clock.unix_millis());
+        for open in OpenTransaction::all_of(linked.partition.log()) {
+            let is_safe = open.offsets.end > copied_end
+                || open.is_younger_than(retention, now_ms)
+                || open.is_in_source(&self.client, source, source_start).await?;
+            is_safe.then_some(()).ok_or(FetchError::MarkerLost(open.offsets.start))?;
+        }
+        Ok(())
+    }
+
+    /// The warning is stored before the holes are copied, because nothing shows them afterwards.
+    async fn warn_of_tombstones(&self, linked: &LinkedPartition) -> Result<(), FetchError> {
+        if !linked.partition.topic().config().cleanup_compact {
+            return Ok(());
+        }
+        let text = "the source has compacted records that were not copied yet, so keys that were \
+                    deleted there may still have values here; check with `strandline link verify \
+                    --full`";
+        let warning = Finding::Note(LinkNoteKind::Compacted, text.to_owned());
+        let findings = [(linked.partition.topic_partition(), warning)];
+        self.inner.note(&self.link, &findings).await.then_some(()).ok_or(FetchError::Moved)
+    }
+
+    fn is_protected(&self, linked: &LinkedPartition) -> bool {
+        let id = linked.partition.topic_partition().topic_id;
+        self.inner.options.metadata.topology().topic(&id).is_some_and(|it| it.is_protected())
     }
 
     /// Appends the part of a batch that the copy does not have yet.
@@ -486,11 +540,8 @@ impl Fetcher {
         had_records: bool,
     ) -> Result<(), FetchError> {
         let start = linked.position.log_start;
-        let (topology, log) = (self.inner.options.metadata.topology(), linked.partition.log());
-        let is_protected =
-            topology.topic(&log.topic_partition().topic_id).is_some_and(|it| it.is_protected());
         self.fill_gap(linked, start, NO_TIMESTAMP).await?;
-        if is_protected && had_records {
+        if had_records && self.is_protected(linked) {
             return Ok(());
         }
         let epoch = linked.partition.leader_epoch().ok_or(FetchError::Moved)?;

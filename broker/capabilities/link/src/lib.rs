@@ -34,6 +34,7 @@ mod groups;
 mod health;
 mod inventory;
 mod links;
+mod markers;
 mod notes;
 mod opening;
 mod overlap;

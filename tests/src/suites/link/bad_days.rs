@@ -14,12 +14,21 @@ use strandline_harness::command::Cmd;
 use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
+use strandline_protocol::clock::{Clock as _, SystemClock};
+use strandline_protocol::record_batch::{RecordBatchBuilder, batch_headers};
 
 use super::commands::{Admin, ask, wait_for_problem};
 use super::logs::{self, read_all, twin};
 use super::{CONFIGS, Checks, PARTITIONS, TIMEOUT};
 use crate::suite::Run;
 use crate::transaction::Transaction;
+
+const COMPACTED_AT_ONCE: [(&str, &str); 4] = [
+    ("cleanup.policy", "compact"),
+    ("delete.retention.ms", "0"),
+    ("segment.ms", "100"),
+    ("min.cleanable.dirty.ratio", "0"),
+];
 
 /// Goal: a link never mixes two histories. Method: the source gets an older copy of its log, and then more records than were copied.
 pub(super) fn lose_records(run: &Run, kafka: &mut ApacheKafka, cluster: &Cluster) -> Result<()> {
@@ -53,14 +62,8 @@ pub(super) fn lose_records(run: &Run, kafka: &mut ApacheKafka, cluster: &Cluster
 /// Goal: a key that is deleted in the source does not survive unnoticed. Method: Kafka removes the
 /// tombstone while the topic has no link.
 pub(super) fn lose_tombstone(kafka: &ApacheKafka, cluster: &Cluster) -> Result<()> {
-    let configs = [
-        ("cleanup.policy", "compact"),
-        ("delete.retention.ms", "0"),
-        ("segment.ms", "100"),
-        ("min.cleanable.dirty.ratio", "0"),
-    ];
     let (admin, there) =
-        (Admin::of(cluster)?, logs::create(&kafka.bootstrap(), "keys", 1, &configs)?);
+        (Admin::of(cluster)?, logs::create(&kafka.bootstrap(), "keys", 1, &COMPACTED_AT_ONCE)?);
     let put = |line: &str| {
         let command = Cmd::new(tools::kcat()?).args(["-P", "-Z", "-K", ":", "-t", "keys"]);
         command.args(["-b", &there.bootstrap]).input(line).output()
@@ -86,6 +89,68 @@ pub(super) fn lose_tombstone(kafka: &ApacheKafka, cluster: &Cluster) -> Result<(
     wait_for_problem(cluster, "may still have values here")?;
     admin.fails("link cutover keys", "was deleted in the source")?;
     admin.run("link delete keys").map(drop)
+}
+
+/// Goal: a transaction never gets the outcome of its producer's next one. Method: while the topics have
+/// no link, Kafka compacts away the abort marker of one, and only the records around the other's.
+pub(super) fn lose_marker(kafka: &ApacheKafka, cluster: &Cluster) -> Result<()> {
+    let (admin, bootstrap) = (Admin::of(cluster)?, kafka.bootstrap());
+    let [lost, kept] = ["txn-lost", "txn-kept"];
+    let there = logs::create(&bootstrap, lost, 1, &COMPACTED_AT_ONCE)?;
+    let other = logs::create(&bootstrap, kept, 1, &COMPACTED_AT_ONCE)?;
+    let keyed = |key: &str| {
+        let mut builder = RecordBatchBuilder::default();
+        builder.append(
+            SystemClock::default().unix_millis(),
+            Some(key.as_bytes()),
+            Some(b"1"),
+            &[],
+        )?;
+        builder.build()
+    };
+    let mut aborted = Transaction::begin(&bootstrap, lost)?;
+    let mut committed = Transaction::begin(&bootstrap, kept)?;
+    aborted.send(lost, 0, keyed("aborted")?)?;
+    committed.send(kept, 0, keyed("committed")?)?;
+    let link = format!("link create txn --from {bootstrap} --topics txn-*");
+    admin.run(&link)?;
+    admin.wait_for_copies(&[lost, kept])?;
+    admin.run("link delete txn")?;
+    let fill = |topic: &Topic| {
+        Wire::connect(&bootstrap)?.produce_anywhere(&topic.name, 0, &keyed("filler")?)
+    };
+    for topic in [&there, &other] {
+        // A fetch that is under way may still bring records.
+        let here = twin(topic, cluster.bootstrap());
+        wait_until("the link has stopped", TIMEOUT, || {
+            Ok(logs::offset(&here, 0, LATEST)? + 20 < fill(topic)?)
+        })?;
+    }
+    committed.commit()?;
+    let mut next = Transaction::begin(&bootstrap, lost)?;
+    next.send(lost, 0, keyed("next")?)?;
+    next.commit()?;
+    let held = |topic: &Topic| {
+        fill(topic)?;
+        let fetched = Wire::connect(&bootstrap)?.fetch(&topic.name, 0, 0, 1 << 20)?;
+        anyhow::Ok(batch_headers(&fetched.records).map(|(_, it)| it).collect::<Vec<_>>())
+    };
+    wait_until("the abort marker is gone", TIMEOUT, || {
+        let markers = held(&there)?.iter().filter(|it| it.attributes.is_control()).count();
+        let has_hole = held(&other)?.get(1).is_some_and(|it| it.base_offset > 20);
+        Ok(markers == 1 && has_hole)
+    })?;
+    admin.run(&link)?;
+    wait_for_problem(cluster, "its outcome is unknown")?;
+    admin.wait_for_copies(&[kept])?;
+    let committed_keys = |topic: &str| {
+        let read = Cmd::new(tools::kcat()?).args(["-C", "-e", "-f", "%k ", "-t", topic]);
+        read.args(["-b", cluster.bootstrap(), "-X", "isolation.level=read_committed"]).output()
+    };
+    ensure!(committed_keys(kept)?.contains("committed"), "a committed record is missing");
+    admin.run(&format!("link promote {lost}"))?;
+    ensure!(!committed_keys(lost)?.contains("aborted"), "an aborted record is read as committed");
+    admin.run("link delete txn").map(drop)
 }
 
 /// Goal: a cutover needs neither its command nor its first controller, and a broker that is down gets
