@@ -10,7 +10,7 @@ use crate::resource_type::LINK;
 pub const MIN: i32 = 1;
 
 /// The highest level that this build reads, and writes once it is finalized.
-pub const MAX: i32 = SEVENTH;
+pub const MAX: i32 = EIGHTH;
 
 /// Since this level partitions change their replicas, and their leaders on request; compacted
 /// topics are in the object store; and there are share groups, ACLs, quotas and users.
@@ -36,6 +36,9 @@ pub const SIXTH: i32 = 6;
 
 /// Since this level a member of a consumer group can commit its partitions with an earlier epoch.
 pub const SEVENTH: i32 = 7;
+
+/// Since this level leaders pack uncompressed batches.
+pub const EIGHTH: i32 = 8;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

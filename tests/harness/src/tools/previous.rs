@@ -9,10 +9,10 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-const COMMIT: &str = "e118dbbc3c3ac620a1821e70628eb7575c5cdedf";
+const COMMIT: &str = "e5543933335ed653430b59b91927f05b6f45c591";
 
 /// The highest level that it supports.
-pub const PREVIOUS_LEVEL: i32 = 6;
+pub const PREVIOUS_LEVEL: i32 = 7;
 
 /// A program that supports only the former level.
 ///

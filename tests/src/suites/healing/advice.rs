@@ -220,7 +220,9 @@ pub(super) fn zone_traffic(dir: &Path) -> Result<()> {
 /// Also for a follower that catches up with more than the window for compressed records.
 pub(super) fn compressed_replication(dir: &Path) -> Result<()> {
     let mut site = Site::start(dir, &[("broker.rack", "a")])?;
-    site.create(&[("remote.storage.enable", "false")])?;
+    // A limit by size prevents packing, which would leave replication nothing to compress.
+    let unpacked = [("remote.storage.enable", "false"), ("retention.bytes", "1000000000")];
+    site.create(&unpacked)?;
     site.cluster.stop_one(3)?;
     site.cluster.set(3, "broker.rack", "b")?;
     let mut wire = Wire::connect(&site.cluster.address(1)?)?;
@@ -235,8 +237,7 @@ pub(super) fn compressed_replication(dir: &Path) -> Result<()> {
     let written: usize = site.written.iter().map(|(_, batch)| batch.len()).sum();
     let metrics = site.cluster.admin(3, "/metrics")?;
     let sent = metric_sum(&metrics, "strandline_zone_traffic_bytes_total", &["replication"]);
-    let expected = if mixed_program()?.is_some() { 1.0..1.1 } else { 0.05..0.3 };
-    ensure!(expected.contains(&(sent / written as f64)), "sent {sent} for {written} bytes");
+    ensure!((0.05..0.3).contains(&(sent / written as f64)), "sent {sent} for {written} bytes");
     site.cluster.stop_one(1)?;
     site.cluster.wait_for_live(2)?;
     wait_until("a follower leads", TIMEOUT, || Ok(site.wire()?.placements(TOPIC)?[0].leader > 1))?;

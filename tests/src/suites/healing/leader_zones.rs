@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use strandline_harness::cluster::NODES;
-use strandline_harness::tools::mixed_program;
 use strandline_harness::wait::wait_until;
 
 use super::site::{Site, TIMEOUT, TOPIC};
@@ -20,10 +19,6 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     site.client(&format!("topic create {TOPIC} --partitions 6 --set retention.ms=-1"))?.output()?;
     let alter =
         |zones: &str| site.client(&format!("topic alter {TOPIC} --set leader.zones={zones}"));
-    if mixed_program()?.is_some() {
-        ensure!(!alter("c")?.finish()?.is_success(), "it is accepted below level 7");
-        return site.cluster.stop();
-    }
     wait_for_leaders(&site, 2)?;
     site.wait_for_report("unknown_zone")?;
     fails(alter("c,d")?, "the zones are a, b, c")?;
