@@ -21,6 +21,10 @@ pub const FRAME_BYTES_MAX: usize = 136 << 20;
 /// Memory for a frame grows with what arrives, in steps of this size.
 const GROWTH_STEP_BYTES: usize = 1 << 20;
 
+/// Pieces of a frame below this size are copied together. For every packet, quinn searches the list of
+/// all pieces that are not acknowledged yet.
+const JOINED_BELOW_BYTES: usize = 16 << 10;
+
 /// Both directions of a stream.
 #[derive(Debug)]
 pub struct Stream {
@@ -51,6 +55,12 @@ enum ReceiverKind {
     Memory(mpsc::Receiver<MemoryFrame>),
 }
 
+/// The same bytes, with each run of small pieces in one.
+fn join_small(pieces: &[Bytes]) -> Vec<Bytes> {
+    let runs = pieces.chunk_by(|a, b| a.len().max(b.len()) < JOINED_BELOW_BYTES);
+    runs.map(|run| if let [piece] = run { piece.clone() } else { run.concat().into() }).collect()
+}
+
 /// What travels through an in-memory stream.
 #[derive(Debug)]
 pub(crate) enum MemoryFrame {
@@ -76,7 +86,7 @@ impl Sender {
         self.send_segments(vec![frame]).await
     }
 
-    /// Sends a frame that consists of several pieces, without joining them first.
+    /// Sends a frame that consists of several pieces. Large ones are not copied.
     ///
     /// # Errors
     /// As [`send`](Self::send).
@@ -89,7 +99,7 @@ impl Sender {
             SenderKind::Quic(stream, _) => {
                 let length = u32::try_from(bytes).expect("checked above");
                 frame.insert(0, Bytes::copy_from_slice(&length.to_be_bytes()));
-                stream.write_all_chunks(&mut frame).await.map_err(LinkError::lost)
+                stream.write_all_chunks(&mut join_small(&frame)).await.map_err(LinkError::lost)
             }
             SenderKind::Memory(sender) => {
                 let frame = match frame.len() {
