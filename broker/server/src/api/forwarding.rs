@@ -123,8 +123,10 @@ impl Forwarding {
         };
         match broker.stopping.run_until_cancelled(Box::pin(handled)).await.flatten() {
             Some(Reply::Response { segments, mute, .. }) => {
-                // There is no connection to pause instead.
-                tokio::time::sleep(mute).await;
+                // There is no connection to pause instead. Even a sleep of zero waits for the next tick.
+                if !mute.is_zero() {
+                    tokio::time::sleep(mute).await;
+                }
                 Ok(segments.concat().into())
             }
             Some(Reply::Close(reason)) => Err(io::Error::other(reason)),
