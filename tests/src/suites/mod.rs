@@ -46,6 +46,7 @@ mod model;
 mod monitors;
 mod operations;
 mod oracle;
+mod packing;
 mod panics;
 mod quickstart;
 mod reads;
@@ -127,6 +128,7 @@ pub(crate) const SUITES: &[Suite] = &[
     large_batches::SUITE,
     chaos::SUITE,
     chaos::PAUSES_SUITE,
+    packing::SUITE,
     zones::SUITE,
     stall::SUITE,
     panics::SUITE,

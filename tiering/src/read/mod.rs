@@ -13,7 +13,7 @@
 //! with the checksum in the manifest entry, and a page with the checksum in its parent, whose root
 //! is in the metadata.
 
-mod bounded_cache;
+pub(crate) mod bounded_cache;
 mod chunk_reader;
 mod footer_reader;
 mod manifest_reader;

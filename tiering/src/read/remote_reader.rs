@@ -270,6 +270,7 @@ impl RemoteReader {
                     return Ok(FoundBatches {
                         object: Arc::clone(object),
                         slices: window.slices(start, end),
+                        taken_bytes: scan.taken_bytes(),
                         end,
                         current: window.chunks_from(chunk_of(end)),
                         next_offset,
@@ -300,6 +301,8 @@ impl RemoteReader {
 /// The batches of a read, and where it has ended.
 pub(super) struct FoundBatches {
     pub(super) slices: Vec<bytes::Bytes>,
+    /// What those of the last object count towards the limit of the read.
+    pub(super) taken_bytes: usize,
     pub(super) object: Arc<ObjectHandle>,
     pub(super) end: u64,
     /// The chunk with that position and those after it, as far as they were needed already.

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 use strandline_protocol::codec::Records;
-use strandline_protocol::record_batch::BatchHeader;
+use strandline_protocol::record_batch::{BatchHeader, PACKED_HEADER_LEN, original_len};
 
 use crate::cache::Chunk;
 use crate::error::TierError;
@@ -111,6 +111,14 @@ impl Window {
         }
         Ok(Some(head))
     }
+
+    /// The size of the batch at `position` once it is unpacked, or `None` if too little of it is held.
+    fn original_len(&self, head: &BatchHeader, position: u64) -> Option<usize> {
+        let end = position + PACKED_HEADER_LEN as u64;
+        original_len(head, &[]).or_else(|| {
+            self.holds(position, end).then(|| original_len(head, &self.joined(position, end)))?
+        })
+    }
 }
 
 /// Which batches are wanted.
@@ -118,7 +126,7 @@ impl Window {
 pub struct Wanted {
     /// From the batch that contains or follows this offset.
     pub offset: i64,
-    /// At most this many bytes, unless the first batch is larger.
+    /// At most this many bytes once the batches are unpacked, unless the first one is larger.
     pub max_bytes: usize,
     /// Nothing, if the first batch is larger than this.
     pub first_bytes_max: usize,
@@ -142,6 +150,7 @@ pub(crate) struct Scan {
     start: Option<u64>,
     next_offset: i64,
     last_seen: i64,
+    taken_bytes: usize,
 }
 
 /// What a scan needs or has.
@@ -165,7 +174,13 @@ impl Scan {
     /// before it.
     pub(crate) fn new(object: &ObjectHandle, wanted: Wanted, known: Option<u64>) -> Self {
         let position = known.unwrap_or_else(|| object.footer.position_before(wanted.offset));
-        Self { wanted, position, start: None, next_offset: wanted.offset, last_seen: -1 }
+        let next_offset = wanted.offset;
+        Self { wanted, position, start: None, next_offset, last_seen: -1, taken_bytes: 0 }
+    }
+
+    /// Bytes of the batches that it has found, once they are unpacked.
+    pub(crate) fn taken_bytes(&self) -> usize {
+        self.taken_bytes
     }
 
     /// Position where it begins.
@@ -188,6 +203,9 @@ impl Scan {
             let Some(head) = window.batch(object, self.position)? else {
                 return Ok(ScanStep::Need(self.position + BATCH_HEADER_BYTES as u64));
             };
+            let Some(len) = window.original_len(&head, self.position) else {
+                return Ok(ScanStep::Need(self.position + PACKED_HEADER_LEN as u64));
+            };
             if head.base_offset <= self.last_seen || head.last_offset() >= object.entry.end_offset {
                 let what = format!("batch at {}", self.position);
                 return Err(TierError::corrupt(what, &object.key, "its offsets are out of order"));
@@ -196,15 +214,14 @@ impl Scan {
             if head.last_offset() >= self.wanted.limit_offset {
                 break;
             }
-            if let Some(start) = self.start {
-                if self.position - start + head.total_len() as u64 > self.wanted.max_bytes as u64 {
+            if head.last_offset() >= self.wanted.offset {
+                let Wanted { max_bytes, first_bytes_max, .. } = self.wanted;
+                let max = if self.start.is_some() { max_bytes } else { first_bytes_max };
+                if self.taken_bytes + len > max {
                     break;
                 }
-            } else if head.last_offset() >= self.wanted.offset {
-                if head.total_len() > self.wanted.first_bytes_max {
-                    break;
-                }
-                self.start = Some(self.position);
+                self.start.get_or_insert(self.position);
+                self.taken_bytes += len;
             }
             self.position += head.total_len() as u64;
             self.next_offset = head.end_offset();

@@ -62,8 +62,7 @@ impl RemoteReader {
         mut found: FoundBatches,
     ) -> FoundBatches {
         let deadline = Instant::now() + JOIN_TIMEOUT;
-        let size = |found: &FoundBatches| found.slices.iter().map(|it| it.len()).sum::<usize>();
-        let mut left = wanted.max_bytes.saturating_sub(size(&found));
+        let mut left = wanted.max_bytes.saturating_sub(found.taken_bytes);
         let from = found.object.entry.end_offset;
         for entry in small.iter().filter(|entry| entry.base_offset >= from) {
             if !found.at_end || left == 0 {
@@ -87,7 +86,7 @@ impl RemoteReader {
             if first.is_none_or(|it| it.base_offset < found.next_offset) {
                 break;
             }
-            left -= size(&more);
+            left -= more.taken_bytes;
             found.slices.append(&mut more.slices);
             found = FoundBatches { slices: found.slices, ..more };
         }

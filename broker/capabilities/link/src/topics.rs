@@ -18,7 +18,7 @@ use strandline_protocol::messages::{DeleteRecordsRequest, DescribeConfigsRequest
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Isolation;
 use strandline_resources::random_id;
-use strandline_security::{check_topic_name, pin_retention};
+use strandline_security::{check_topic_name, cluster_has_store, pin_retention};
 use strandline_settings::broker_settings::DEFAULT_REPLICATION_FACTOR;
 use strandline_settings::rules;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME};
@@ -253,8 +253,10 @@ impl Session {
         }
         self.inner.conform_new(&mut configs, given, defaults);
         configs.insert(LINK_NAME.name.to_owned(), self.definition.name.clone());
-        rules::tier_by_default(&self.inner.options.settings, &mut configs);
-        pin_retention(&self.inner.options.settings, &mut configs);
+        let settings = &self.inner.options.settings;
+        let has_store = cluster_has_store(&self.inner.options.metadata.topology(), settings);
+        rules::tier_by_default(settings, has_store, &mut configs);
+        pin_retention(settings, &mut configs);
         Ok(CreateTopic {
             tenant: self.inner.tenant.name().into(),
             name: local.into(),

@@ -95,6 +95,32 @@ pub struct TopicMetrics {
     meter: Option<Arc<dyn Meter>>,
 }
 
+/// The work on packed batches.
+#[derive(Debug, Default)]
+pub struct Packing {
+    pub packed_batches: Counter,
+    pub saved_bytes: Counter,
+    pub unpacked_batches: Counter,
+}
+
+impl Packing {
+    fn registered(registry: &mut Registry) -> Self {
+        let packing = Self::default();
+        for (name, counter) in packing.counters() {
+            registry.register(name, help(name), counter.clone());
+        }
+        packing
+    }
+
+    fn counters(&self) -> [(&'static str, &Counter); 3] {
+        [
+            ("packed_batches", &self.packed_batches),
+            ("packing_saved_bytes", &self.saved_bytes),
+            ("unpacked_batches", &self.unpacked_batches),
+        ]
+    }
+}
+
 impl TopicMetrics {
     /// The durable counters of a tenant's topic.
     pub fn meter(&self) -> Option<&Arc<dyn Meter>> {
@@ -188,6 +214,7 @@ pub struct Metrics {
     pub share_archived_records: Counter,
     /// Bytes that consumers got from partitions that this broker follows.
     pub follower_out_bytes: Counter,
+    pub packing: Packing,
     pub zones: ZoneTraffic,
     pub journal_groups: JournalGroups,
     sources: Arc<Sources>,
@@ -255,6 +282,7 @@ impl Metrics {
         registry.register("group_rebalances", help("group_rebalances"), group_rebalances.clone());
         let (name, follower_out_bytes) = ("follower_out_bytes", Counter::default());
         registry.register(name, help(name), follower_out_bytes.clone());
+        let packing = Packing::registered(&mut registry);
         let journal_groups = JournalGroups::new();
         for (name, histogram) in [
             ("journal_group_write_seconds", &journal_groups.seconds),
@@ -279,6 +307,7 @@ impl Metrics {
             group_rebalances,
             share_archived_records,
             follower_out_bytes,
+            packing,
             zones,
             journal_groups,
             sources,
@@ -449,6 +478,9 @@ impl Metrics {
         all.add("connections_accepted", "", count(&self.connections_accepted));
         all.add("share_archived_records", "", count(&self.share_archived_records));
         all.add("follower_out_bytes", "", count(&self.follower_out_bytes));
+        for (name, counter) in self.packing.counters() {
+            all.add(name, "", count(counter));
+        }
         all.add("group_rebalances", "", count(&self.group_rebalances));
         all.add("journal_group_write_seconds", "", distribution(&self.journal_groups.seconds));
         all.add("journal_group_bytes", "", distribution(&self.journal_groups.bytes));

@@ -262,6 +262,7 @@ mod tests {
             "tier.local.copy",
             "tier.seal.max.age",
             "replication.path",
+            "packing.enable",
             "schema.validation",
             "schema.key.validation",
             "confluent.key.schema.validation",

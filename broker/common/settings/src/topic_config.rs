@@ -73,6 +73,8 @@ pub struct TopicConfig {
     pub timestamp_after_max: Option<Duration>,
     /// The codec that batches are stored with.
     pub compression_type: CompressionType,
+    /// `packing.enable` is on, and neither compaction nor a limit by size needs the original batches.
+    pub packs: bool,
     /// Replicas without which `acks=all` is refused.
     pub min_insync_replicas: usize,
     /// `replication.path` is `store`.
@@ -146,6 +148,9 @@ impl TopicConfig {
             timestamp_before_max: bound(values.get(&topic::MESSAGE_TIMESTAMP_BEFORE_MAX_MS)),
             timestamp_after_max: bound(values.get(&topic::MESSAGE_TIMESTAMP_AFTER_MAX_MS)),
             compression_type: compression_type(&values.get(&topic::COMPRESSION_TYPE)),
+            packs: values.get(&topic::PACKING_ENABLE)
+                && !cleanup_compact
+                && retention_bytes.is_none(),
             replicates_through_store: values.get(&topic::REPLICATION_PATH) == "store",
             min_insync_replicas: usize::try_from(values.get(&topic::MIN_INSYNC_REPLICAS))
                 .unwrap_or(1),

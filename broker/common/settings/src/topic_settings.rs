@@ -421,6 +421,15 @@ settings! {
             stored_data: UNCHANGED,
             since: "0.7",
         };
+    PACKING_ENABLE: bool = Topic "packing.enable",
+        "Whether leaders compress the batches that producers have not compressed, for disks, \
+         replication and the object store. Consumers get the original batches. It applies from level 8 \
+         on, and not to compacted topics, topics with retention.bytes, or the topics of tenants." {
+            default: Fallback::Text("true"),
+            synonyms: &["default.packing.enable"],
+            stored_data: UNCHANGED,
+            since: "0.8",
+        };
     SCHEMA_VALIDATION: String = Topic "schema.validation",
         "How the broker checks the values of produced records against the schema registry. With `id`, \
          a value must have the id of a version of its subject. With `full`, it must also decode with \

@@ -354,7 +354,7 @@ impl Cleaner {
         };
         let is_whole = kept.count == kept.seen
             && (!kept.has_tombstone || header.attributes.has_delete_horizon());
-        let is_large = batch.bytes().len() >= self.options.batch_bytes / 2;
+        let is_large = batch.original_len() >= self.options.batch_bytes / 2;
         if is_whole && (is_needed || is_large) {
             return self.whole(committed(batch, is_needed), out);
         }
@@ -417,7 +417,7 @@ impl Cleaner {
         out: &mut Vec<Bytes>,
     ) -> Result<(), BatchError> {
         let header = batch.header();
-        let codec = header.attributes.codec()?;
+        let codec = header.attributes.original_codec()?;
         let log_append_time = log_append_time(header);
         let horizon =
             kept.has_tombstone.then(|| horizon_of(header).unwrap_or_else(|| self.new_horizon()));
@@ -458,6 +458,20 @@ impl Cleaner {
     }
 }
 
+/// The offset of the first record of a batch, and that of the batch if it cannot be decoded. `None`
+/// for a marker and for an empty batch.
+#[must_use]
+pub fn first_record_offset(batch: &RecordBatch) -> Option<i64> {
+    let header = batch.header();
+    if header.attributes.is_control() {
+        return None;
+    }
+    let first = || -> Result<_, BatchError> {
+        Ok(batch.reader(usize::MAX)?.next_record()?.map(|record| record.offset))
+    };
+    first().unwrap_or(Some(header.base_offset))
+}
+
 /// The part of a batch at or above an offset, which is the end of a batch in another copy of the
 /// log: such a copy continues there.
 ///
@@ -482,7 +496,7 @@ fn part(batch: &RecordBatch, offsets: Range<i64>) -> Result<Bytes, BatchError> {
     }
     let from = header.base_offset.max(offsets.start);
     let last = header.last_offset().min(offsets.end - 1);
-    let mut builder = RecordBatchBuilder::new(header.attributes.codec()?)
+    let mut builder = RecordBatchBuilder::new(header.attributes.original_codec()?)
         .base_offset(from)
         .leader_epoch(header.partition_leader_epoch)
         .timestamp_type(header.attributes.timestamp_type());
@@ -504,7 +518,7 @@ fn part(batch: &RecordBatch, offsets: Range<i64>) -> Result<Bytes, BatchError> {
 
 /// A builder for a batch with the same place, producer and time, outside any transaction.
 fn builder_like(header: &BatchHeader) -> Result<RecordBatchBuilder, BatchError> {
-    Ok(RecordBatchBuilder::new(header.attributes.codec()?)
+    Ok(RecordBatchBuilder::new(header.attributes.original_codec()?)
         .base_offset(header.base_offset)
         .leader_epoch(header.partition_leader_epoch)
         .producer(header.producer_id, header.producer_epoch, header.base_sequence)
@@ -569,6 +583,10 @@ fn append_all(
     batch: &RecordBatch,
     stays: impl Fn(usize, i64) -> bool,
 ) -> Result<(), BatchError> {
+    if batch.is_packed() {
+        // The output must not outgrow the disk space that was reserved for the size of the input.
+        builder.pack();
+    }
     let mut reader = batch.reader(usize::MAX)?;
     let mut index = 0;
     while let Some(record) = reader.next_record()? {

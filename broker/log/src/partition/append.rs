@@ -139,7 +139,7 @@ impl PartitionLog {
             ..header
         };
         let now_ms = self.core.store.now_ms();
-        let segment = inner.count_batch(&header, now_ms);
+        let segment = inner.count_batch(&header, &batch, now_ms);
         inner.apply(&header, marker, now_ms);
         let size = batch.len();
         inner.pending.push_batch(PendingBatch {

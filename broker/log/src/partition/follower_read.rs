@@ -36,10 +36,10 @@ impl PartitionLog {
     pub fn read_for_follower(&self, offset: i64, max_bytes: usize) -> Result<LocalRead, ReadError> {
         let inner = self.inner.lock();
         let encoded = &inner.pending.encoded;
-        if encoded.first().is_none_or(|(first, _)| offset < first.base_offset) {
-            return self.read_locked(inner, offset, max_bytes, i64::MAX, true);
-        }
         let mut collector = Collector::new(offset, i64::MAX, max_bytes, true);
+        if encoded.first().is_none_or(|(first, _)| offset < first.base_offset) {
+            return self.read_locked(inner, collector);
+        }
         for (run, payload) in encoded.iter().filter(|(run, _)| run.end_offset() > offset) {
             collector.add(payload, run.base_offset, run.end_offset());
             if collector.full {

@@ -83,6 +83,9 @@ pub(super) struct Inner {
     pub(super) pending: Pending,
     /// Segments that overlap `[local_start, log_end)`; the last one is active.
     pub(super) segments: Vec<SegmentSummary>,
+    /// What packing has saved in the active segment since this log was opened. It counts towards
+    /// the segment's size, so that records are uploaded and deleted as soon as unpacked ones.
+    pub(super) saved_bytes: u64,
     pub(super) producers: Option<Box<ProducerTable>>,
     pub(super) admissions: Admissions,
     /// One past the last offset that was compacted.
@@ -159,6 +162,7 @@ impl PartitionLog {
             state_file,
             pending: Pending::default(),
             segments,
+            saved_bytes: 0,
             producers: (!producers.is_empty()).then(|| Box::new(producers)),
             admissions: Admissions::default(),
             clean_end,

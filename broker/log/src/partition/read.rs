@@ -39,24 +39,22 @@ impl PartitionLog {
         limit_offset: i64,
         at_least_one: bool,
     ) -> Result<LocalRead, ReadError> {
-        self.read_locked(self.inner.lock(), offset, max_bytes, limit_offset, at_least_one)
+        let collector = Collector::new(offset, limit_offset, max_bytes, at_least_one);
+        self.read_locked(self.inner.lock(), collector)
     }
 
     /// As [`read`](Self::read), with the lock held by the caller.
     pub(super) fn read_locked(
         &self,
         inner: MutexGuard<'_, Inner>,
-        offset: i64,
-        max_bytes: usize,
-        limit_offset: i64,
-        at_least_one: bool,
+        mut collector: Collector,
     ) -> Result<LocalRead, ReadError> {
+        let offset = collector.offset;
         inner.check_offset(offset)?;
-        let limit = limit_offset.min(inner.durable_end);
-        if offset >= limit {
+        collector.limit = collector.limit.min(inner.durable_end);
+        if offset >= collector.limit {
             return Ok(LocalRead::Ready(Records::default()));
         }
-        let collector = Collector::new(offset, limit, max_bytes, at_least_one);
         let open_start = inner.open_start();
         let open = inner.open_runs.first().map(|first| first.base_offset.max(open_start));
         if open.is_some_and(|start| offset >= start) {

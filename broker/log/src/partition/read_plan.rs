@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::Records;
-use strandline_protocol::record_batch::{BatchHeader, batch_headers};
+use strandline_protocol::record_batch::{BatchHeader, batch_headers, original_bytes};
 
 use super::extents::Extent;
 use super::journal_core::JournalCore;
@@ -40,23 +40,40 @@ pub(super) struct Collector {
     pub(super) bytes_left: usize,
     at_least_one: bool,
     pub(super) full: bool,
+    /// Packed batches count with the size of their originals.
+    counts_originals: bool,
 }
 
 impl Collector {
     pub(super) fn new(offset: i64, limit: i64, max_bytes: usize, at_least_one: bool) -> Self {
-        let records = Records::default();
-        Self { records, offset, limit, bytes_left: max_bytes, at_least_one, full: false }
+        Self {
+            records: Records::default(),
+            offset,
+            limit,
+            bytes_left: max_bytes,
+            at_least_one,
+            full: false,
+            counts_originals: false,
+        }
+    }
+
+    pub(super) fn counting_originals(self) -> Self {
+        Self { counts_originals: true, ..self }
+    }
+
+    fn size(&self, batches: &[u8]) -> usize {
+        if self.counts_originals { original_bytes(batches) } else { batches.len() }
     }
 
     /// Takes what is wanted of consecutive batches.
     pub(super) fn add(&mut self, payload: &Bytes, base_offset: i64, end_offset: i64) {
         if base_offset >= self.offset
             && end_offset <= self.limit
-            && payload.len() <= self.bytes_left
+            && let Some(size) = Some(self.size(payload)).filter(|size| *size <= self.bytes_left)
         {
-            return self.take(payload.clone(), end_offset);
+            return self.take(payload.clone(), size, end_offset);
         }
-        let (mut start, mut end, mut next) = (0, 0, self.offset);
+        let (mut start, mut end, mut size, mut next) = (0, 0, 0, self.offset);
         for (at, b) in batch_headers(payload) {
             if b.end_offset() <= self.offset {
                 continue;
@@ -64,23 +81,22 @@ impl Collector {
             if end == 0 {
                 start = at;
             }
-            let len = at + b.total_len() - start;
+            let grown = size + self.size(&payload[at..at + b.total_len()]);
             let first = self.records.is_empty() && end == 0;
-            let fits = len <= self.bytes_left || (first && self.at_least_one);
+            let fits = grown <= self.bytes_left || (first && self.at_least_one);
             if b.end_offset() > self.limit || !fits {
                 self.full = true;
                 break;
             }
-            end = start + len;
-            next = b.end_offset();
+            (end, size, next) = (at + b.total_len(), grown, b.end_offset());
         }
         if end > start {
-            self.take(payload.slice(start..end), next);
+            self.take(payload.slice(start..end), size, next);
         }
     }
 
-    fn take(&mut self, slice: Bytes, next: i64) {
-        self.bytes_left = self.bytes_left.saturating_sub(slice.len());
+    fn take(&mut self, slice: Bytes, size: usize, next: i64) {
+        self.bytes_left = self.bytes_left.saturating_sub(size);
         self.full |= self.bytes_left == 0 || next >= self.limit;
         self.offset = next;
         self.records.push(slice);

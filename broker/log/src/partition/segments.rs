@@ -1,6 +1,6 @@
 //! Segments: contiguous ranges of one log, the unit of retention and tiering.
 
-use strandline_protocol::record_batch::BatchHeader;
+use strandline_protocol::record_batch::{BatchHeader, original_len};
 
 use super::log::{Inner, PartitionLog};
 use super::pending::PendingChange;
@@ -64,14 +64,20 @@ impl Inner {
 
     /// Counts a batch in the active segment, which is closed before if the batch is too large for
     /// it or it is too old.
-    pub(super) fn count_batch(&mut self, batch: &BatchHeader, now: i64) -> Option<SegmentStart> {
+    pub(super) fn count_batch(
+        &mut self,
+        batch: &BatchHeader,
+        bytes: &[u8],
+        now: i64,
+    ) -> Option<SegmentStart> {
         let size = batch.total_len() as u64;
+        let original = original_len(batch, bytes).map_or(size, |len| len as u64);
         if batch.lacks_max_timestamp() {
             self.unset.end_offset = self.unset.end_offset.max(batch.end_offset());
         }
         let rolled = match self.segments.last() {
             Some(active) if active.bytes > 0 => {
-                let full = active.bytes + size > self.options.segment_bytes;
+                let full = active.bytes + self.saved_bytes + original > self.options.segment_bytes;
                 (full || self.is_old(active, now)).then(|| self.roll(now)).flatten()
             }
             _ => None,
@@ -87,8 +93,9 @@ impl Inner {
         }
         if let Some(active) = self.segments.last_mut() {
             if active.bytes == 0 {
-                active.created_ms = now;
+                (active.created_ms, self.saved_bytes) = (now, 0);
             }
+            self.saved_bytes += original.saturating_sub(size);
             active.bytes += size;
             active.max_timestamp = active.max_timestamp.max(batch.max_timestamp);
         }

@@ -5,6 +5,7 @@ use parking_lot::MutexGuard;
 use super::log::{Inner, PartitionLog};
 use super::producers::AbortedTransaction;
 use super::read::LocalRead;
+use super::read_plan::Collector;
 use crate::error::ReadError;
 
 /// A consistent view of a log. It holds the log's lock.
@@ -53,18 +54,20 @@ impl LogView<'_> {
         self.inner.epochs.end_offset(leader_epoch, self.inner.log_end)
     }
 
-    /// As [`PartitionLog::read`]. Releases the lock before it copies anything.
+    /// As [`PartitionLog::read`], but `max_bytes` limits the size that the batches have once they
+    /// are unpacked. Releases the lock before it copies anything.
     ///
     /// # Errors
     ///
     /// If the offset is not here or damaged.
-    pub fn read(
+    pub fn read_for_consumer(
         self,
         offset: i64,
         max_bytes: usize,
         limit_offset: i64,
         at_least_one: bool,
     ) -> Result<LocalRead, ReadError> {
-        self.log.read_locked(self.inner, offset, max_bytes, limit_offset, at_least_one)
+        let collector = Collector::new(offset, limit_offset, max_bytes, at_least_one);
+        self.log.read_locked(self.inner, collector.counting_originals())
     }
 }

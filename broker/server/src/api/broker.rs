@@ -18,7 +18,7 @@ use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_registry::Registry;
 use strandline_repair::Repairer;
 use strandline_replica::TransactionMarkers;
-use strandline_replica::read::MarkersAhead;
+use strandline_replica::read::{MarkersAhead, Originals};
 use strandline_replica::{HighWatermarks, Partition, Partitions};
 use strandline_resources::{Blocking, Gate, MemoryBudget, MemoryError};
 use strandline_resources::{Decompression, PoolName};
@@ -98,6 +98,7 @@ pub struct Broker {
     pub(crate) producer_ids: ProducerIds,
     pub(crate) refusals: Refusals,
     pub(crate) markers_ahead: MarkersAhead,
+    pub(crate) originals: Originals,
     pub registry: Registry,
     pub(crate) namespace: Namespace,
     pub(crate) users: Users,
@@ -183,6 +184,7 @@ impl Broker {
             producer_ids: ProducerIds::default(),
             refusals: Refusals::default(),
             markers_ahead: MarkersAhead::default(),
+            originals: Originals::new(&parts.memory, metrics.packing.unpacked_batches.clone()),
             namespace: Namespace,
             blocking: tenancy.shares(None).blocking.clone(),
             stopping: supervisor.stopping(Phase::Clients),

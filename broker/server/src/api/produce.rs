@@ -4,6 +4,7 @@
 //! Steps that most requests skip are boxed, because every request moves a future of the largest size.
 
 mod metered;
+mod packing;
 mod refusals;
 mod schemas;
 mod transaction;
@@ -271,7 +272,7 @@ impl<'a> Append<'a> {
             let rules = Rules { config: &config, produce_version, now_ms };
             batch_validation::validate(records.as_ref(), rules)
         };
-        let valid = if decompresses {
+        let mut valid = if decompresses {
             let validated = Box::pin(self.broker.decompress(self.context, validate)).await;
             let validated = validated
                 .map_err(|error| Rejected::new(ErrorCode::KafkaStorageError, error.to_string()))?;
@@ -284,6 +285,9 @@ impl<'a> Append<'a> {
         }
         let bytes = valid.batch.len() as u64;
         let _admitted = self.admit(&partition, &valid).await?;
+        if packing::is_due(self.broker, &partition, &valid.batch) {
+            valid.batch = Box::pin(packing::pack(self.broker, &partition, valid.batch)).await;
+        }
         let appended = self.append_in_order(&partition, &valid, attempt).await?;
         self.metered.add((&partition, &appended), (self.wait, self.slot), bytes);
         self.broker.metrics.zones.producers.inc_by(bytes);

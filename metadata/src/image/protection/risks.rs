@@ -101,6 +101,7 @@ pub const HARMLESS: &[&str] = &[
     "message.timestamp.type",
     "min.cleanable.dirty.ratio",
     "min.insync.replicas",
+    "packing.enable",
     "preallocate",
     "remote.copy.lag.bytes",
     "remote.copy.lag.ms",

@@ -7,6 +7,7 @@
 mod deliveries;
 mod fault;
 mod late_names;
+mod packed;
 mod pauses;
 mod stage;
 
@@ -16,8 +17,10 @@ use rand::rngs::SmallRng;
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::NODES;
+use strandline_harness::tools;
 
 use self::fault::Fault;
+use self::packed::PackedWitness;
 use self::stage::Stage;
 use super::witnesses::{Witnesses, pause};
 use crate::suite::{Class, Need, Run, Suite, When};
@@ -78,6 +81,9 @@ fn run(run: &mut Run) -> Result<()> {
 
 fn faults(run: &mut Run) -> Result<()> {
     let mut stage = Stage::start(run.dir())?;
+    // A cluster with a broker of the former release does not pack.
+    let packs = tools::mixed_program()?.is_none();
+    let packed = packs.then(|| PackedWitness::start(&stage.cluster, &CONFIGS)).transpose()?;
     let witnesses = Witnesses::start(stage.cluster.bootstrap(), "chaos", &CONFIGS)?;
     let mut random = run.rng(1);
     let episodes = run.amount(20, 60);
@@ -102,6 +108,11 @@ fn faults(run: &mut Run) -> Result<()> {
     run.check(format_args!("{episodes} faults"), faults);
     run.check("all replicas get in sync again", stage.cluster.wait_for_sync());
     witnesses.judge(run)?;
+    if let Some(packed) = packed
+        && let Some(count) = run.attempt("packed batches are intact", packed.judge(&stage.cluster))
+    {
+        run.note(format_args!("{count} packed batches were acknowledged"));
+    }
     run.check("clean stop", stage.cluster.stop());
     if run.is_full() {
         apache_kafka(run, &mut random)?;

@@ -6,11 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_log::PartitionLog;
+use strandline_metrics::Counter;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::fetch_response::PartitionData;
 use strandline_protocol::record_batch::ControlRecord;
 use strandline_replica::Isolation;
-use strandline_replica::read::{Limits, MarkersAhead, Position, Readable, Reader, Round};
+use strandline_replica::read::{
+    Limits, MarkersAhead, Originals, Position, Readable, Reader, Round,
+};
 use strandline_resources::{Blocking, MemoryBudget};
 use strandline_tiering::Tier;
 use tokio::time::Instant;
@@ -24,10 +27,12 @@ pub(super) async fn consume(
     log: &Arc<PartitionLog>,
     tier: &Arc<Tier>,
 ) -> Result<Vec<Record>, String> {
+    let memory = MemoryBudget::new(128 << 20);
     let reader = Reader {
         tier: Some(tier),
         markers: &MarkersAhead::default(),
-        memory: &MemoryBudget::new(128 << 20),
+        originals: &Originals::new(&memory, Counter::default()),
+        memory: &memory,
         blocking: &Blocking::new(1),
         read_ahead: None,
     };
@@ -67,6 +72,7 @@ fn deliver(data: &PartitionData, mut next: i64, delivered: &mut Vec<Record>) -> 
     let mut aborting = HashSet::new();
     for batch in data.records.iter().flat_map(|records| records.batches()) {
         let batch = batch.unwrap();
+        assert!(!batch.is_packed(), "a consumer got {:?}", batch.header());
         let header = batch.header();
         let begun = coming.extract_if(.., |it| it.first_offset <= header.last_offset());
         aborting.extend(begun.map(|transaction| transaction.producer_id));

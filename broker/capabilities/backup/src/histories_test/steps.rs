@@ -13,7 +13,7 @@ use strandline_metadata::records::{
 use strandline_metadata::{Command, TransactionState, coordinator_shard, resource_type};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::compression::Codec;
-use strandline_protocol::record_batch::RecordBatchBuilder;
+use strandline_protocol::record_batch::{RecordBatchBuilder, RecordHeaderRef};
 use tokio::time::sleep;
 
 use super::broker::{Broker, new_journal};
@@ -140,6 +140,9 @@ impl World {
             producer = Some(producer_id);
         }
         let base_offset = log.log_end_offset();
+        // A header makes every second batch shrink.
+        let is_packed = base_offset % 2 == 1;
+        let headers: &[RecordHeaderRef<'_>] = if is_packed { &[(&[b'h'; 200], None)] } else { &[] };
         let offsets = base_offset..base_offset + self.random.random_range(1..=3);
         trace(
             &self.site.clock,
@@ -153,12 +156,13 @@ impl World {
             };
             let now = self.site.clock.unix_millis();
             builder
-                .append(now, Some(&[record.key]), Some(&record.value.to_be_bytes()), &[])
+                .append(now, Some(&[record.key]), Some(&record.value.to_be_bytes()), headers)
                 .unwrap();
             self.reference.append(topic, record, self.site.metadata.applied_index(), producer);
         }
-        log.append(builder.build().unwrap(), partition.leader_epoch().unwrap(), origin, None)
-            .unwrap();
+        let batch = builder.build().unwrap();
+        let batch = if is_packed { partition.packer.pack(&batch).unwrap() } else { batch };
+        log.append(batch, partition.leader_epoch().unwrap(), origin, None).unwrap();
         self.commit(topic);
     }
 

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use super::pieces::write_pieces;
-use super::{Codec, CompressionError, snappy};
+use super::{Codec, CompressionError, snappy, zstandard};
 
 /// Compresses what is written to it.
 pub(crate) struct Compressor {
@@ -41,7 +41,7 @@ impl Compressor {
                 Encoder::Lz4(Box::new(encoder))
             }
             Codec::Zstd => {
-                let encoder = zstd::stream::write::Encoder::new(Vec::new(), 0);
+                let encoder = zstd::stream::write::Encoder::new(Vec::new(), zstandard::LEVEL);
                 Encoder::Zstd(encoder.map_err(|error| codec.corrupt(error))?)
             }
         };

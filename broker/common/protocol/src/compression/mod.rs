@@ -13,7 +13,7 @@
 mod compressor;
 mod pieces;
 mod snappy;
-mod zstandard;
+pub(crate) mod zstandard;
 
 use std::borrow::Cow;
 
@@ -22,6 +22,9 @@ pub(crate) use pieces::{PIECE_BYTES, Pieces};
 
 /// First guess of how much larger the output is than the input.
 const EXPANSION_GUESS: usize = 3;
+
+/// The most bytes that are compressed with zstd in one call, which needs room for all of the result.
+const ONE_CALL_BYTES_MAX: usize = 4 << 20;
 
 /// How the records of a batch are compressed; the number is that of the batch attributes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -135,6 +138,13 @@ pub fn recompress(
     max: usize,
     result_max: usize,
 ) -> Result<Vec<u8>, CompressionError> {
+    if (from, to) == (Codec::None, Codec::Zstd) && data.len() <= ONE_CALL_BYTES_MAX.min(max) {
+        let mut result = vec![0; zstd::zstd_safe::compress_bound(data.len())];
+        let len = zstandard::compress_into(data, &mut result)?;
+        result.truncate(len);
+        let fits = len <= result_max;
+        return fits.then_some(result).ok_or(CompressionError::TooLarge { limit: result_max });
+    }
     let mut pieces = Pieces::new(from, data, max)?;
     let mut compressor = Compressor::new(to)?;
     let mut piece = vec![0; PIECE_BYTES];

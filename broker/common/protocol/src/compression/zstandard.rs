@@ -1,11 +1,13 @@
 //! Zstandard. The streaming decoder needs the window that the frame header requests, up to 128 MiB.
 //! Decompressing everything in one call needs no window, because the output serves as one.
 
+use std::cell::RefCell;
 use std::io::{self, Read};
 use std::sync::MutexGuard;
 
 use zstd::stream::read::Decoder;
-use zstd::zstd_safe::{DCtx, get_error_name, get_frame_content_size, zstd_sys::ZSTD_ErrorCode};
+use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
+use zstd::zstd_safe::{CCtx, DCtx, get_error_name, get_frame_content_size};
 
 use super::pieces::{WINDOW_BYTES, hold_large_window};
 use super::{Codec, CompressionError, EXPANSION_GUESS};
@@ -24,6 +26,44 @@ const CAPACITY_MIN: usize = 1024;
 const TOO_SMALL: usize = 0_usize.wrapping_sub(ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall as usize);
 const WINDOW_TOO_LARGE: usize =
     0_usize.wrapping_sub(ZSTD_ErrorCode::ZSTD_error_frameParameter_windowTooLarge as usize);
+
+/// The level at which the broker compresses. Level 3 takes twice as long, and makes JSON no smaller.
+pub(super) const LEVEL: i32 = 1;
+
+thread_local! {
+    // Creating a context takes longer than using it on a batch of ordinary size.
+    static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
+    static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+}
+
+/// Writes one frame with `data` to `out`, and returns its length.
+///
+/// # Errors
+/// [`CompressionError::TooLarge`] when the frame does not fit.
+pub(crate) fn compress_into(data: &[u8], out: &mut [u8]) -> Result<usize, CompressionError> {
+    let limit = out.len();
+    let written = COMPRESSOR.with_borrow_mut(|context| context.compress(out, data, LEVEL));
+    written.map_err(|code| error(code, limit))
+}
+
+/// Appends the content of `frames` to `out`, within the capacity that it has.
+///
+/// # Errors
+/// [`CompressionError::TooLarge`] when the content does not fit, and [`CompressionError::Corrupt`].
+pub(crate) fn decompress_into(frames: &[u8], out: &mut Vec<u8>) -> Result<(), CompressionError> {
+    let (start, limit) = (out.len(), out.capacity() - out.len());
+    let mut out = io::Cursor::new(out);
+    out.set_position(start as u64);
+    let written = DECOMPRESSOR.with_borrow_mut(|context| context.decompress(&mut out, frames));
+    written.map(drop).map_err(|code| error(code, limit))
+}
+
+fn error(code: usize, limit: usize) -> CompressionError {
+    match code {
+        TOO_SMALL => CompressionError::TooLarge { limit },
+        _ => Codec::Zstd.corrupt(get_error_name(code)),
+    }
+}
 
 /// Reads what frames hold.
 pub(super) struct Frames<'a> {
@@ -76,17 +116,17 @@ pub(super) fn decompress(data: &[u8], max: usize) -> Result<Vec<u8>, Compression
         None => data.len().saturating_mul(EXPANSION_GUESS),
     };
     let mut capacity = capacity.max(CAPACITY_MIN).min(max);
-    let mut context = DCtx::create();
     loop {
         let mut out = Vec::with_capacity(capacity);
-        match context.decompress(&mut out, data) {
-            Ok(_) if out.len() <= max => return Ok(out),
-            Ok(_) => return Err(CompressionError::TooLarge { limit: max }),
-            Err(TOO_SMALL) if capacity < max => {
+        match decompress_into(data, &mut out) {
+            Ok(()) if out.len() <= max => return Ok(out),
+            Err(CompressionError::TooLarge { .. }) if capacity < max => {
                 capacity = capacity.saturating_mul(GROWTH).min(max);
             }
-            Err(TOO_SMALL) => return Err(CompressionError::TooLarge { limit: max }),
-            Err(code) => return Err(Codec::Zstd.corrupt(get_error_name(code))),
+            Ok(()) | Err(CompressionError::TooLarge { .. }) => {
+                return Err(CompressionError::TooLarge { limit: max });
+            }
+            Err(error) => return Err(error),
         }
     }
 }

@@ -6,7 +6,7 @@ use super::header::MAGIC;
 use super::patch::patch_crc;
 use super::{
     Attributes, BatchError, HEADER_LEN, LENGTH_PREFIX_LEN, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,
-    NO_SEQUENCE, NO_TIMESTAMP, RecordReader, TimestampType,
+    NO_SEQUENCE, NO_TIMESTAMP, RecordBatch, RecordReader, TimestampType,
 };
 use crate::codec::{
     signed_varint_len, signed_varlong_len, write_signed_varint, write_signed_varlong,
@@ -38,6 +38,7 @@ pub struct RecordBatchBuilder {
     compressor: Option<Compressor>,
     /// Bytes of records that were compressed.
     compressed: usize,
+    packs: bool,
 }
 
 impl std::fmt::Debug for RecordBatchBuilder {
@@ -76,6 +77,7 @@ impl RecordBatchBuilder {
             records: BytesMut::new(),
             compressor: None,
             compressed: 0,
+            packs: false,
         }
     }
 
@@ -145,6 +147,11 @@ impl RecordBatchBuilder {
     pub fn covering(mut self, last_offset_delta: i32) -> Self {
         self.last_offset_delta = self.last_offset_delta.max(last_offset_delta);
         self
+    }
+
+    /// Makes the finished batch [packed](RecordBatch::pack), if it can be and then is smaller.
+    pub fn pack(&mut self) {
+        self.packs = true;
     }
 
     /// Appends a record and returns its offset. The first record's timestamp is the one that the
@@ -321,7 +328,9 @@ impl RecordBatchBuilder {
         out.put_i32(self.count);
         out.put_slice(records);
         patch_crc(&mut out);
-        Ok(out.freeze())
+        let out = out.freeze();
+        let packed = if self.packs { RecordBatch::parse(&out)?.pack(total - 1) } else { None };
+        Ok(packed.map_or(out, RecordBatch::into_bytes))
     }
 }
 

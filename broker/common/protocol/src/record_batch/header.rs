@@ -35,6 +35,8 @@ pub enum TimestampType {
 pub struct Attributes(pub i16);
 
 impl Attributes {
+    /// All bits of the codec. No codec has this number.
+    const PACKED: i16 = 0x07;
     const LOG_APPEND_TIME: i16 = 1 << 3;
     const TRANSACTIONAL: i16 = 1 << 4;
     const CONTROL: i16 = 1 << 5;
@@ -43,9 +45,29 @@ impl Attributes {
     /// How the records are compressed.
     ///
     /// # Errors
-    /// [`CompressionError::UnknownCodec`] for 5, 6 and 7.
+    /// [`CompressionError::UnknownCodec`] for 5 and 6, and for a packed batch. Whatever checks the
+    /// codec of an incoming batch therefore refuses that mark.
     pub fn codec(self) -> Result<Codec, CompressionError> {
         Codec::from_id(self.0.to_be_bytes()[1] & 0x07)
+    }
+
+    /// Whether a broker has [packed](super::RecordBatch::pack) the batch.
+    #[must_use]
+    pub const fn is_packed(self) -> bool {
+        self.0 & Self::PACKED == Self::PACKED
+    }
+
+    /// The codec with which consumers get the records.
+    ///
+    /// # Errors
+    /// [`CompressionError::UnknownCodec`] for 5 and 6.
+    pub fn original_codec(self) -> Result<Codec, CompressionError> {
+        if self.is_packed() { Ok(Codec::None) } else { self.codec() }
+    }
+
+    #[must_use]
+    pub(super) const fn with_packed(self) -> Self {
+        Self(self.0 | Self::PACKED)
     }
 
     /// What the timestamps mean.

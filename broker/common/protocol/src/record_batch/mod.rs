@@ -7,7 +7,7 @@
 //! | 12 | 4 | partition leader epoch | no: assigned by the leader |
 //! | 16 | 1 | magic, 2 | no |
 //! | 17 | 4 | CRC-32C of everything from offset 21 | |
-//! | 21 | 2 | attributes: bits 0-2 codec, 3 log append time, 4 transactional, 5 control, 6 delete horizon | yes |
+//! | 21 | 2 | attributes: bits 0-2 codec (7: [packed](RecordBatch::pack)), 3 log append time, 4 transactional, 5 control, 6 delete horizon | yes |
 //! | 23 | 4 | last offset delta | yes |
 //! | 27 | 8 | base timestamp (delete horizon if bit 6) | yes |
 //! | 35 | 8 | max timestamp | yes |
@@ -31,6 +31,7 @@ mod control;
 mod error;
 mod header;
 mod iter;
+mod packing;
 mod patch;
 mod reader;
 mod record;
@@ -46,6 +47,7 @@ pub use header::{
     Attributes, BatchHeader, HEADER_LEN, LENGTH_PREFIX_LEN, TimestampType, next_sequence,
 };
 pub use iter::{BatchIter, batch_headers};
+pub use packing::{PACKED_HEADER_LEN, PACKED_ORIGINAL_MAX, original_bytes, original_len};
 pub use patch::{
     patch_base_offset, patch_committed, patch_leader_epoch, patch_log_append_time,
     patch_max_timestamp, patch_producer_id, patch_transactional,

@@ -37,7 +37,7 @@ pub struct RecordFields {
 
 /// Reads one record after the other, field by field. Records are decompressed piece by piece, and none is held: whatever
 /// their size, memory is taken for one piece, and for the window or block of the codec. A batch that is malformed or too
-/// large ends where that shows. Uncompressed records are not copied.
+/// large ends where that shows. Uncompressed records are not copied, and those of a packed batch are one piece.
 pub struct RecordReader<'a> {
     header: &'a BatchHeader,
     /// Where more comes from, if the records are compressed.
@@ -64,8 +64,9 @@ impl RecordBatch {
     /// # Errors
     /// [`BatchError::Compression`].
     pub fn reader(&self, max_bytes: usize) -> Result<RecordReader<'_>, BatchError> {
-        let (data, codec) = (&self.bytes()[HEADER_LEN..], self.header().attributes.codec()?);
-        let (pieces, piece) = match codec {
+        let data = &self.bytes()[HEADER_LEN..];
+        let (pieces, piece) = match self.header().attributes.original_codec()? {
+            _ if self.is_packed() => (None, Cow::Owned(self.unpack_after(&[])?)),
             Codec::None => (None, Cow::Borrowed(data)),
             codec => (Some(Pieces::new(codec, data, max_bytes)?), Cow::Owned(Vec::new())),
         };

@@ -63,6 +63,9 @@ impl RecordBatch {
     /// # Errors
     /// If the records are malformed, or do not decompress into `max_bytes`.
     pub fn min_timestamp(&self, max_bytes: usize) -> Result<i64, BatchError> {
+        if let Some(min) = self.packed_min_timestamp() {
+            return Ok(min);
+        }
         let (mut reader, mut min) = (self.reader(max_bytes)?, i64::MAX);
         while let Some(record) = reader.next_record()? {
             reader.fields(|_| ())?;

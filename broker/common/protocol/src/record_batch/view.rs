@@ -78,6 +78,9 @@ impl RecordBatch {
     /// # Errors
     /// [`BatchError::Compression`].
     pub fn records(&self, max_bytes: usize) -> Result<DecodedRecords, BatchError> {
+        if self.is_packed() {
+            return self.unpack()?.records(max_bytes);
+        }
         let codec = self.header.attributes.codec()?;
         let bytes = match compression::decompress(codec, &self.bytes[HEADER_LEN..], max_bytes)? {
             Cow::Borrowed(_) => self.bytes.slice(HEADER_LEN..),

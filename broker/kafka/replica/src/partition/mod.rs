@@ -28,6 +28,7 @@ use super::follower::Follower;
 use super::follower_session::FollowerSession;
 use super::leader::{Leader, Leadership};
 use super::leader_stream::LeaderStream;
+use super::packer::Packer;
 use super::partitions::Wakers;
 use super::purgatory::{DelayedFetch, DelayedProduce, FetchPurgatory, ProducePurgatory};
 use super::push_compression::PushCompressor;
@@ -118,7 +119,10 @@ pub struct Partition {
     has_lost_records: AtomicBool,
     /// Another copy of the log needs this one to be compacted up to this offset.
     wanted_clean_end: AtomicI64,
+    /// Whether the journal, and the store, are to lose their records below the log start.
+    pub(crate) wants_clean_start: [AtomicBool; 2],
     disk_space: DiskSpace,
+    pub packer: Packer,
 }
 
 /// Why records of a leader were not taken.
@@ -157,7 +161,9 @@ impl Partition {
             lacks_replicas: AtomicBool::new(false),
             has_lost_records: AtomicBool::new(false),
             wanted_clean_end: AtomicI64::new(0),
+            wants_clean_start: Default::default(),
             disk_space: DiskSpace::default(),
+            packer: Packer::default(),
         });
         let observer: Weak<Self> = Arc::downgrade(&partition);
         partition.log.set_observer(observer);
@@ -273,6 +279,13 @@ impl Partition {
         if self.log.segments().last().is_some_and(|active| active.base_offset < offset) {
             self.log.roll();
         }
+    }
+
+    /// Has compaction drop the records below the log start from the batch and the object that it
+    /// cuts, even if they were compacted before.
+    pub fn request_clean_start(&self) {
+        self.request_compaction(self.log.log_start_offset() + 1);
+        self.wants_clean_start.iter().for_each(|wants| wants.store(true, Ordering::Relaxed));
     }
 
     pub(super) fn wanted_clean_end(&self) -> i64 {

@@ -12,6 +12,10 @@ pub(super) fn headers(records: &Records) -> impl Iterator<Item = BatchHeader> + 
     records.slices().iter().flat_map(|slice| batch_headers(slice).map(|(_, header)| header))
 }
 
+pub(super) fn has_packed(records: &Records) -> bool {
+    headers(records).any(|header| header.attributes.is_packed())
+}
+
 /// End offset of whole batches, `None` if there are none.
 pub(super) fn end_offset(records: &Records) -> Option<i64> {
     headers(records).last().map(|last| last.end_offset())

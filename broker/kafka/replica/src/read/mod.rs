@@ -10,6 +10,7 @@
 //! | Only the first batch with records may exceed the byte limits of a response. | `round` |
 //! | A consumer gets an empty batch only alone, and only if no records were found after it. | `gap`, `search` |
 //! | Records have reserved memory until the response is written. | `round` |
+//! | A consumer gets the original of a packed batch, and limits and memory count its size. | `round`, `originals` |
 //! | A response names the aborted transactions among its batches, and no others that would hide one. | `aborted`, `markers` |
 //!
 //! The entry point is [`Round`].
@@ -18,6 +19,7 @@ mod aborted;
 mod batches;
 mod gap;
 mod markers;
+mod originals;
 mod range;
 mod round;
 mod search;
@@ -34,6 +36,7 @@ use strandline_tiering::{Budget, Tier};
 pub use self::batches::count_records;
 pub use self::gap::has_only_gaps;
 pub use self::markers::MarkersAhead;
+pub use self::originals::Originals;
 pub use self::round::Round;
 use crate::{Isolation, Partition};
 
@@ -63,6 +66,7 @@ pub trait Readable: Sync {
 pub struct Reader<'a> {
     pub tier: Option<&'a Arc<Tier>>,
     pub markers: &'a MarkersAhead,
+    pub originals: &'a Originals,
     pub memory: &'a MemoryBudget,
     pub blocking: &'a Blocking,
     /// The client's share of the memory for reading ahead in the object store.

@@ -13,7 +13,7 @@ use strandline_tiering::Wanted;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::batches::end_offset;
+use super::batches::{end_offset, has_packed};
 use super::gap::{Gap, has_records, may_end_in_gap};
 use super::range::{self, without_records};
 use super::search::Search;
@@ -124,7 +124,7 @@ impl<'a> Round<'a> {
         if wanted.max_bytes == 0 && !is_first {
             self.is_due = true;
         } else {
-            match log.read(offset, wanted.max_bytes, end, is_first) {
+            match log.read_for_consumer(offset, wanted.max_bytes, end, is_first) {
                 Ok(LocalRead::Ready(records)) => is_complete = self.take(&mut read, records, data),
                 Ok(LocalRead::Disk(plan)) => read.source = Source::Disk(plan),
                 Err(error) => {
@@ -139,9 +139,9 @@ impl<'a> Round<'a> {
             let batch = partition.batch_bytes_max().min(pool.unwrap_or(usize::MAX) / FREE_SHARE);
             self.elsewhere += wanted.max_bytes.max(if is_first { batch } else { 0 }).max(1);
             true
-        } else if bytes(data) > 0 {
-            // The most frequent read needs no further step, and so no allocation.
-            self.limits.isolation == Isolation::ReadCommitted
+        } else if let Some(records) = data.records.as_ref().filter(|it| !it.is_empty()) {
+            // A read of small batches needs no further step, and so no allocation.
+            self.limits.isolation == Isolation::ReadCommitted || has_packed(records)
         } else {
             // It gets the room of an earlier read that finds only a gap.
             self.elsewhere > 0
@@ -156,7 +156,7 @@ impl<'a> Round<'a> {
     fn take(&mut self, read: &mut Read<'_>, records: Records, data: &mut PartitionData) -> bool {
         let skips = !self.limits.keeps_empty_batches;
         let kept = if skips { read.gap.strip(&records) } else { None };
-        self.bytes += kept.as_ref().unwrap_or(&records).len();
+        self.bytes += kept.as_ref().unwrap_or(&records).original_len();
         if self.bytes < self.limits.min_bytes {
             self.is_due |= end_offset(&records).is_some_and(|end| end < read.wanted.limit_offset);
         }
@@ -191,7 +191,7 @@ impl<'a> Round<'a> {
             memory.shrink_to(bytes);
         }
         if self.limits.isolation == Isolation::ReadCommitted {
-            for read in std::mem::take(&mut self.reads) {
+            for read in &self.reads {
                 let (data, is_stored) = (&mut self.data[read.index], read.is_stored());
                 let added =
                     self.reader.add_aborted(read.partition, read.wanted.offset, is_stored, data);
@@ -201,7 +201,32 @@ impl<'a> Round<'a> {
                 }
             }
         }
+        if !self.reads.is_empty() {
+            Box::pin(self.unpack()).await;
+        }
         (self.data, Some(memory))
+    }
+
+    /// The last step, because all others work on stored batches and may drop some.
+    async fn unpack(&mut self) {
+        let (mut places, mut packed) = (Vec::new(), Vec::new());
+        for read in &self.reads {
+            if let Some(records) = self.data[read.index].records.take_if(|it| has_packed(it)) {
+                places.push(read.index);
+                packed.push((read.partition.log().topic_partition(), records));
+            }
+        }
+        if packed.is_empty() {
+            return;
+        }
+        let originals = self.reader.originals.of(packed, self.reader.blocking).await;
+        for (index, result) in places.into_iter().zip(originals) {
+            let data = &mut self.data[index];
+            match result {
+                Ok(records) => data.records = Some(records),
+                Err(error) => *data = without_records(data.partition_index, error),
+            }
+        }
     }
 
     async fn read_elsewhere(&mut self, deadline: Instant) {
@@ -310,10 +335,12 @@ impl<'a> Round<'a> {
         for data in &mut self.data {
             // A client that does not advance past a gap must still get the other partitions.
             let is_first = total == 0 || (!has_first && has_records(data));
-            if !is_first && total + bytes(data) > self.limits.max_bytes {
+            let with_these = total + bytes(data);
+            if is_first || with_these <= self.limits.max_bytes {
+                total = with_these;
+            } else {
                 data.records = Some(Records::default());
             }
-            total += bytes(data);
             has_first |= has_records(data);
         }
         total
@@ -346,7 +373,7 @@ fn wanted(offsets: Range<i64>, max_bytes: usize, is_first: bool) -> Wanted {
 }
 
 fn bytes(data: &PartitionData) -> usize {
-    data.records.as_ref().map_or(0, Records::len)
+    data.records.as_ref().map_or(0, Records::original_len)
 }
 
 /// The client's deadline, or a later one if that leaves the object store too little time.

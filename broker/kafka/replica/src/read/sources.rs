@@ -18,7 +18,9 @@ impl<'a> Reader<'a> {
     ) -> Result<(Records, bool), ErrorCode> {
         let Wanted { offset, max_bytes, first_bytes_max, limit_offset } = wanted;
         let at_least_one = first_bytes_max > max_bytes;
-        let local = match partition.log().read(offset, max_bytes, limit_offset, at_least_one) {
+        let log = partition.log();
+        let read = log.view().read_for_consumer(offset, max_bytes, limit_offset, at_least_one);
+        let local = match read {
             Ok(LocalRead::Ready(records)) => Ok(records),
             Ok(LocalRead::Disk(plan)) => {
                 self.blocking.run(move || plan.run()).await.ok_or(ErrorCode::KafkaStorageError)?

@@ -95,6 +95,7 @@ impl World {
             }
         }
         self.reach("read from the store", self.tier.stats().reads > stored_before);
+        self.reach("unpacked", self.unpacked.get() > 0);
         self.reach("read from a follower", node != self.leader);
         for (index, reference) in self.references.iter().enumerate() {
             let checked = reference.check(starts[index], isolation, &cursors[index].delivered);
@@ -115,6 +116,7 @@ impl World {
         let reader = Reader {
             tier: Some(&self.tier),
             markers: &self.nodes[node].markers,
+            originals: &self.originals,
             memory: &self.memory,
             blocking: &self.blocking,
             read_ahead: None,
@@ -202,6 +204,9 @@ impl World {
         for batch in data.records.as_ref().unwrap().batches() {
             let batch = batch.unwrap();
             batch.verify_crc().unwrap();
+            if batch.is_packed() {
+                return Err(format!("{:?} is packed", batch.header()));
+            }
             let header = batch.header();
             let records = batch.records(usize::MAX).unwrap();
             let records = || records.iter().map(Result::unwrap);

@@ -26,7 +26,7 @@ use crate::world::World;
 const THOROUGH_SEEDS: u64 = 1_000;
 
 /// What the thorough run must have been through.
-const REACHED: [&str; 13] = [
+const REACHED: [&str; 15] = [
     "aborted records hidden",
     "batch above the limit",
     "gap at the end",
@@ -34,11 +34,13 @@ const REACHED: [&str; 13] = [
     "journal compacted",
     "marker removed",
     "merged",
+    "packed before compaction",
     "read from a follower",
     "read from the store",
     "repaired",
     "retention",
     "store compacted",
+    "unpacked",
     "unset timestamp stored",
 ];
 

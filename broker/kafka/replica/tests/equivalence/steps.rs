@@ -14,6 +14,7 @@ use strandline_protocol::codec::Records;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::{RecordBatch, RecordBatchBuilder, patch_max_timestamp};
 use strandline_replica::batch_validation::{Rules, validate};
+use strandline_replica::packer::Packer;
 use strandline_settings::{Profile, Settings, TopicConfig};
 use strandline_tiering::{
     CompactionHost, Copies, Found, Keys, MergeOutcome, Missing, ProducersAtEnd, RetentionSettings,
@@ -85,6 +86,7 @@ impl World {
                 88..90 => self.elect(node),
                 93 => self.is_compacted = !self.is_compacted,
                 94 => self.lose_object(index).await,
+                95 => self.packs = !self.packs,
                 _ => drop(self.nodes[node].journal.maintain()),
             }
         }
@@ -123,7 +125,9 @@ impl World {
 
     fn produce(&mut self, index: usize) {
         let log = self.log(self.leader, index);
-        let mut builder = RecordBatchBuilder::new(*Codec::ALL.choose(&mut self.random).unwrap());
+        let is_text = self.random.random_bool(0.4);
+        let codec = *Codec::ALL.choose(&mut self.random).unwrap();
+        let mut builder = RecordBatchBuilder::new(if is_text { Codec::None } else { codec });
         let producer = self.random.random_bool(0.7).then(|| self.random.random_range(0..PRODUCERS));
         if let Some(id) = producer {
             let known = log.producers().into_iter().find(|state| state.producer_id == id);
@@ -133,7 +137,8 @@ impl World {
         let mut records = Vec::new();
         for offset in (log.log_end_offset()..).take(self.random.random_range(1..=3)) {
             let mut value = vec![0; *[1, 1, 40, 40, 2_000].choose(&mut self.random).unwrap()];
-            self.random.fill(&mut value[..]);
+            let noise = if is_text { value.len().div_ceil(8) } else { value.len() };
+            self.random.fill(&mut value[..noise]);
             let value = self.random.random_bool(0.85).then_some(value);
             let key = self.random.random_range(0..KEYS);
             let timestamp = self.now_ms() - self.random.random_range(0..30_000);
@@ -176,7 +181,11 @@ impl World {
             }
         }
         let rules = Rules { config: &CONFIG, produce_version: 9, now_ms: self.now_ms() };
-        validate(Some(&Records::from(batch.freeze())), rules).unwrap().batch
+        let batch = validate(Some(&Records::from(batch.freeze())), rules).unwrap().batch;
+        // Also small batches, and in compacted topics, which stands for compaction that is enabled later.
+        let packed = self.packs.then(|| Packer::default().pack(&batch)).flatten();
+        self.reach("packed before compaction", packed.is_some() && self.is_compacted);
+        packed.unwrap_or(batch)
     }
 
     fn end_transaction(&mut self, index: usize) {

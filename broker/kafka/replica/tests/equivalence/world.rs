@@ -9,9 +9,10 @@ use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use strandline_log::disk::sim::SimDisk;
 use strandline_log::{Journal, JournalOptions, PartitionLog, PartitionLogOptions};
+use strandline_metrics::Counter;
 use strandline_protocol::clock::{Clock as _, ManualClock};
 use strandline_protocol::{ErrorCode, TopicPartition, Uuid};
-use strandline_replica::read::{MarkersAhead, Readable};
+use strandline_replica::read::{MarkersAhead, Originals, Readable};
 use strandline_resources::{Blocking, MemoryBudget};
 use strandline_tiering::{ChunkCacheOptions, Tier, TierOptions};
 
@@ -49,6 +50,10 @@ pub(crate) struct World {
     pub(crate) tier: Arc<Tier>,
     pub(crate) memory: MemoryBudget,
     pub(crate) blocking: Blocking,
+    pub(crate) originals: Originals,
+    pub(crate) unpacked: Counter,
+    /// `packing.enable`.
+    pub(crate) packs: bool,
     pub(crate) nodes: [Node; 2],
     pub(crate) leader: usize,
     pub(crate) leader_epoch: i32,
@@ -107,7 +112,12 @@ impl World {
         let mut random = SmallRng::seed_from_u64(seed);
         let clock = Arc::new(ManualClock::new(1_750_000_000_000));
         let (store, manifests) = (Arc::new(InMemory::new()), MemoryLog::new());
+        let unpacked = Counter::default();
         let mut world = Self {
+            // So small that it also evicts.
+            originals: Originals::new(&MemoryBudget::new(1 << 20), unpacked.clone()),
+            unpacked,
+            packs: !seed.is_multiple_of(3),
             tier: open_tier(&store, &manifests, &clock, random.random()),
             nodes: [(); 2].map(|()| Node::open(SimDisk::new(random.random(), 16 << 20), &clock)),
             memory: MemoryBudget::new(128 << 20),

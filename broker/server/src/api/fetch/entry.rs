@@ -32,6 +32,7 @@ pub(in crate::api) fn start_round<'a>(
     let reader = Reader {
         tier: broker.tier.as_ref(),
         markers: &broker.markers_ahead,
+        originals: &broker.originals,
         memory: &shares.memory,
         blocking: &shares.blocking,
         read_ahead: shares.read_ahead.as_ref(),

@@ -4,6 +4,7 @@
 use anyhow::{Result, ensure};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
+use strandline_protocol::record_batch::{BatchHeader, PACKED_HEADER_LEN};
 
 use super::{Done, Needs, Operation, Role};
 use crate::suites::common::files;
@@ -16,16 +17,25 @@ pub(super) const OPERATION: Operation =
 /// Every record has this header: the length of its name, the name, and the length of its value.
 const HEADER: &[u8] = b"\x04id\x20";
 
+/// The start of the zstd frame in a packed batch.
+const FRAME: &[u8] = b"\x28\xb5\x2f\xfd";
+
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let index = random.random_range(0..world.cluster.nodes.len());
     // A restart ends the file that is being written, and empties the caches.
     world.cluster.nodes[index].stop()?;
-    let mut places = Vec::new();
+    let (mut places, mut packed) = (Vec::new(), Vec::new());
     for path in files(&world.cluster.nodes[index].dir.join("journal"))? {
         let bytes = std::fs::read(&path)?;
-        let found = (0..).zip(bytes.windows(HEADER.len())).filter(|(_, it)| *it == HEADER);
-        places.extend(found.map(|(position, _)| (path.clone(), position)));
+        for (position, window) in (0..).zip(bytes.windows(HEADER.len())) {
+            if window == HEADER {
+                places.push((path.clone(), position));
+            } else if window == FRAME && is_packed(&bytes[..usize::try_from(position)?]) {
+                packed.push((path.clone(), position));
+            }
+        }
     }
+    let places = if !packed.is_empty() && random.random_bool(0.5) { packed } else { places };
     let Some((path, position)) = pick(random, places) else {
         return Ok(Done::NotApplicable);
     };
@@ -50,4 +60,10 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         flip(&path, position)?;
     }
     world.heal().map(|()| Done::Yes)
+}
+
+/// Whether `bytes` end with what a packed batch has in front of its frame.
+fn is_packed(bytes: &[u8]) -> bool {
+    let header = bytes.last_chunk::<PACKED_HEADER_LEN>().map(|it| BatchHeader::parse(it));
+    header.is_some_and(|header| header.is_ok_and(|it| it.attributes.is_packed()))
 }

@@ -53,9 +53,12 @@ pub(crate) struct Batch {
 /// Up to twenty records with the current time.
 pub(crate) fn draw_records(random: &mut SmallRng) -> Vec<Record> {
     let (count, timestamp) = (random.random_range(1..=20), now());
+    // Leaders pack only batches of some size.
+    let repeats = if random.random_bool(0.2) { 20..60 } else { 0..4 };
     let record = |_| {
         let id = format!("{:016x}", random.random::<u64>());
-        let value = random.random_bool(0.9).then(|| id.repeat(random.random_range(0..4)));
+        let repeats = random.random_range(repeats.clone());
+        let value = random.random_bool(0.9).then(|| id.repeat(repeats));
         Record { key: format!("k{}", random.random_range(0..KEYS)), value, timestamp, id }
     };
     (0..count).map(record).collect()
@@ -94,7 +97,10 @@ impl Producer {
         records: Vec<Record>,
         random: &mut SmallRng,
     ) -> Result<Batch> {
-        let mut builder = RecordBatchBuilder::new(CODECS[random.random_range(0..CODECS.len())]);
+        let is_packable = records.iter().flat_map(|it| &it.value).any(|it| it.len() > 300);
+        let codec = CODECS[random.random_range(0..CODECS.len())];
+        let codec = if is_packable && random.random_bool(0.7) { Codec::None } else { codec };
+        let mut builder = RecordBatchBuilder::new(codec);
         if let Some((id, epoch)) = self.identity {
             let sequence = self.sequences.entry((topic.to_owned(), partition)).or_default();
             builder = builder.producer(id, epoch, *sequence);

@@ -1,0 +1,218 @@
+//! Turns packed batches back into their originals, once for all consumers that read them at about the
+//! same time.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use foyer::{Cache, CacheBuilder, FifoConfig};
+use parking_lot::Mutex;
+use strandline_metrics::Counter;
+use strandline_protocol::codec::Records;
+use strandline_protocol::record_batch::{BatchError, RecordBatch, batch_headers};
+use strandline_protocol::{ErrorCode, TopicPartition};
+use strandline_resources::{Blocking, Charge, MemoryBudget};
+
+/// The cache has the size of the pool for responses, divided by this.
+const POOL_SHARE: u64 = 8;
+
+/// Up to this many bytes of a response are unpacked by the thread of its request, which takes about
+/// as long as handing them to another.
+const INLINE_BYTES_MAX: usize = 256 << 10;
+
+/// The memory that an entry takes in addition to its batch.
+const ENTRY_BYTES: usize = 256;
+
+/// An offset can get another batch by truncation, compaction or repair. That has another key, so no
+/// entry ever has to be removed.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Key {
+    tp: TopicPartition,
+    base_offset: i64,
+    leader_epoch: i32,
+    crc: u32,
+    original_len: usize,
+}
+
+/// Empty until the first reader has unpacked the batch. Others wait for its lock meanwhile.
+type Slot = Arc<Mutex<Option<Bytes>>>;
+
+/// The originals of the packed batches that were read last. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Originals {
+    cache: Cache<Key, Slot>,
+    memory: Arc<Charge>,
+    unpacked: Counter,
+}
+
+/// A part of the records of one partition.
+enum Piece {
+    Ready(Bytes),
+    Packed(RecordBatch, Slot),
+}
+
+impl Originals {
+    /// `unpacked` counts the batches that were not in the cache.
+    pub fn new(memory: &MemoryBudget, unpacked: Counter) -> Self {
+        let capacity = memory.responses().limit() / POOL_SHARE;
+        let cache = CacheBuilder::new(usize::try_from(capacity).unwrap_or(usize::MAX))
+            .with_shards(1)
+            .with_eviction_config(FifoConfig::default())
+            .with_weighter(|key: &Key, _: &Slot| key.original_len + ENTRY_BYTES)
+            .build();
+        Self { cache, memory: Arc::new(memory.responses().charge()), unpacked }
+    }
+
+    /// The records of each partition without packed batches. They end before a damaged one, and are an
+    /// error if that is the first.
+    pub(super) async fn of(
+        &self,
+        reads: Vec<(TopicPartition, Records)>,
+        blocking: &Blocking,
+    ) -> Vec<Result<Records, ErrorCode>> {
+        let count = reads.len();
+        let reads: Vec<_> =
+            reads.into_iter().map(|(tp, read)| (tp, self.pieces(tp, &read))).collect();
+        self.memory.set(self.cache.usage());
+        let pieces = reads.iter().flat_map(|(_, pieces)| pieces);
+        let missing: usize = pieces.map(Piece::missing_bytes).sum();
+        let unpacked = self.unpacked.clone();
+        let unpack = move || -> Vec<_> {
+            reads.into_iter().map(|(tp, pieces)| join(tp, pieces, &unpacked)).collect()
+        };
+        if missing <= INLINE_BYTES_MAX {
+            return unpack();
+        }
+        let stopped = || vec![Err(ErrorCode::KafkaStorageError); count];
+        blocking.run(unpack).await.unwrap_or_else(stopped)
+    }
+
+    fn pieces(&self, tp: TopicPartition, read: &Records) -> Vec<Piece> {
+        let mut pieces = Vec::new();
+        for slice in read.slices() {
+            let mut start = 0;
+            for (at, _) in batch_headers(slice).filter(|(_, it)| it.attributes.is_packed()) {
+                let batch = RecordBatch::parse(&slice.slice(at..)).expect("the batch is whole");
+                pieces.extend((start < at).then(|| Piece::Ready(slice.slice(start..at))));
+                start = at + batch.bytes().len();
+                let slot = self.slot(tp, &batch);
+                let known = slot.try_lock().and_then(|original| original.clone());
+                pieces.push(known.map_or_else(|| Piece::Packed(batch, slot), Piece::Ready));
+            }
+            pieces.extend((start < slice.len()).then(|| Piece::Ready(slice.slice(start..))));
+        }
+        pieces
+    }
+
+    fn slot(&self, tp: TopicPartition, batch: &RecordBatch) -> Slot {
+        let header = batch.header();
+        let key = Key {
+            tp,
+            base_offset: header.base_offset,
+            leader_epoch: header.partition_leader_epoch,
+            crc: header.crc,
+            original_len: batch.original_len(),
+        };
+        let entry = self.cache.get(&key).unwrap_or_else(|| self.cache.insert(key, Slot::default()));
+        Arc::clone(entry.value())
+    }
+}
+
+impl Piece {
+    fn missing_bytes(&self) -> usize {
+        match self {
+            Self::Ready(_) => 0,
+            Self::Packed(batch, _) => batch.original_len(),
+        }
+    }
+
+    fn into_original(self, unpacked: &Counter) -> Result<Bytes, BatchError> {
+        let (batch, slot) = match self {
+            Self::Ready(bytes) => return Ok(bytes),
+            Self::Packed(batch, slot) => (batch, slot),
+        };
+        let mut original = slot.lock();
+        if let Some(original) = &*original {
+            return Ok(original.clone());
+        }
+        let bytes = batch.unpack()?.into_bytes();
+        unpacked.inc();
+        Ok(original.insert(bytes).clone())
+    }
+}
+
+fn join(tp: TopicPartition, pieces: Vec<Piece>, unpacked: &Counter) -> Result<Records, ErrorCode> {
+    let mut records = Records::default();
+    for piece in pieces {
+        match piece.into_original(unpacked) {
+            Ok(bytes) => records.push(bytes),
+            Err(error) if records.is_empty() => {
+                tracing::error!(partition = %tp, %error, "cannot unpack a batch");
+                return Err(ErrorCode::CorruptMessage);
+            }
+            Err(_) => break,
+        }
+    }
+    Ok(records)
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_protocol::Uuid;
+    use strandline_protocol::record_batch::RecordBatchBuilder;
+
+    use super::*;
+
+    const TP: TopicPartition = TopicPartition { topic_id: Uuid([1; 16]), partition: 0 };
+
+    /// An original and its packed form.
+    fn batch(offset: i64, value: &[u8]) -> (Bytes, Bytes) {
+        let mut builder = RecordBatchBuilder::default().base_offset(offset);
+        builder.append(0, None, Some(value), &[]).unwrap();
+        let original = builder.build().unwrap();
+        let packed = RecordBatch::parse(&original).unwrap().pack(usize::MAX).unwrap();
+        (original, packed.into_bytes())
+    }
+
+    async fn read(originals: &Originals, batches: &[&[u8]]) -> Result<Bytes, ErrorCode> {
+        let read = Records::from(Bytes::from(batches.concat()));
+        let result = originals.of(vec![(TP, read)], &Blocking::new(1)).await.remove(0);
+        result.map(|records| records.to_bytes())
+    }
+
+    #[tokio::test]
+    async fn readers_share_one_copy_until_another_batch_takes_the_offset() {
+        let unpacked = Counter::default();
+        let originals = Originals::new(&MemoryBudget::new(128 << 20), unpacked.clone());
+        let [first, plain, large] = [(0, 900), (1, 900), (2, 2 * INLINE_BYTES_MAX)]
+            .map(|(offset, len)| batch(offset, &vec![b'a'; len]));
+        for _ in 0..3 {
+            let served = read(&originals, &[&first.1, &plain.0, &large.1]).await.unwrap();
+            assert_eq!(served, [&first.0[..], &plain.0, &large.0].concat());
+        }
+        assert_eq!(unpacked.get(), 2);
+        let (original, packed) = batch(0, &[b'b'; 900]);
+        assert_eq!(read(&originals, &[&packed]).await, Ok(original));
+    }
+
+    #[tokio::test]
+    async fn a_read_ends_at_damage_and_a_repaired_copy_is_served() {
+        let originals = Originals::new(&MemoryBudget::new(128 << 20), Counter::default());
+        let [first, second] = [0, 1].map(|offset| batch(offset, &[b'a'; 900]));
+        let mut damaged = second.1.to_vec();
+        *damaged.last_mut().unwrap() ^= 1;
+        assert_eq!(read(&originals, &[&first.1, &damaged]).await, Ok(first.0));
+        assert_eq!(read(&originals, &[&damaged]).await, Err(ErrorCode::CorruptMessage));
+        assert_eq!(read(&originals, &[&second.1]).await, Ok(second.0));
+    }
+
+    #[tokio::test]
+    async fn the_cache_stays_within_its_share() {
+        let memory = MemoryBudget::new(16 << 20);
+        let originals = Originals::new(&memory, Counter::default());
+        for offset in 0..100 {
+            read(&originals, &[&batch(offset, &[b'a'; 16_000]).1]).await.unwrap();
+        }
+        let (used, share) = (memory.responses().used(), memory.responses().limit() / POOL_SHARE);
+        assert!((share / 2..=share).contains(&used), "{used} of {share}");
+    }
+}

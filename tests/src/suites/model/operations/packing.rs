@@ -1,0 +1,47 @@
+//! Turns the packing of a topic's batches off and on, and checks by the counters that leaders follow.
+
+use anyhow::Result;
+use rand::Rng as _;
+use rand::rngs::SmallRng;
+use strandline_harness::http::{get_ok, metric_sum};
+use strandline_harness::wait::wait_until;
+
+use super::produce::write_some;
+use super::protect::has_level;
+use super::{Done, Needs, Operation, Role};
+use crate::suites::model::reference::split;
+use crate::suites::model::world::{TIMEOUT, World, configs, pick};
+
+pub(super) const OPERATION: Operation =
+    Operation { name: "packing", role: Role::Optional, needs: Needs::Everything, after: None, run };
+
+const ENABLE: &str = "packing.enable";
+
+fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
+    let topics = world.reference().topics.iter().filter(|(name, topic)| {
+        split(name).0.is_empty()
+            && !topic.is_linked
+            && !topic.config("cleanup.policy").contains("compact")
+            && ["", "-1"].contains(&topic.config("retention.bytes"))
+    });
+    let name = pick(random, topics).map(|(name, _)| name.clone());
+    let Some(name) = name.filter(|_| has_level(world, 8)) else {
+        return Ok(Done::NotApplicable);
+    };
+    if random.random_bool(0.5) {
+        world.configure(&name, &configs(&[(ENABLE, "false")]))?;
+        write_some(world, random, &name)?;
+    }
+    world.configure(&name, &configs(&[(ENABLE, "true")]))?;
+    let before = packed_batches(world)?;
+    wait_until("a leader packs a batch", TIMEOUT, || {
+        write_some(world, random, &name)?;
+        Ok(packed_batches(world)? > before)
+    })?;
+    Ok(Done::Yes)
+}
+
+fn packed_batches(world: &World) -> Result<f64> {
+    let metrics = world.cluster.live().map(|node| get_ok(&node.ports.admin(), "/metrics"));
+    Ok(metric_sum(&metrics.collect::<Result<String>>()?, "strandline_packed_batches_total", &[]))
+}

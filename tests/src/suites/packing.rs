@@ -1,0 +1,212 @@
+//! `packing`: leaders pack uncompressed batches, and consumers get exactly what was produced.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use serde_json::{Value, json};
+use strandline_harness::batch::{TIMESTAMP, batch, content_hash, json_batch};
+use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::http::metric_sum;
+use strandline_harness::wait::wait_until;
+use strandline_harness::wire::{Wire, batches};
+use strandline_protocol::ErrorCode;
+use strandline_protocol::record_batch::{BatchIter, RecordBatch, RecordBatchBuilder};
+
+use crate::suite::{Class, Run, Suite, When};
+use crate::suites::admin::Api;
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "packing",
+    about: "packed batches: the level, the configs, limits of fetches, the store and later compaction",
+    when: When::Always,
+    class: Class::Waiting,
+    budget_seconds: 60,
+    needs: &[],
+    inputs: &[],
+    run,
+};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+const PACKED: &str = "strandline_packed_batches_total";
+const UNPACKED: &str = "strandline_unpacked_batches_total";
+
+/// Events in a batch of about 18 kB.
+const EVENTS: usize = 200;
+
+struct Site {
+    cluster: Cluster,
+    api: Api,
+}
+
+fn run(run: &mut Run) -> Result<()> {
+    let settings = [("metadata.initial.level", "7"), ("log.cleaner.backoff.ms", "200")];
+    let cluster = Cluster::start(&run.dir().join("cluster"), &settings)?;
+    let api = Api::new(cluster.admin_address(NODES[0])?);
+    let mut site = Site { cluster, api };
+    run.check("packing begins with level 8", level(&site));
+    run.check("configs turn it off and on", configs(&site));
+    run.check("a producer cannot send a packed batch", forgery(&site));
+    run.check("every copy serves the originals within the limits", copies(&site));
+    run.check("compaction is enabled later", compaction(&site));
+    run.check("clean stop", site.cluster.stop());
+    Ok(())
+}
+
+impl Site {
+    fn wire(&self) -> Result<Wire> {
+        Wire::connect(self.cluster.bootstrap())
+    }
+
+    fn create(&self, topic: &str, configs: &[(&str, &str)]) -> Result<()> {
+        let configs = [&[("retention.ms", "-1")], configs].concat();
+        self.wire()?.create_topic_on(topic, &NODES, &configs)
+    }
+
+    fn configure(&self, topic: &str, configs: &Value) -> Result<()> {
+        let line = format!("PATCH /v1/topics/{topic}/configs");
+        self.api.expect(204, &line, &json!({ "configs": configs })).map(drop)
+    }
+
+    fn count(&self, counter: &str) -> Result<f64> {
+        Ok(metric_sum(&self.cluster.metrics()?, counter, &[]))
+    }
+
+    /// Writes a batch, checks that it is read back unchanged, and returns whether it was packed.
+    fn packs(&self, topic: &str, sent: &[u8]) -> Result<bool> {
+        let (mut wire, before) = (self.wire()?, self.count(PACKED)?);
+        let offset = wire.produce_anywhere(topic, 0, sent)?;
+        let read = wire.fetch(topic, 0, offset, 1)?.records;
+        ensure!(content_hash(&read) == content_hash(sent), "{topic} has another batch at {offset}");
+        Ok(self.count(PACKED)? > before)
+    }
+
+    /// Waits until the leader has applied a change.
+    fn wait_until_packs(&self, topic: &str, expected: bool) -> Result<()> {
+        wait_until(&format!("packing in {topic} is {expected}"), TIMEOUT, || {
+            Ok(self.packs(topic, &keyed_batch(0)?)? == expected)
+        })
+    }
+
+    /// All batches of a topic, by fetches of at most `max_bytes`.
+    fn read(&self, topic: &str, max_bytes: i32) -> Result<Vec<Bytes>> {
+        let (mut wire, mut read, mut offset) = (self.wire()?, Vec::new(), 0);
+        wait_until(&format!("{topic} is read"), TIMEOUT, || {
+            let fetched = wire.fetch(topic, 0, offset, max_bytes)?;
+            ensure!(fetched.error == 0, "error {} at offset {offset}", fetched.error);
+            let bytes = fetched.records.len();
+            let fits = bytes <= usize::try_from(max_bytes)? || batches(&fetched.records).len() == 1;
+            ensure!(fits, "a fetch of {max_bytes} bytes at offset {offset} got {bytes}");
+            for batch in BatchIter::new(fetched.records.into()) {
+                let batch = batch?;
+                batch.verify_crc()?;
+                ensure!(!batch.is_packed(), "a consumer got a packed batch at offset {offset}");
+                offset = batch.header().end_offset();
+                read.push(batch.into_bytes());
+            }
+            Ok(offset == fetched.high_watermark)
+        })?;
+        Ok(read)
+    }
+}
+
+/// Records whose value names `round`. Half of their keys are the same in every round.
+fn keyed_batch(round: usize) -> Result<Bytes> {
+    let mut builder = RecordBatchBuilder::default();
+    for number in 0..EVENTS {
+        let key = if number % 2 == 0 { format!("{number}") } else { format!("{round}-{number}") };
+        let value = format!(r#"{{"type":"a change of an account","round":{round}}}"#);
+        builder.append(TIMESTAMP, Some(key.as_bytes()), Some(value.as_bytes()), &[])?;
+    }
+    Ok(builder.build()?)
+}
+
+fn level(site: &Site) -> Result<()> {
+    site.create("level", &[])?;
+    ensure!(!site.packs("level", &json_batch(EVENTS, 0))?, "a batch is packed at level 7");
+    site.api.expect(200, "POST /v1/cluster/level", &Value::Null)?;
+    site.wait_until_packs("level", true)
+}
+
+fn configs(site: &Site) -> Result<()> {
+    site.create("configs", &[])?;
+    site.wait_until_packs("configs", true)?;
+    for (name, off, on) in [
+        ("packing.enable", "false", "true"),
+        ("retention.bytes", "1000000000", "-1"),
+        ("cleanup.policy", "compact", "delete"),
+    ] {
+        site.configure("configs", &json!({ name: off }))?;
+        site.wait_until_packs("configs", false)?;
+        site.configure("configs", &json!({ name: on }))?;
+        site.wait_until_packs("configs", true)?;
+    }
+    ensure!(!site.packs("configs", &json_batch(10, 0))?, "a small batch is packed");
+    ensure!(!site.packs("configs", &batch(20, 1_000, 0))?, "random bytes are packed");
+    Ok(())
+}
+
+fn forgery(site: &Site) -> Result<()> {
+    site.create("forgery", &[])?;
+    site.wait_until_packs("forgery", true)?;
+    let forged = RecordBatch::parse(&json_batch(EVENTS, 0))?.pack(usize::MAX).context("packing")?;
+    let mut leader = Wire::connect(&site.cluster.address(NODES[0])?)?;
+    let (error, _) = leader.produce("forgery", 0, forged.bytes())?;
+    ensure!(error == ErrorCode::UnsupportedCompressionType.code(), "the answer is {error}");
+    Ok(())
+}
+
+fn copies(site: &Site) -> Result<()> {
+    site.create("copies", &[])?;
+    let sizes = [EVENTS, EVENTS, 3, EVENTS, 8_000].into_iter().cycle();
+    let sent: Vec<_> = sizes.zip(0..20).map(|(events, seed)| json_batch(events, seed)).collect();
+    let (mut wire, packed_before) = (site.wire()?, site.count(PACKED)?);
+    sent.iter().try_for_each(|batch| wire.produce_anywhere("copies", 0, batch).map(drop))?;
+    let packed = site.count(PACKED)? - packed_before;
+    ensure!(packed == 16.0, "{packed} batches are packed");
+    let compare = |max_bytes| {
+        let read = site.read("copies", max_bytes)?;
+        let hashes = |all: &[Bytes]| all.iter().map(|it| content_hash(it)).collect::<Vec<_>>();
+        ensure!(hashes(&read) == hashes(&sent), "other batches with fetches of {max_bytes} bytes");
+        Ok(())
+    };
+    let unpacked_before = site.count(UNPACKED)?;
+    [1, 40_000, 1 << 20].into_iter().try_for_each(compare)?;
+    let unpacked = site.count(UNPACKED)? - unpacked_before;
+    ensure!(unpacked == packed, "three readers of {packed} batches caused {unpacked} unpackings");
+    site.api.expect(200, "POST /v1/topics/copies/offload", &Value::Null)?;
+    [1, 40_000, 1 << 20].into_iter().try_for_each(compare)
+}
+
+fn compaction(site: &Site) -> Result<()> {
+    const ROUNDS: usize = 10;
+    site.create("later", &[("segment.ms", "1000"), ("min.cleanable.dirty.ratio", "0.01")])?;
+    let mut expected = BTreeMap::new();
+    for round in 0..ROUNDS {
+        let sent = keyed_batch(round)?;
+        ensure!(site.packs("later", &sent)?, "a batch is not packed");
+        expected.extend(entries(&[sent])?);
+    }
+    site.configure("later", &json!({ "cleanup.policy": "compact" }))?;
+    wait_until("only the last record of each key is left", TIMEOUT, || {
+        let found = entries(&site.read("later", 10_000)?)?;
+        let count = found.len();
+        ensure!(found.into_iter().collect::<BTreeMap<_, _>>() == expected, "the values differ");
+        Ok(count == expected.len())
+    })
+}
+
+/// The keys and values of batches, in their order.
+fn entries(batches: &[Bytes]) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    let mut entries = Vec::new();
+    for batch in batches {
+        for record in &RecordBatch::parse(batch)?.records(usize::MAX)? {
+            let record = record?;
+            let [key, value] = [record.key, record.value].map(|it| it.unwrap_or_default().to_vec());
+            entries.push((key, value));
+        }
+    }
+    Ok(entries)
+}
