@@ -7,8 +7,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use futures::FutureExt as _;
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, CertificateRevocationList,
-    CertificateRevocationListParams, CertifiedIssuer, DnType, IsCa, KeyIdMethod, KeyPair,
-    RevokedCertParams, date_time_ymd,
+    CertificateRevocationListParams, CertifiedIssuer, DnType, DnValue, IsCa, Issuer, KeyIdMethod,
+    KeyPair, RevokedCertParams, SigningKey, date_time_ymd,
 };
 use strandline_settings::{Loader, Machine, Profile};
 
@@ -42,7 +42,18 @@ fn issue(authority: &Authority, serial: u64) -> Certificate {
     params("client", serial, false).signed_by(&key(), authority).unwrap()
 }
 
-fn signed_list(authority: &Authority, serials: &[u64]) -> CertificateRevocationList {
+fn signed_list(
+    authority: &Issuer<'_, impl SigningKey>,
+    serials: &[u64],
+) -> CertificateRevocationList {
+    list_with_key_id(authority, serials, KeyIdMethod::Sha256)
+}
+
+fn list_with_key_id(
+    authority: &Issuer<'_, impl SigningKey>,
+    serials: &[u64],
+    key_identifier_method: KeyIdMethod,
+) -> CertificateRevocationList {
     let entry = |serial: &u64| RevokedCertParams {
         serial_number: (*serial).into(),
         revocation_time: date_time_ymd(2020, 1, 1),
@@ -55,7 +66,7 @@ fn signed_list(authority: &Authority, serials: &[u64]) -> CertificateRevocationL
         crl_number: 1.into(),
         issuing_distribution_point: None,
         revoked_certs: serials.iter().map(entry).collect(),
-        key_identifier_method: KeyIdMethod::Sha256,
+        key_identifier_method,
     };
     params.signed_by(authority).unwrap()
 }
@@ -150,6 +161,73 @@ fn each_key_of_an_authority_has_its_own_lists() {
     ] {
         folder.write(REVOKED, lists.concat());
         assert_eq!(clients.each_ref().map(|it| accepts(&tls, &[it])), expected);
+    }
+}
+
+/// A list that the key of `authority` has signed under another common name.
+fn renamed_list(authority: &Authority, name: DnValue, serials: &[u64]) -> String {
+    let mut params = params("", 100, true);
+    params.distinguished_name.push(DnType::CommonName, name);
+    signed_list(&Issuer::new(params, authority.key()), serials).pem().unwrap()
+}
+
+/// Its certificate does not name the key of its issuer.
+fn issue_without_key_id(authority: &Authority, serial: u64) -> Certificate {
+    let mut params = params("client", serial, false);
+    params.use_authority_key_identifier_extension = false;
+    params.signed_by(&key(), authority).unwrap()
+}
+
+#[test]
+fn a_list_of_a_trusted_authority_applies_whatever_it_calls_its_issuer() {
+    let other = authority("other");
+    for algorithm in [&rcgen::PKCS_ECDSA_P256_SHA256, &rcgen::PKCS_ECDSA_P521_SHA512] {
+        // With the second method, only the signature connects the list with the authority.
+        for method in [KeyIdMethod::Sha256, KeyIdMethod::Sha512] {
+            let mut own = params("ca", 100, true);
+            own.key_identifier_method = method;
+            let ca =
+                Authority::self_signed(own, KeyPair::generate_for(algorithm).unwrap()).unwrap();
+            let clients =
+                [issue(&ca, 1), issue_without_key_id(&ca, 1), issue(&ca, 2), issue(&other, 1)];
+            for name in [DnValue::PrintableString("ca".try_into().unwrap()), "renamed".into()] {
+                let folder = Folder::new(&other);
+                folder.write(REVOKED, renamed_list(&ca, name, &[1]));
+                let tls = folder.open().unwrap();
+                // The list is there before its authority is trusted.
+                folder.write(TRUSTED, other.pem() + &ca.pem());
+                let accepted = clients.each_ref().map(|it| accepts(&tls, &[it]));
+                assert_eq!(accepted, [false, false, true, true]);
+                assert!(refused(&tls).is_empty());
+            }
+        }
+    }
+}
+
+#[test]
+fn lists_of_one_key_apply_together_although_they_identify_it_differently() {
+    let ca = authority("ca");
+    let other = list_with_key_id(&ca, &[2], KeyIdMethod::Sha512).pem().unwrap();
+    let folder = Folder::new(&ca);
+    folder.write(REVOKED, list(&ca, &[1]) + &other);
+    let tls = folder.open().unwrap();
+    assert_eq!([1, 2, 3].map(|serial| accepts(&tls, &[&issue(&ca, serial)])), [false, false, true]);
+}
+
+#[test]
+fn a_list_of_an_intermediate_authority_applies_by_its_key_or_its_name_in_any_encoding() {
+    let root = authority("root");
+    let middle = Authority::signed_by(params("middle", 7, true), key(), &root).unwrap();
+    let folder = Folder::new(&root);
+    let tls = folder.open().unwrap();
+    for (name, revoked) in [
+        ("renamed".into(), issue(&middle, 1)),
+        (DnValue::PrintableString("middle".try_into().unwrap()), issue_without_key_id(&middle, 1)),
+        (DnValue::BmpString("Middle".try_into().unwrap()), issue_without_key_id(&middle, 1)),
+    ] {
+        folder.write(REVOKED, renamed_list(&middle, name, &[1]));
+        assert!(!accepts(&tls, &[&revoked, middle.as_ref()]));
+        assert!(accepts(&tls, &[&issue(&middle, 2), middle.as_ref()]));
     }
 }
 

@@ -94,9 +94,14 @@ impl<T> File<T> {
         if changed == self.changed && self.refusal.is_none() {
             return false;
         }
+        self.replace(changed, read())
+    }
+
+    /// Returns whether the content is usable.
+    fn replace(&mut self, changed: Option<SystemTime>, content: Result<T, String>) -> bool {
         self.changed = changed;
         self.refusal = None;
-        match read() {
+        match content {
             Ok(content) => self.content = content,
             Err(reason) => self.refusal = Some(RefusedFile { setting: self.setting, reason }),
         }
@@ -124,11 +129,19 @@ impl Files {
             let fresh = sources.read_keys()?;
             objection(&fresh, now).filter(|_| is_accepted).map_or(Ok(fresh), Err)
         };
+        let has_new_authorities = self.trusted.reload(trusted, || sources.read_trusted());
+        let read_lists = || sources.read_revoked(self.trusted.content.as_ref());
+        let has_new_lists = if has_new_authorities {
+            // The lists must be matched with their signers again.
+            self.revoked.replace(revoked, read_lists())
+        } else {
+            self.revoked.reload(revoked, read_lists)
+        };
         let replaced = [
+            has_new_authorities,
             self.keys.reload(keys, read_keys),
-            self.trusted.reload(trusted, || sources.read_trusted()),
             self.pinned.reload(pinned, || sources.read_pinned()),
-            self.revoked.reload(revoked, || sources.read_revoked(self.trusted.content.as_ref())),
+            has_new_lists,
         ];
         replaced.contains(&true)
     }

@@ -103,5 +103,13 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     ensure!(!good.has_ended()?, "a valid certificate has lost its connection");
     accepts(&["leaked", "pinned"], false)?;
     accepts(&["good", "plain"], true)?;
+
+    // The same key signs a list under another name, and without a key identifier.
+    openssl(dir, "req -x509 -key issuer.key -subj /CN=renamed -out renamed.pem")?.output()?;
+    openssl(dir, "ca -config authority -revoke good.pem")?.output()?;
+    openssl(dir, "ca -config authority -cert renamed.pem -gencrl -out revoked")?.output()?;
+    good.wait_end(TIMEOUT)?;
+    accepts(&["good", "leaked"], false)?;
+    accepts(&["plain"], true)?;
     broker.stop()
 }

@@ -4,10 +4,14 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, DnValue, IsCa,
+    Issuer, KeyIdMethod, KeyPair, RevokedCertParams, date_time_ymd,
+};
 use rustls::ClientConfig;
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::Value;
@@ -17,10 +21,14 @@ use strandline_harness::wire::Wire;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
+static NEXT_SERIAL: AtomicU64 = AtomicU64::new(1);
+
 #[derive(Debug)]
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     file: PathBuf,
+    /// The serial numbers in its revocation list.
+    revoked: Vec<u64>,
 }
 
 /// A client with a certificate.
@@ -28,6 +36,8 @@ pub(crate) struct Authority {
 pub(crate) struct Holder {
     pub(crate) pem: String,
     pub(super) key: String,
+    /// `None` unless the authority has issued it.
+    pub(crate) serial: Option<u64>,
     tls: Arc<ClientConfig>,
 }
 
@@ -38,7 +48,7 @@ fn params(common_name: &str) -> Result<CertificateParams> {
 }
 
 impl Authority {
-    /// Writes the truststore `ca.pem` and the keystore `broker.pem`.
+    /// Writes the truststore `ca.pem`, the keystore `broker.pem` and the revocation list `crl.pem`.
     pub(crate) fn create(dir: &Path) -> Result<Self> {
         let mut own = params("authority")?;
         own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -46,7 +56,8 @@ impl Authority {
         let file = dir.join("ca.pem");
         std::fs::create_dir_all(dir)?;
         std::fs::write(&file, own.self_signed(&key)?.pem())?;
-        let authority = Self { issuer: Issuer::new(own, key), file };
+        let authority = Self { issuer: Issuer::new(own, key), file, revoked: Vec::new() };
+        authority.write_list(DnValue::from("authority"))?;
         let broker = authority.issue("broker")?;
         std::fs::write(dir.join("broker.pem"), broker.key + &broker.pem)?;
         Ok(authority)
@@ -54,7 +65,39 @@ impl Authority {
 
     pub(crate) fn issue(&self, common_name: &str) -> Result<Holder> {
         let key = KeyPair::generate()?;
-        self.holder(&params(common_name)?.signed_by(&key, &self.issuer)?, &key)
+        let (mut params, serial) =
+            (params(common_name)?, NEXT_SERIAL.fetch_add(1, Ordering::Relaxed));
+        params.serial_number = Some(serial.into());
+        let holder = self.holder(&params.signed_by(&key, &self.issuer)?, &key)?;
+        Ok(Holder { serial: Some(serial), ..holder })
+    }
+
+    /// Adds a certificate to the list, which calls its issuer `name` from now on.
+    pub(crate) fn revoke(&mut self, serial: u64, name: DnValue) -> Result<()> {
+        self.revoked.push(serial);
+        self.write_list(name)
+    }
+
+    fn write_list(&self, name: DnValue) -> Result<()> {
+        let entry = |serial: &u64| RevokedCertParams {
+            serial_number: (*serial).into(),
+            revocation_time: date_time_ymd(2020, 1, 1),
+            reason_code: None,
+            invalidity_date: None,
+        };
+        let list = CertificateRevocationListParams {
+            this_update: date_time_ymd(2020, 1, 1),
+            next_update: date_time_ymd(2040, 1, 1),
+            crl_number: u64::try_from(self.revoked.len() + 1)?.into(),
+            issuing_distribution_point: None,
+            revoked_certs: self.revoked.iter().map(entry).collect(),
+            key_identifier_method: KeyIdMethod::Sha256,
+        };
+        let mut signer = CertificateParams::default();
+        signer.distinguished_name.push(DnType::CommonName, name);
+        let next = self.file.with_file_name("crl.next");
+        std::fs::write(&next, list.signed_by(&Issuer::new(signer, self.issuer.key()))?.pem()?)?;
+        Ok(std::fs::rename(next, self.file.with_file_name("crl.pem"))?)
     }
 
     /// A client that trusts this authority, but is unknown to it.
@@ -73,7 +116,12 @@ impl Authority {
                 vec![certificate.der().clone()],
                 PrivateKeyDer::Pkcs8(key.serialize_der().into()),
             )?;
-        Ok(Holder { pem: certificate.pem(), key: key.serialize_pem(), tls: Arc::new(tls) })
+        Ok(Holder {
+            pem: certificate.pem(),
+            key: key.serialize_pem(),
+            serial: None,
+            tls: Arc::new(tls),
+        })
     }
 }
 

@@ -1,9 +1,10 @@
-//! Registers a certificate for the tenant's administrator, and may end an earlier registration.
-//! Every later comparison logs in with all certificates of the history.
+//! Registers a certificate for the tenant's administrator, and may end an earlier registration or
+//! revoke an earlier certificate. Every later comparison logs in with all certificates of the history.
 
 use anyhow::Result;
 use rand::Rng as _;
 use rand::rngs::SmallRng;
+use rcgen::DnValue;
 use serde_json::{Value, json};
 
 use super::protect::has_level;
@@ -32,6 +33,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         persist(|| world.operator()?.expect(204, &line, &Value::Null))?;
         world.certificates[index].has_ended = true;
     }
+    if random.random_bool(0.7) {
+        revoke(world, random)?;
+    }
     // If its registration were lost, the first kind would log in by its subject, the second not at all.
     let holder = match random.random_bool(0.7) {
         true => world.authority.issue("stranger")?,
@@ -47,4 +51,23 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     world.snapshot()?;
     world.cluster.live().try_for_each(|node| world.compare_certificates(node.ports))?;
     Ok(Done::Yes)
+}
+
+/// The list names its issuer as the certificates do, in another encoding, or differently.
+fn revoke(world: &mut World, random: &mut SmallRng) -> Result<()> {
+    let valid = world.certificates.iter().enumerate().filter(|(_, it)| !it.has_ended);
+    let issued = valid.filter_map(|(index, it)| Some((index, it.holder.serial?)));
+    // The former release applies only the first kind.
+    let is_mixed = strandline_harness::tools::mixed_program()?.is_some();
+    let Some((index, serial)) = pick(random, issued).filter(|_| !is_mixed) else { return Ok(()) };
+    let name = match random.random_range(0..3) {
+        0 => DnValue::from("authority"),
+        1 => DnValue::PrintableString("authority".try_into()?),
+        _ => DnValue::from("renamed"),
+    };
+    let id = world.certificates[index].id.clone();
+    world.note(format_args!("revoked the certificate {id} as {name:?}"));
+    world.authority.revoke(serial, name)?;
+    world.certificates[index].has_ended = true;
+    Ok(())
 }

@@ -13,6 +13,7 @@ pub(crate) struct Certificate {
     pub(crate) holder: Holder,
     /// A time just before its registration.
     pub(crate) since: i64,
+    /// Whether its registration has ended, or its authority has revoked it.
     pub(crate) has_ended: bool,
 }
 

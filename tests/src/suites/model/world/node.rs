@@ -147,6 +147,7 @@ impl Node {
             ),
             format!("ssl.keystore.location={}", self.dir.with_file_name("broker.pem").display()),
             format!("ssl.truststore.location={}", self.dir.with_file_name("ca.pem").display()),
+            format!("ssl.crl.location={}", self.dir.with_file_name("crl.pem").display()),
             format!("admin.listener={}", self.ports.admin()),
             // Between zones, even small batches are replicated with compression.
             format!("broker.rack=zone-{}", self.id),
