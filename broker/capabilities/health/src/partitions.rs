@@ -9,7 +9,8 @@ use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
 use strandline_metrics::topic_label;
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::DEFAULT_LEADER_ZONES;
+use strandline_settings::own_settings::{DEFAULT_LEADER_ZONES, TIER_READ_ONLY};
+use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
 
 /// Partitions that a finding names. A report keeps this many for each tenant.
 pub(crate) const NAMES_MAX: usize = 10;
@@ -79,9 +80,36 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
         (degraded, behind),
         (crowded.about("racks"), crowded_partitions(topology)),
     ];
-    let all = offline.chain(others).chain(outside_zones(topology, settings));
+    let all = offline.chain(others).chain(undecided_tiering(topology, settings));
+    let all = all.chain(outside_zones(topology, settings));
     all.filter_map(|(finding, partitions)| about_partitions(finding, topology, &partitions))
         .collect()
+}
+
+/// The topics that are not tiered although nobody has chosen that. They are older than the bucket, or
+/// a broker that did not know of it has created them.
+fn undecided_tiering(
+    topology: &Topology,
+    settings: &Settings,
+) -> [(HealthFinding, Vec<TopicPartition>); 2] {
+    let finding = HealthKind::Bucket.finding(
+        "are not backed up, because their topics do not set remote.storage.enable",
+        "A restore would recreate them empty.",
+        "For each topic, run: strandline topic alter TOPIC --set remote.storage.enable=true. If it \
+         needs no backup, set that config to false. tier.default.enable decides for all of them.",
+    );
+    let expects_backup = settings.tiers_by_default() && !settings.get(&TIER_READ_ONLY);
+    let (mut own, mut of_tenants) = (Vec::new(), Vec::new());
+    for topic in topology.topics() {
+        if expects_backup && !topic.configs.contains_key(REMOTE_STORAGE_ENABLE.name) {
+            let numbers = (0..).take(topic.partitions.len());
+            let list = if topic.tenant.is_empty() { &mut own } else { &mut of_tenants };
+            list.extend(numbers.map(|partition| TopicPartition { topic_id: topic.id, partition }));
+        }
+    }
+    // A tenant must not be able to make the operator's cluster unhealthy by removing a config.
+    let notice = finding.clone().about("not_tiered of tenants").into_notice();
+    [(finding.about("not_tiered"), own), (notice, of_tenants)]
 }
 
 /// Notices about `leader.zones` that cannot be followed.

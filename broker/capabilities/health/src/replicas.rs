@@ -83,8 +83,7 @@ impl ReplicaHealth {
         let finding = HealthKind::Reads.finding(
             format!("are tiered, but broker {id} has no tier.url"),
             "Where it leads, consumers of old records wait, and nothing is uploaded or expires.",
-            "Set tier.url on that broker to the cluster's object store, and restart it. Topics that \
-             were created through it meanwhile are not tiered: set remote.storage.enable=true on them.",
+            "Set tier.url on that broker to the cluster's object store, and restart it.",
         );
         about_partitions(
             finding.about(format!("tier.url {id}")),

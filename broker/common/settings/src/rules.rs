@@ -25,6 +25,27 @@ pub fn check_topic(
     before: Option<&BTreeMap<String, String>>,
     after: &BTreeMap<String, String>,
 ) -> Result<(), Refused> {
+    check(settings, settings.tiering(), before, after)
+}
+
+/// As [`check_topic`] for a new topic, in a cluster that `has_store` even if this broker lacks it.
+///
+/// # Errors
+/// The first violation.
+pub fn check_new_topic(
+    settings: &Settings,
+    has_store: bool,
+    overrides: &BTreeMap<String, String>,
+) -> Result<(), Refused> {
+    check(settings, has_store, None, overrides)
+}
+
+fn check(
+    settings: &Settings,
+    has_store: bool,
+    before: Option<&BTreeMap<String, String>>,
+    after: &BTreeMap<String, String>,
+) -> Result<(), Refused> {
     for (name, text) in after {
         let setting = topic_setting(name).ok_or_else(|| unknown_topic_setting(name))?;
         setting.parse_kafka(text).map_err(|invalid| Refused(invalid.to_string()))?;
@@ -37,7 +58,8 @@ pub fn check_topic(
     let values = Values { settings, overrides: after };
     compaction(&values)?;
     let was_tiered = before.is_some_and(|before| settings.topic(before).wants_store);
-    tiering(&values, was_tiered)?;
+    // While a bucket is added to one broker after another, the others still change its topics.
+    tiering(&values, has_store || was_tiered)?;
     table(&values)?;
     replication_path(&values, before)?;
     if was_tiered {
@@ -46,11 +68,15 @@ pub fn check_topic(
     Ok(())
 }
 
-/// Enables tiering in the overrides of a new topic if a store is configured and no setting says
+/// Enables tiering in the overrides of a new topic if the cluster `has_store` and no setting says
 /// otherwise. The choice is stored on the topic, so that brokers with other settings or an older
 /// version agree on it.
-pub fn tier_by_default(settings: &Settings, overrides: &mut BTreeMap<String, String>) {
-    if settings.tiers_by_default() {
+pub fn tier_by_default(
+    settings: &Settings,
+    has_store: bool,
+    overrides: &mut BTreeMap<String, String>,
+) {
+    if has_store && settings.is_tier_default_unset() {
         let name = topic::REMOTE_STORAGE_ENABLE.name.to_owned();
         overrides.entry(name).or_insert_with(|| "true".to_owned());
     }
@@ -180,12 +206,11 @@ fn table(values: &Values<'_>) -> Result<(), Refused> {
 
 /// Kafka's rules for tiered topics. A topic that is tiered only by the cluster's default need not
 /// follow them: it is not tiered where they fail.
-fn tiering(values: &Values<'_>, was_tiered: bool) -> Result<(), Refused> {
+fn tiering(values: &Values<'_>, has_store: bool) -> Result<(), Refused> {
     if !values.sets(&topic::REMOTE_STORAGE_ENABLE) || !values.get(&topic::REMOTE_STORAGE_ENABLE) {
         return Ok(());
     }
-    // While a bucket is added to one broker after another, the others still change its topics.
-    if !values.settings.tiering() && !was_tiered {
+    if !has_store {
         return refuse(
             "Tiered Storage functionality is disabled in the broker. Topic cannot be configured \
              with remote log storage.",

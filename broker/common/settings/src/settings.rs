@@ -137,8 +137,11 @@ impl Settings {
 
     /// Whether new topics are tiered because there is a store and `tier.default.enable` is not set.
     pub fn tiers_by_default(&self) -> bool {
-        let unset = (Value::Bool(false), ConfigSource::Default);
-        self.tiering() && self.effective(TIER_DEFAULT_ENABLE.setting()) == unset
+        self.tiering() && self.is_tier_default_unset()
+    }
+
+    pub(super) fn is_tier_default_unset(&self) -> bool {
+        self.effective(TIER_DEFAULT_ENABLE.setting()) == (Value::Bool(false), ConfigSource::Default)
     }
 
     /// All values of `setting`, the effective one first and the default, which may be null, last.

@@ -37,6 +37,17 @@ type Configs = BTreeMap<String, String>;
 #[error("{0}")]
 pub struct PolicyViolation(pub String);
 
+/// Whether the cluster has an object store, even if this broker's settings lack it. The id of a store
+/// stays in the metadata after the last topic has left it, so that alone does not count.
+pub fn cluster_has_store(topology: &Topology, settings: &Settings) -> bool {
+    let is_tiered = |configs: &Configs| {
+        configs.get(REMOTE_STORAGE_ENABLE.name).is_some_and(|value| value == "true")
+    };
+    settings.tiering()
+        || !topology.tier_store_id.is_zero()
+            && topology.topics().any(|topic| is_tiered(&topic.configs))
+}
+
 /// The rules for the topics of one tenant. Values that are no valid configs pass: the caller
 /// checks those afterwards, as it does without a policy.
 #[derive(Debug, Default)]
@@ -60,6 +71,11 @@ impl TopicPolicy {
             let forbidden = TopicRule { is_forbidden: true, ..TopicRule::default() };
             rules.entry(REPLICATION_PATH.name.to_owned()).or_insert(forbidden);
         }
+        // A plan does not know whether the cluster has an object store.
+        if rules.contains_key(REMOTE_STORAGE_ENABLE.name) && !cluster_has_store(topology, settings)
+        {
+            rules.remove(REMOTE_STORAGE_ENABLE.name);
+        }
         let plan = plan_name(topology, tenant).unwrap_or_default();
         Self::new(settings, (&plan, rules), retention, topology.brokers.len())
     }
@@ -82,10 +98,6 @@ impl TopicPolicy {
             stored.entry(RETENTION_MS.name.to_owned()).or_default();
             stored.entry(CLEANUP_POLICY.name.to_owned()).or_default();
         }
-        // A plan does not know whether the cluster has an object store.
-        if !settings.tiering() {
-            stored.remove(REMOTE_STORAGE_ENABLE.name);
-        }
         if stored.is_empty() {
             return Self::default();
         }
@@ -96,7 +108,8 @@ impl TopicPolicy {
         let factor = settings.get(&DEFAULT_REPLICATION_FACTOR);
         inherited.insert(REPLICATION_FACTOR.to_owned(), factor.to_string());
         let mut usual = Configs::new();
-        rules::tier_by_default(settings, &mut usual);
+        // Without a store, there is no rule about tiering.
+        rules::tier_by_default(settings, true, &mut usual);
         let rule = |(name, stored): (String, TopicRule)| {
             let usual =
                 usual.get(&name).or_else(|| inherited.get(&name)).cloned().unwrap_or_default();

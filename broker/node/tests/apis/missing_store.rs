@@ -129,5 +129,29 @@ async fn a_topic_that_has_left_the_tier_needs_no_store() {
     assert_eq!(fetch(&node, id, 0).await, ErrorCode::OffsetOutOfRange);
     apply_retention(&node, id).await;
     assert_eq!(log(&node, id).log_start_offset(), 2);
+    node.ask(7, &create(vec![topic("later", 1, &[])])).await;
+    assert_eq!(stored_tiering(&node, "later"), None);
+    node.stop().await;
+}
+
+fn stored_tiering(node: &Node, name: &str) -> Option<String> {
+    let topology = node.broker().metadata.topology();
+    topology.topic_by_name("", name).unwrap().configs.get(TIERED).cloned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_topic_is_tiered_while_the_cluster_uses_a_store() {
+    let node = Node::start(Arc::new(AllowAll), &["tier.url=memory", OFTEN]).await;
+    offloaded_topic(&node, &[]).await;
+    let node = node.start_again_with(&[OFTEN]).await;
+    for (name, configs, expected) in [
+        ("plain", &[][..], "true"),
+        ("on", &[(TIERED, "true")], "true"),
+        ("off", &[(TIERED, "false")], "false"),
+    ] {
+        let created = node.ask(7, &create(vec![topic(name, 1, configs)])).await;
+        assert_eq!(created.topics[0].error_code, 0, "{name}");
+        assert_eq!(stored_tiering(&node, name).as_deref(), Some(expected), "{name}");
+    }
     node.stop().await;
 }

@@ -17,8 +17,8 @@ use strandline_protocol::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 use strandline_resources::random_id;
-use strandline_security::pin_retention;
 use strandline_security::{Namespace, Operation, Resource, Tenant, TopicPolicy, check_topic_name};
+use strandline_security::{cluster_has_store, pin_retention};
 use strandline_settings::broker_settings::{DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS};
 use strandline_settings::own_settings::DEFAULT_LEADER_ZONES;
 use strandline_settings::{Settings, describe, rules};
@@ -157,7 +157,7 @@ fn plan(
         return Err(ApiError::new(ErrorCode::InvalidTopicException, text));
     }
     let policy = TopicPolicy::of(topology, settings, tenant.name());
-    let configs = overrides(settings, &policy, topic)?;
+    let configs = overrides(topology, settings, &policy, topic)?;
     let partitions = if topic.assignments.is_empty() {
         automatic_assignment(topology, settings, &policy, topic, &configs, *budget)?
     } else {
@@ -185,6 +185,7 @@ fn too_many() -> ApiError {
 }
 
 fn overrides(
+    topology: &Topology,
     settings: &Settings,
     policy: &TopicPolicy,
     topic: &CreatableTopic,
@@ -198,8 +199,10 @@ fn overrides(
         overrides.insert(config.name.to_string(), value.to_string());
     }
     policy.admit_configs(&mut overrides)?;
-    rules::tier_by_default(settings, &mut overrides);
-    rules::check_topic(settings, None, &overrides).map_err(|refused| invalid(refused.0))?;
+    let has_store = cluster_has_store(topology, settings);
+    rules::tier_by_default(settings, has_store, &mut overrides);
+    rules::check_new_topic(settings, has_store, &overrides)
+        .map_err(|refused| invalid(refused.0))?;
     pin_retention(settings, &mut overrides);
     Ok(rules::canonical_topic(&overrides))
 }
