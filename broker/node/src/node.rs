@@ -89,6 +89,8 @@ impl Node {
         let outputs = Outputs { audit_lines, exporter };
         let process = Process::new(settings, clock, warnings);
         bound.iter().flat_map(|it| &it.listener().tls).for_each(|tls| process.tls.add(tls));
+        let authenticators = bound.iter().filter_map(|it| it.listener().authenticator.clone());
+        process.authenticators.lock().extend(authenticators);
         let http = HttpPorts::open(&process, &bound).await?;
         let joined = Box::pin(Joined::start(&process, discovery, authorizer, audit)).await?;
         let replicas = Box::pin(Replicas::start(&process, &joined, &bound)).await?;

@@ -25,6 +25,8 @@ pub struct TokenRules {
     pub subject_claim: String,
     /// The claim that lists the groups of the user.
     pub groups_claim: Option<String>,
+    /// What separates the groups if that claim is one string.
+    pub groups_delimiter: Option<String>,
 }
 
 impl Default for TokenRules {
@@ -35,6 +37,7 @@ impl Default for TokenRules {
             clock_skew: Duration::from_secs(30),
             subject_claim: "sub".to_owned(),
             groups_claim: None,
+            groups_delimiter: None,
         }
     }
 }
@@ -44,8 +47,10 @@ impl Default for TokenRules {
 pub struct Token {
     /// The user.
     pub subject: String,
-    /// Its groups, sorted. Empty without [`TokenRules::groups_claim`].
+    /// Its groups, sorted. Some may have the [`GROUP_PART_PREFIX`](crate::GROUP_PART_PREFIX).
     pub groups: Vec<String>,
+    /// Whether it has the [`TokenRules::groups_claim`], even an empty one.
+    pub has_groups_claim: bool,
     /// The end of its validity, since 1970.
     pub expires: Duration,
 }
@@ -165,10 +170,14 @@ impl TokenRules {
         let expires = decoded.claims["exp"].as_f64().ok_or_else(|| claim("exp"))?;
         let expires = Duration::try_from_secs_f64(expires).map_err(|_| claim("exp"))?;
         let groups = match &self.groups_claim {
-            Some(name) => token_groups::read(&decoded.claims, name).map_err(TokenError::Groups)?,
-            None => Vec::new(),
+            Some(name) => {
+                token_groups::read(&decoded.claims, name, self.groups_delimiter.as_deref())
+                    .map_err(TokenError::Groups)?
+            }
+            None => None,
         };
-        Ok(Token { subject, groups, expires })
+        let has_groups_claim = groups.is_some();
+        Ok(Token { subject, groups: groups.unwrap_or_default(), has_groups_claim, expires })
     }
 }
 

@@ -41,3 +41,4 @@ pub use scram::{
     ScramServer,
 };
 pub use secret::Secret;
+pub use token_groups::GROUP_PART_PREFIX;

@@ -201,10 +201,12 @@ impl Rules<'_> {
     fn verdict(self, rules: &[AclRule], operation: Operation) -> Option<bool> {
         let own = self.rules_of(rules, self.principal.kind(), self.principal.name());
         let common = self.rules_of(rules, Principal::USER, ANY_USER);
-        let groups = self.principal.groups().iter();
-        let by_group = groups.flat_map(|group| self.rules_of(rules, Principal::GROUP, group));
+        let of_group = |group| self.rules_of(rules, Principal::GROUP, group);
+        let by_group = self.principal.groups().flat_map(of_group);
+        let by_part = self.principal.group_parts().flat_map(of_group);
+        let by_part = by_part.filter(|rule| rule.permission != ALLOW);
         let mut verdict = None;
-        for rule in own.chain(common).chain(by_group) {
+        for rule in own.chain(common).chain(by_group).chain(by_part) {
             if covers(rule, operation) && is_host(&rule.host, self.host) {
                 if rule.permission != ALLOW {
                     return Some(false);
@@ -434,6 +436,23 @@ mod tests {
         assert_eq!(decide("acme", "t"), Decision::NoRule);
         assert_eq!(decide("acme", "shared"), Decision::Allowed);
         assert_eq!(decide("bolt", "shared"), Decision::NoRule);
+    }
+
+    #[test]
+    fn only_denials_apply_to_the_parts_of_a_joined_group() {
+        let acls = acls(&[
+            "ALLOW Group:eng * Read plans",
+            "ALLOW Group:eng,guests * Read news",
+            "ALLOW User:bob * Read pay",
+            "DENY Group:guests * Read pay",
+        ]);
+        let groups = ["\0eng", "\0guests", "eng,guests"].map(str::to_owned);
+        let bob = Principal::user("bob").with_groups(groups.to_vec());
+        let decide =
+            |name| of_client(&acls, "", &bob).decide(Operation::Read, Resource::topic(name));
+        assert_eq!(decide("plans"), Decision::NotNamed);
+        assert_eq!(decide("news"), Decision::Allowed);
+        assert_eq!(decide("pay"), Decision::Denied);
     }
 
     #[test]

@@ -41,7 +41,7 @@ impl Admission {
 }
 
 fn refusal_of_groups(topology: &Topology, caller: Caller<'_>) -> Option<String> {
-    if caller.principal.groups().is_empty() {
+    if !caller.principal.has_groups() {
         return None;
     }
     // An older broker would ignore what is denied to them.

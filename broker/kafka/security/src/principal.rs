@@ -4,6 +4,8 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
+use strandline_auth::GROUP_PART_PREFIX;
+
 /// Type and name of a client, printed as in Kafka: `User:alice`.
 ///
 /// It also has the groups that its token lists, which are compared but not printed. Use
@@ -12,7 +14,7 @@ use std::sync::Arc;
 pub struct Principal {
     kind: Cow<'static, str>,
     name: Arc<str>,
-    /// `None` instead of an empty list.
+    /// `None` instead of an empty list. It includes the [parts](Self::group_parts).
     groups: Option<Arc<Vec<String>>>,
 }
 
@@ -49,7 +51,7 @@ impl Principal {
         if self.groups.is_none() {
             return self.to_string();
         }
-        let names = std::iter::once(self.to_string()).chain(self.groups().iter().cloned());
+        let names = std::iter::once(self.to_string()).chain(self.entries().iter().cloned());
         names.collect::<serde_json::Value>().to_string().replace(':', r"\u003a")
     }
 
@@ -111,8 +113,9 @@ impl Principal {
 
     /// In the operator's ACLs, `Group:TENANT/NAME` means users of that tenant, and never its own.
     fn without_groups_of_tenants(self) -> Self {
-        let mut own = self.groups().to_vec();
-        own.retain(|group| {
+        let mut own = self.entries().to_vec();
+        own.retain(|entry| {
+            let group = entry.trim_start_matches(GROUP_PART_PREFIX);
             !group.split_once('/').is_some_and(|(first, _)| Tenant::is_valid(first))
         });
         self.with_groups(own)
@@ -123,7 +126,21 @@ impl Principal {
         self.kind == other.kind && self.name == other.name
     }
 
-    pub fn groups(&self) -> &[String] {
+    pub fn groups(&self) -> impl Iterator<Item = &str> {
+        self.entries().iter().map(String::as_str).filter(|it| !it.starts_with(GROUP_PART_PREFIX))
+    }
+
+    /// The groups that it may be in, because its token has them in one string and no delimiter is
+    /// set. Only denials apply to them.
+    pub(crate) fn group_parts(&self) -> impl Iterator<Item = &str> {
+        self.entries().iter().filter_map(|entry| entry.strip_prefix(GROUP_PART_PREFIX))
+    }
+
+    pub(crate) fn has_groups(&self) -> bool {
+        self.groups.is_some()
+    }
+
+    fn entries(&self) -> &[String] {
         self.groups.as_deref().map_or(&[], Vec::as_slice)
     }
 
@@ -228,7 +245,7 @@ mod tests {
 
     #[test]
     fn groups_reach_another_broker_or_the_principal_does_not() {
-        let alice = member("alice", &["urn:a", "\\:\",", "/b"]);
+        let alice = member("alice", &["urn:a", "\\:\",", "/b", "\0part"]);
         for principal in [alice.clone(), alice.inspecting()] {
             assert_eq!(Principal::parse(&principal.encode()), None);
             assert_eq!(Principal::decode(&principal.encode()), Some(principal));
@@ -244,9 +261,11 @@ mod tests {
         let all = ["/staff/eng", "acme/eng", "eng"];
         let placed =
             |user, with_tenants| member(user, &all).resolve_tenant(with_tenants).unwrap().1;
-        assert_eq!(placed("op", true).groups(), ["/staff/eng", "eng"]);
-        assert_eq!(placed("op", false).groups(), all);
-        assert_eq!(placed("bolt/bob", true).groups(), all);
+        assert!(placed("op", true).groups().eq(["/staff/eng", "eng"]));
+        assert!(placed("op", false).groups().eq(all));
+        assert!(placed("bolt/bob", true).groups().eq(all));
+        let joined = member("op", &["\0acme/eng", "\0guests", "acme/eng,guests"]);
+        assert!(joined.resolve_tenant(true).unwrap().1.group_parts().eq(["guests"]));
     }
 
     /// They would have the rights of the operator's users otherwise.

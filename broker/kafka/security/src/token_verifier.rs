@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
@@ -10,9 +11,9 @@ use strandline_settings::ListenerSettings;
 use strandline_settings::security_settings::{
     SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE, SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER,
     SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS, SASL_OAUTHBEARER_EXPECTED_AUDIENCE,
-    SASL_OAUTHBEARER_EXPECTED_ISSUER, SASL_OAUTHBEARER_GROUPS_CLAIM_NAME,
-    SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS, SASL_OAUTHBEARER_JWKS_ENDPOINT_URL,
-    SASL_OAUTHBEARER_SUB_CLAIM_NAME,
+    SASL_OAUTHBEARER_EXPECTED_ISSUER, SASL_OAUTHBEARER_GROUPS_CLAIM_DELIMITER,
+    SASL_OAUTHBEARER_GROUPS_CLAIM_NAME, SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS,
+    SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, SASL_OAUTHBEARER_SUB_CLAIM_NAME,
 };
 use tokio::sync::Mutex;
 
@@ -34,6 +35,18 @@ pub struct TokenVerifier {
     keys: ArcSwap<Keys>,
     /// Held while they are read.
     reading: Mutex<()>,
+    was_claim_present: AtomicBool,
+    was_claim_absent: AtomicBool,
+}
+
+/// The claim for groups, and what the valid tokens since the start have shown about it.
+#[derive(Debug, Clone, Copy)]
+pub struct GroupsClaim<'a> {
+    pub name: &'a str,
+    /// The URL of the provider's keys.
+    pub provider: &'a str,
+    pub was_present: bool,
+    pub was_absent: bool,
 }
 
 #[derive(Debug, Default)]
@@ -85,6 +98,10 @@ impl TokenVerifier {
             clock_skew: Duration::from_secs(u64::try_from(skew).unwrap_or(0)),
             subject_claim: settings.get(&SASL_OAUTHBEARER_SUB_CLAIM_NAME),
             groups_claim: settings.get(&SASL_OAUTHBEARER_GROUPS_CLAIM_NAME),
+            // Values of settings are trimmed, so a space needs a name.
+            groups_delimiter: settings
+                .get(&SASL_OAUTHBEARER_GROUPS_CLAIM_DELIMITER)
+                .map(|it| if it == "space" { " ".to_owned() } else { it }),
         };
         let keys = match file(&url) {
             Some(path) => {
@@ -101,6 +118,18 @@ impl TokenVerifier {
             unknown_key_pause: UNKNOWN_KEY_INTERVAL,
             keys: ArcSwap::from_pointee(keys),
             reading: Mutex::default(),
+            was_claim_present: AtomicBool::default(),
+            was_claim_absent: AtomicBool::default(),
+        })
+    }
+
+    /// `None` if groups are not read.
+    pub fn groups_claim(&self) -> Option<GroupsClaim<'_>> {
+        Some(GroupsClaim {
+            name: self.rules.groups_claim.as_deref()?,
+            provider: &self.url,
+            was_present: self.was_claim_present.load(Ordering::Relaxed),
+            was_absent: self.was_claim_absent.load(Ordering::Relaxed),
         })
     }
 
@@ -126,16 +155,20 @@ impl TokenVerifier {
 
     async fn verify_with(&self, token: &str, rules: &TokenRules) -> Result<Token, TokenError> {
         let keys = self.keys.load_full();
-        let outcome = keys.keys.verify(token, rules);
+        let mut outcome = keys.keys.verify(token, rules);
         let age = match outcome {
             Err(TokenError::UnknownKey) => self.unknown_key_pause.min(self.refresh_interval),
             _ => self.refresh_interval,
         };
-        if !keys.are_older_than(age) {
-            return outcome;
+        if keys.are_older_than(age) {
+            self.refresh(age).await;
+            outcome = self.keys.load().keys.verify(token, rules);
         }
-        self.refresh(age).await;
-        self.keys.load().keys.verify(token, rules)
+        let token = outcome?;
+        let seen =
+            if token.has_groups_claim { &self.was_claim_present } else { &self.was_claim_absent };
+        seen.store(true, Ordering::Relaxed);
+        Ok(token)
     }
 
     /// Reads the keys, unless another task has just done so. If it fails, the former ones stay.

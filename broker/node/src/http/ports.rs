@@ -60,7 +60,7 @@ impl HttpPorts {
         let guard = Guard::open(&process.settings, first, &clients, Arc::clone(&process.stages));
         let guard = guard.map_err(StartError::Listen)?;
         ports.has_tls = guard.tls.is_some();
-        watch_certificates(process, &guard);
+        watch_logins(process, &guard);
         if let Some((socket, address)) = registry {
             if guard.is_open_at(address) {
                 tracing::warn!(
@@ -122,7 +122,7 @@ async fn open_records(
     };
     let guard = Guard::for_records(settings, clients, Arc::clone(&process.stages));
     let guard = guard.map_err(StartError::Listen)?;
-    watch_certificates(process, &guard);
+    watch_logins(process, &guard);
     if guard.is_open_at(address) {
         tracing::warn!(
             "the HTTP port {address} has no authentication: anyone who can reach it can write and read records"
@@ -133,7 +133,8 @@ async fn open_records(
     Ok(Some(format!("{scheme}://{}", reachable(address))))
 }
 
-fn watch_certificates(process: &Process, guard: &Guard) {
+fn watch_logins(process: &Process, guard: &Guard) {
+    process.authenticators.lock().extend(guard.authenticator.clone());
     if let Some(tls) = &guard.tls {
         process.tls.add(tls);
         process.metrics.add_source(Box::new(Arc::clone(tls)));

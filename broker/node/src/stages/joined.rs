@@ -93,7 +93,7 @@ impl Joined {
             supervisor: supervisor.clone(),
             link: link.clone(),
         });
-        health.add(Arc::new(IgnoredDenials::new(settings, metadata.clone())));
+        health.add(Arc::new(IgnoredDenials::new(Arc::clone(process), metadata.clone())));
         health.add(Arc::new(OwnHealth::new(Arc::clone(process), Arc::clone(&access.audit))));
         let sizes = JournalMetrics::new(Arc::clone(&journal), &process.memory, settings.data_dir());
         metrics.add_source(Box::new(sizes));

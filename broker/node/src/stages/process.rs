@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use strandline_backup::{UNFINISHED, check_directory};
 use strandline_broker::server::BoundListener;
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_resources::{MemoryBudget, PoolName};
+use strandline_security::Authenticator;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{BROKER_SESSION_TIMEOUT_MS, NODE_ID};
 use strandline_settings::own_settings::{METRICS_SERIES_MAX, TIER_READ_ONLY};
@@ -36,6 +38,8 @@ pub(crate) struct Process {
     pub(crate) warnings: Warnings,
     pub(crate) supervisor: Supervisor,
     pub(crate) tls: TlsListeners,
+    /// Those of all listeners and HTTP ports.
+    pub(crate) authenticators: Mutex<Vec<Arc<Authenticator>>>,
     /// Whether the broker serves clients.
     pub(crate) readiness: Readiness,
     /// Whether it has caught up since its start.
@@ -75,6 +79,7 @@ impl Process {
             warnings,
             supervisor: Supervisor::default(),
             tls: TlsListeners::default(),
+            authenticators: Mutex::default(),
             readiness: Readiness::default(),
             has_synced: AtomicBool::default(),
             writing: Arc::default(),

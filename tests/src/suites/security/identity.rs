@@ -55,11 +55,12 @@ impl IdentityProvider {
         self.write(&format!("{user}-{}", age.as_secs()), &claims)
     }
 
-    /// A file with a token that lists `groups` in the claim of that name, and outlasts any test.
-    pub(crate) fn member_token(&self, user: &str, groups: &[&str]) -> Result<PathBuf> {
+    /// A file with a token that has `groups` in the claim of that name, and outlasts any test.
+    pub(crate) fn member_token(&self, user: &str, groups: &Value) -> Result<PathBuf> {
         let expires = get_current_timestamp() + 100 * LIFETIME.as_secs();
         let claims = json!({ "sub": user, "aud": AUDIENCE, "iss": ISSUER, "exp": expires, "groups": groups });
-        self.write(&user.replace('/', "-"), &claims)
+        let form = if groups.is_string() { "joined" } else { "listed" };
+        self.write(&format!("{}-{form}", user.replace('/', "-")), &claims)
     }
 
     fn write(&self, name: &str, claims: &Value) -> Result<PathBuf> {

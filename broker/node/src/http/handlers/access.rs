@@ -32,7 +32,7 @@ pub(super) async fn identity(cx: &Session, _: GetIdentity) -> Result<Identity> {
     Ok(Identity {
         administrators: entry.iter().flat_map(|entry| entry.administrators.clone()).collect(),
         user: visitor.principal().name().to_owned(),
-        groups: visitor.principal().groups().to_vec(),
+        groups: visitor.principal().groups().map(str::to_owned).collect(),
         tenant: (!is_operator).then(|| visitor.tenant().name().to_owned()),
         super_users: super_users.map(|(_, principal)| principal.name().to_owned()).collect(),
         audit_topic: settings.get(&AUDIT_TOPIC).filter(|topic| is_operator && visitor.sees(topic)),

@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 use strandline_client::Connection;
 use strandline_harness::http::{self, Answer};
 use strandline_protocol::messages::{
     MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
 };
 
-use super::{PAGE, Site, TOPICS};
+use super::{CLAIM, PAGE, Site, TOPICS};
 use crate::suites::logins::TIMEOUT;
 use crate::suites::logins::browser::Browser;
 
@@ -23,8 +23,13 @@ pub(super) struct Member {
 
 impl Member {
     pub(super) async fn log_in(site: &Site<'_>, user: &str, groups: &[&str]) -> Result<Self> {
+        Self::with_claim(site, user, json!(groups)).await
+    }
+
+    /// With `null`, the token lacks the claim `groups`.
+    pub(super) async fn with_claim(site: &Site<'_>, user: &str, groups: Value) -> Result<Self> {
         user.clone_into(&mut site.provider.realm().await.user);
-        site.provider.realm().await.groups = json!(groups);
+        site.provider.realm().await.groups = groups;
         let browser = Browser::new(&site.admin)?;
         browser.sign_on(PAGE).await?.is_for(user, PAGE)?;
         let token = site.provider.realm().await.issued["access_token"]
@@ -55,6 +60,16 @@ impl Member {
             "",
             TIMEOUT,
         )
+    }
+
+    /// Checks which lists of its health report name the setting for groups.
+    pub(super) fn is_told_of_claim(&self, expected: &[&str]) -> Result<()> {
+        let answer = self.get("/v1/health", &[])?;
+        let health: Value = serde_json::from_str(&answer.body)?;
+        let mut found = vec!["findings", "notices"];
+        found.retain(|list| health[*list].to_string().contains(CLAIM));
+        ensure!(answer.status == 200 && found == expected, "{answer:?}");
+        Ok(())
     }
 
     /// Checks that it sees exactly these topics in all three places.

@@ -49,6 +49,8 @@ pub(crate) fn rights_of_groups(run: &mut Run) -> Result<()> {
                 "a broker that ignores denials for groups says so",
                 without_claim(&dir, &provider).await,
             );
+            run.check("a claim that no token has had", unseen_claim(&dir, &provider).await);
+            run.check("groups in one string, with a delimiter", delimited(&dir, &provider).await);
             run.check("groups on three brokers", in_a_cluster(&dir, &provider).await);
             run.check(
                 "groups after a restore, and in a new tenant of the same name",
@@ -77,7 +79,11 @@ fn settings(provider: &Provider) -> Vec<(&str, &str)> {
 }
 
 fn options(dir: &Path, provider: &Provider) -> BrokerOptions {
-    let settings = settings(provider).into_iter();
+    options_without_claim(dir, provider).set(CLAIM, "groups")
+}
+
+fn options_without_claim(dir: &Path, provider: &Provider) -> BrokerOptions {
+    let settings = settings(provider).into_iter().filter(|(name, _)| *name != CLAIM);
     settings.fold(BrokerOptions::new(dir), |options, (name, value)| options.set(name, value))
 }
 
@@ -90,15 +96,8 @@ async fn former_level(dir: &Path, provider: &Provider) -> Result<()> {
 }
 
 async fn without_claim(dir: &Path, provider: &Provider) -> Result<()> {
-    let settings = settings(provider).into_iter().filter(|(name, _)| *name != CLAIM);
-    let options = BrokerOptions::new(dir.join("without-claim"));
-    let mut broker = settings.fold(options, |all, (name, value)| all.set(name, value)).start()?;
-    let site = Site {
-        dir,
-        provider,
-        bootstrap: broker.bootstrap().to_owned(),
-        admin: broker.admin().to_owned(),
-    };
+    let mut broker = options_without_claim(&dir.join("without-claim"), provider).start()?;
+    let site = Site::of(&broker, dir, provider);
     site.create_tenant("acme")?;
     site.run(
         "admin",
@@ -110,6 +109,40 @@ async fn without_claim(dir: &Path, provider: &Provider) -> Result<()> {
     site.run("admin", &["acl deny Group:guests all --topic t-wages"])?;
     eventually(async || site.reports_claim("admin", &["findings", "notices"]).await).await?;
     broker.stop()
+}
+
+async fn unseen_claim(dir: &Path, provider: &Provider) -> Result<()> {
+    let mut broker = options(&dir.join("unseen-claim"), provider).start()?;
+    let site = Site::of(&broker, dir, provider);
+    site.run("admin", &["acl deny Group:guests all --topic t-wages"])?;
+    let admin = Member::with_claim(&site, "admin", Value::Null).await?;
+    eventually(async || admin.is_told_of_claim(&["findings"])).await?;
+    Member::log_in(&site, "admin", &["staff"]).await?;
+    eventually(async || admin.is_told_of_claim(&[])).await?;
+    broker.stop()
+}
+
+async fn delimited(dir: &Path, provider: &Provider) -> Result<()> {
+    for (delimiter, claim) in [(",", "[staff, guests]"), ("space", "staff guests")] {
+        let mut broker =
+            options_without_claim(&dir.join(delimiter.replace(',', "comma")), provider)
+                .set(CLAIM, "$.groups")
+                .set("sasl.oauthbearer.groups.claim.delimiter", delimiter)
+                .start()?;
+        let site = Site::of(&broker, dir, provider);
+        site.create_topics("admin")?;
+        site.run(
+            "admin",
+            &[
+                "acl allow Group:staff read --topic t-*",
+                "acl deny Group:guests all --topic t-wages",
+            ],
+        )?;
+        let member = Member::with_claim(&site, "alice", json!(claim)).await?;
+        member.sees(&[NEWS, ORDERS]).await.context(claim)?;
+        broker.stop()?;
+    }
+    Ok(())
 }
 
 async fn in_a_cluster(dir: &Path, provider: &Provider) -> Result<()> {
@@ -128,6 +161,12 @@ async fn in_a_cluster(dir: &Path, provider: &Provider) -> Result<()> {
         lists(&offsets.body, &[ORDERS]).context("a forwarded Kafka request")?;
         let explained = guest.get("/v1/groups/billing/explanation", &[])?;
         ensure!(explained.status == 200 && !explained.body.contains(WAGES), "{explained:?}");
+        // Without a delimiter, `staff` gets nothing here, and the denial for `guests` is forwarded.
+        let joined = Member::with_claim(site, "acme/alice", json!("staff,guests")).await?;
+        joined.sees(&[]).await.context("with groups in one string")?;
+        let joined = Member::with_claim(site, "acme/dave", json!("staff,guests")).await?;
+        let offsets = joined.get("/v1/groups/billing/offsets", &[])?;
+        lists(&offsets.body, &[ORDERS]).context("a forwarded request with groups in one string")?;
     }
     sites[0].reports_claim("admin", &[]).await?;
     sites[0].run("admin", &["tier snapshot"])?;
@@ -142,12 +181,7 @@ async fn restored(dir: &Path, provider: &Provider) -> Result<()> {
         .output()?;
     let options = options(&dir.join("restored"), provider).tier(store);
     let mut broker = options.set("console.oidc.scope", "openid offline_access").start()?;
-    let site = Site {
-        dir,
-        provider,
-        bootstrap: broker.bootstrap().to_owned(),
-        admin: broker.admin().to_owned(),
-    };
+    let site = Site::of(&broker, dir, provider);
     site.check_rights().await?;
     site.check_new_tokens().await?;
     site.check_pattern().await?;
@@ -164,7 +198,12 @@ async fn restored(dir: &Path, provider: &Provider) -> Result<()> {
     broker.stop()
 }
 
-impl Site<'_> {
+impl<'a> Site<'a> {
+    fn of(broker: &Broker, dir: &'a Path, provider: &'a Provider) -> Self {
+        let (bootstrap, admin) = (broker.bootstrap().to_owned(), broker.admin().to_owned());
+        Self { dir, provider, bootstrap, admin }
+    }
+
     fn run(&self, user: &str, commands: &[&str]) -> Result<()> {
         let line = CommandLine::new(self.dir, &self.bootstrap, user)?;
         commands.iter().try_for_each(|command| line.run(command, PASSWORD))
@@ -195,6 +234,7 @@ impl Site<'_> {
                 "consume t-wages --group billing --max-records 1",
                 "acl allow Group:staff read --topic t-orders --group *",
                 "acl allow alice read --topic t-wages",
+                "acl allow dave read --topic t-orders --topic t-wages --group billing",
                 "acl deny Group:guests all --topic t-wages",
                 "acl deny bob all --topic t-orders",
             ],
@@ -210,14 +250,8 @@ impl Site<'_> {
         )
     }
 
-    /// Checks which lists of a user's health report name the setting for groups.
     async fn reports_claim(&self, user: &str, expected: &[&str]) -> Result<()> {
-        let answer = Member::log_in(self, user, &[]).await?.get("/v1/health", &[])?;
-        let health: Value = serde_json::from_str(&answer.body)?;
-        let mut found = vec!["findings", "notices"];
-        found.retain(|list| health[*list].to_string().contains(CLAIM));
-        ensure!(answer.status == 200 && found == expected, "{answer:?}");
-        Ok(())
+        Member::log_in(self, user, &[]).await?.is_told_of_claim(expected)
     }
 
     async fn check_rights(&self) -> Result<()> {

@@ -25,6 +25,14 @@ pub(crate) const SHORT_RETENTION: &str = "1";
 pub(crate) const ALLOWED_GROUP: &str = "staff";
 pub(crate) const DENIED_GROUP: &str = "guests";
 
+/// How a token has those groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum GroupsForm {
+    Listed,
+    /// In one string. The brokers have no delimiter, so only the denial applies.
+    Joined,
+}
+
 /// Topic configs by name.
 pub(crate) type Configs = BTreeMap<String, String>;
 
@@ -103,9 +111,10 @@ impl Reference {
             let expected = expected(&|topic| self.may_read(user, topic));
             Mismatch::unless_equal("other rights", user, &expected, rights)?;
         }
-        for (user, rights) in &seen.members {
-            let expected = expected(&|topic| self.member_may_read(user, topic));
-            Mismatch::unless_equal("other rights by group", user, &expected, rights)?;
+        for ((user, form), rights) in &seen.members {
+            let expected = expected(&|topic| self.member_may_read(user, *form, topic));
+            let subject = format!("{user}, {form:?}");
+            Mismatch::unless_equal("other rights by group", &subject, &expected, rights)?;
         }
         let mut topics = self.served(path).zip(seen.topics.values());
         topics.try_for_each(|((name, topic), seen)| topic.compare_metadata(name, seen, path))
@@ -129,12 +138,13 @@ impl Reference {
         is_admin || self.acls.contains(&(user.to_owned(), topic.to_owned()))
     }
 
-    fn member_may_read(&self, user: &str, topic: &str) -> bool {
+    fn member_may_read(&self, user: &str, form: GroupsForm, topic: &str) -> bool {
         let has_acl = |group: &str| {
             self.acls
                 .contains(&(qualified(split(user).0, &format!("Group:{group}")), topic.to_owned()))
         };
-        (self.may_read(user, topic) || has_acl(ALLOWED_GROUP)) && !has_acl(DENIED_GROUP)
+        let is_allowed = form == GroupsForm::Listed && has_acl(ALLOWED_GROUP);
+        (self.may_read(user, topic) || is_allowed) && !has_acl(DENIED_GROUP)
     }
 
     /// Ends the open transaction of a producer.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Configs, Offsets, Record, Subjects, Terms};
+use super::{Configs, GroupsForm, Offsets, Record, Subjects, Terms};
 
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
@@ -10,7 +10,7 @@ pub(crate) struct Seen {
     /// The users who can log in.
     pub(crate) users: BTreeMap<String, Rights>,
     /// Those of them who also have a token, as members of its groups.
-    pub(crate) members: BTreeMap<String, Rights>,
+    pub(crate) members: BTreeMap<(String, GroupsForm), Rights>,
     pub(crate) acls: BTreeSet<(String, String)>,
     pub(crate) terms: Terms,
     pub(crate) subjects: Subjects,

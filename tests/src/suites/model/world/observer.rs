@@ -44,10 +44,10 @@ impl Address {
             }
             let rights = session.rights(tenant, &seen).with_context(|| format!("as {user}"))?;
             seen.users.insert(user.to_owned(), rights);
-            if let Some(login) = tokens::login(user) {
+            for (form, login) in tokens::logins(user) {
                 let rights = Session::log_in(&self.sasl, Some(login))?.rights(tenant, &seen);
                 seen.members.insert(
-                    user.to_owned(),
+                    (user.to_owned(), form),
                     rights.with_context(|| format!("with the token of {user}"))?,
                 );
             }

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use anyhow::Result;
+use serde_json::json;
 use strandline_client::{Login, TokenSource};
 use strandline_harness::tools;
 
-use crate::suites::model::reference::{ALLOWED_GROUP, DENIED_GROUP};
+use crate::suites::model::reference::{ALLOWED_GROUP, DENIED_GROUP, GroupsForm};
 use crate::suites::security::identity::{AUDIENCE, ISSUER, IdentityProvider};
 
 /// Empty for mixed clusters, which accept no groups.
@@ -17,7 +18,7 @@ static TOKENS: OnceLock<Tokens> = OnceLock::new();
 struct Tokens {
     keys: PathBuf,
     operator: String,
-    by_user: BTreeMap<&'static str, PathBuf>,
+    by_user: BTreeMap<&'static str, Vec<(GroupsForm, PathBuf)>>,
 }
 
 pub(crate) fn issue_tokens(dir: &Path) -> Result<()> {
@@ -27,9 +28,12 @@ pub(crate) fn issue_tokens(dir: &Path) -> Result<()> {
     let provider = IdentityProvider::new(dir)?;
     let mut by_user = BTreeMap::new();
     for user in ["alice", "acme/alice"] {
-        by_user.insert(user, provider.member_token(user, &[ALLOWED_GROUP, DENIED_GROUP])?);
+        let groups = [ALLOWED_GROUP, DENIED_GROUP];
+        let listed = provider.member_token(user, &json!(groups))?;
+        let joined = provider.member_token(user, &json!(groups.join(",")))?;
+        by_user.insert(user, vec![(GroupsForm::Listed, listed), (GroupsForm::Joined, joined)]);
     }
-    let operator = std::fs::read_to_string(provider.member_token("operator", &[])?)?;
+    let operator = std::fs::read_to_string(provider.member_token("operator", &json!([]))?)?;
     TOKENS.get_or_init(|| Tokens { keys: provider.keys(), operator, by_user });
     Ok(())
 }
@@ -42,7 +46,7 @@ pub(super) fn settings() -> String {
          sasl.oauthbearer.jwks.endpoint.url = 'file://{}'\n\
          sasl.oauthbearer.expected.issuer = '{ISSUER}'\n\
          sasl.oauthbearer.expected.audience = '{AUDIENCE}'\n\
-         sasl.oauthbearer.groups.claim.name = 'groups'\n",
+         sasl.oauthbearer.groups.claim.name = '$.groups'\n",
         keys.display()
     )
 }
@@ -52,8 +56,9 @@ pub(super) fn of_operator() -> Option<&'static str> {
     Some(&TOKENS.get()?.operator)
 }
 
-/// `None` for a user without a token.
-pub(super) fn login(user: &str) -> Option<Login> {
-    let file = TOKENS.get()?.by_user.get(user)?.clone();
-    Some(Login::Token { source: TokenSource::File(file), extensions: Vec::new() })
+/// A login for each token of a user.
+pub(super) fn logins(user: &str) -> Vec<(GroupsForm, Login)> {
+    let files = TOKENS.get().and_then(|tokens| tokens.by_user.get(user)).into_iter().flatten();
+    let login = |file| Login::Token { source: TokenSource::File(file), extensions: Vec::new() };
+    files.map(|(form, file)| (*form, login(file.clone()))).collect()
 }
