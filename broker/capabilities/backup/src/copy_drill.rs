@@ -20,7 +20,7 @@ use crate::drill::damaged_in_manifest;
 use crate::error::RestoreError;
 use crate::log_restore::{COMMIT_IN_DOUBT, LogRestore, Scratch, blocking};
 use crate::point_reader::{
-    Point, UNCERTAIN, cluster_in, partition_name, partitions, point_date, topic_name,
+    Point, UNCERTAIN, cluster_in, partition_name, partitions, paused_topics, point_date, topic_name,
 };
 use crate::transactions::RestoredTransactions;
 
@@ -95,6 +95,7 @@ impl CopyDrill {
             topics: topology.topic_count(),
             partitions: topology.partition_count(),
             not_tiered: untiered.map(|tp| topic_name(topology, &tp.topic_id)).collect(),
+            paused: paused_topics(topology),
             problems: point
                 .uncertain()
                 .map(|tp| format!("{}: {UNCERTAIN}", partition_name(topology, &tp)))

@@ -27,7 +27,9 @@ use tokio_util::sync::CancellationToken;
 use crate::comparison::{Compared, Comparison};
 use crate::error::RestoreError;
 use crate::log_restore::{COMMIT_IN_DOUBT, LogRestore, Moment, Scratch, WantedLog, blocking};
-use crate::point_reader::{Point, UNCERTAIN, partition_name, partitions, point_date, topic_name};
+use crate::point_reader::{
+    Point, UNCERTAIN, partition_name, partitions, paused_topics, point_date, topic_name,
+};
 use crate::records::Sample;
 use crate::restore_points::{Effort, RestorePoints};
 use crate::transactions::RestoredTransactions;
@@ -222,6 +224,7 @@ impl Drills {
         let wanted =
             |tp| WantedLog { moment: Moment::of_restore(at_ms), ..point.wanted(tp, &logs.tails) };
         let every: Vec<_> = partitions(topology).map(wanted).collect();
+        report.paused = paused_topics(topology);
         let mut listed = Vec::new();
         for (number, wanted) in every.iter().enumerate() {
             if let Some(DrillWatch { reporter, cancel }) = watch {

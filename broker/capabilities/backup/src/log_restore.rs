@@ -71,6 +71,8 @@ pub(crate) struct WantedLog {
     pub(crate) moment: Moment,
     /// Whether its records are uploaded to the store.
     pub(crate) is_tiered: bool,
+    /// Whether its uploads are paused, so that the store has only its earlier records.
+    pub(crate) is_paused: bool,
     /// Epochs of the leaders that continued this history. Objects of other epochs belong to a
     /// different history.
     pub(crate) leader_epochs: Range<i32>,
@@ -94,6 +96,8 @@ pub(crate) struct RestoredLog {
     pub(crate) purged: i64,
     /// Number of offsets after the point that were either deleted or lost.
     pub(crate) unexplained: i64,
+    /// Number of offsets at which the former journal has records that the log does not have.
+    pub(crate) superseded: i64,
     /// See [`COMMIT_IN_DOUBT`].
     pub(crate) is_commit_in_doubt: bool,
 }
@@ -202,6 +206,7 @@ impl LogRestore {
         }
         let lacking = (source.known_end - log.log_end_offset()).max(0);
         let missing = start - source.log_start + skipped - purged - unexplained + lacking;
+        let superseded = source.count_superseded(&log);
         let (transactions, is_tiered) = (Arc::clone(&self.transactions), wanted.is_tiered);
         blocking(move || {
             log.flush()?;
@@ -221,6 +226,7 @@ impl LogRestore {
                 undeleted,
                 purged,
                 unexplained,
+                superseded,
                 is_commit_in_doubt: is_commit_in_doubt && lacks_markers,
             })
         })

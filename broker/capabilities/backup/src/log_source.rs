@@ -74,8 +74,11 @@ impl<'a> LogSource<'a> {
             return Ok(None);
         }
         if !self.wanted.is_tiered {
-            // Only the journal of a surviving broker has its records.
-            return self.read_superseded(offset..self.known_end).await;
+            // Only the journal of a surviving broker has all its records.
+            let own = self.read_superseded(offset..self.known_end).await?;
+            if own.is_some() || !self.wanted.is_paused {
+                return Ok(own);
+            }
         }
         if let Some(batches) = self.read_tail(offset).await? {
             return Ok(Some(batches));
@@ -122,7 +125,8 @@ impl<'a> LogSource<'a> {
         let tails = tails.map(|(_, range)| range.start_offset).filter(|at| *at < self.known_end);
         let segments = self.listed.iter().chain([&self.named]);
         let segments = segments.filter_map(|segments| segments.next_base(offset));
-        let stored = tails.chain(segments).filter(|_| self.wanted.is_tiered);
+        let stored =
+            tails.chain(segments).filter(|_| self.wanted.is_tiered || self.wanted.is_paused);
         stored.chain([self.known_end]).filter(|next| (offset + 1..=self.limit).contains(next)).min()
     }
 
@@ -193,6 +197,23 @@ impl<'a> LogSource<'a> {
             true => self.read_superseded(end..self.limit).await,
             false => Ok(None),
         }
+    }
+
+    /// The number of offsets in the journal of a surviving broker from the first one at which it
+    /// differs from `restored`.
+    pub(crate) fn count_superseded(&self, restored: &PartitionLog) -> i64 {
+        let Some(own) = self.superseded() else { return 0 };
+        let (start, end) = (own.log_start_offset().max(self.log_start), own.durable_end_offset());
+        let differs = |offset: &i64| {
+            let epochs = [own.leader_epoch_at(*offset), restored.leader_epoch_at(*offset)];
+            *offset >= restored.log_end_offset()
+                || (epochs[0] != epochs[1] && !epochs.contains(&-1))
+        };
+        // Two logs can begin to differ only where one of them begins an epoch or ends (I2).
+        let epochs = own.leader_epochs().into_iter().chain(restored.leader_epochs());
+        let borders = epochs.map(|(_, offset)| offset).chain([restored.log_end_offset()]);
+        let first = borders.map(|offset| offset.max(start)).filter(differs).min();
+        first.map_or(0, |first| (end - first).max(0))
     }
 
     fn superseded(&self) -> Option<Arc<PartitionLog>> {

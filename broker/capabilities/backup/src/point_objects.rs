@@ -9,7 +9,7 @@ use strandline_tiering::{
     Keys, NamedSegment, RestoreEnd, SegmentEntry, TailRange, Tier, TierError, inspect,
 };
 
-use crate::point_reader::partitions;
+use crate::point_reader::{is_paused, partitions};
 use crate::records::StoredEnd;
 use crate::tail_index::TailIndex;
 
@@ -68,6 +68,14 @@ impl Namer<'_> {
                     objects.gaps.push(tp);
                     objects.incomplete.insert(tp, reason);
                 }
+            } else if is_paused(self.snapshot.topology(), &topic_id) {
+                // No segment will cover these tails before the uploads continue.
+                self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);
+            } else if is_paused(&self.metadata.topology(), &topic_id) {
+                // A restore would not read them yet, but the next point can name only what this one does.
+                self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);
+                let reason = "its uploads were paused while the point was made";
+                objects.incomplete.insert(tp, reason.to_owned());
             }
             if !problem.is_empty() {
                 end.is_uncertain = self.snapshot.topology().level >= level::FIFTH;

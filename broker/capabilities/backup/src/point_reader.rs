@@ -8,7 +8,7 @@ use object_store::ObjectStore;
 use strandline_metadata::{Erasure, RestoredMetadata, StoreErasure, Tables, Topology, level};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
-use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
+use strandline_settings::topic_settings::{REMOTE_LOG_COPY_DISABLE, REMOTE_STORAGE_ENABLE};
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
     BackupObject, BackupStore, Catalog, CommitOutcome, ErasureEntry, Erasures, ManifestChange,
@@ -250,6 +250,7 @@ impl Point {
             marked_producers: (self.metadata.topology().level >= level::SEVENTH)
                 .then(|| end.map(|end| end.marked_producers.clone()).unwrap_or_default()),
             is_tiered: self.is_tiered(&tp).unwrap_or_else(is_stored),
+            is_paused: is_paused(self.metadata.topology(), &tp.topic_id),
             leader_epochs: crate::life_epochs(partition.map_or(0, |p| p.leader_epoch)),
             segments: end.map(|end| end.segments.clone()).unwrap_or_default(),
         }
@@ -272,6 +273,21 @@ fn unfinished(entry: &ErasureEntry) -> Erasure {
         store: StoreErasure::Pending,
         completed_ms: None,
     }
+}
+
+/// Whether the uploads of a topic are paused. Its leaders report it as not tiered, because the store
+/// lacks its newest records, but what they have uploaded before stays part of the backup.
+pub(crate) fn is_paused(topology: &Topology, topic_id: &Uuid) -> bool {
+    topology.topic(topic_id).is_some_and(|topic| {
+        let has = |name: &str, value: &str| topic.configs.get(name).is_some_and(|it| it == value);
+        has(REMOTE_LOG_COPY_DISABLE.name, "true") && !has(REMOTE_STORAGE_ENABLE.name, "false")
+    })
+}
+
+/// The names of the topics whose uploads are paused.
+pub(crate) fn paused_topics(topology: &Topology) -> BTreeSet<String> {
+    let paused = topology.topics().filter(|topic| is_paused(topology, &topic.id));
+    paused.map(|topic| qualified_name(topic)).collect()
 }
 
 /// All partitions of a topology.

@@ -28,7 +28,7 @@ use tokio::time::Instant;
 use crate::decisions::Decisions;
 use crate::error::RestorePointError;
 use crate::point_objects::{Namer, PointObjects};
-use crate::point_reader::{Point, partition_name, topic_name};
+use crate::point_reader::{Point, partition_name, paused_topics, topic_name};
 use crate::records::{LostTail, StoreRequest, StoredEnd};
 use crate::retention::Retention;
 use crate::store_service::StoreService;
@@ -77,8 +77,10 @@ pub enum Effort {
 pub struct Taken {
     /// Its time, in milliseconds since 1970.
     pub created_ms: i64,
-    /// The topics whose records are not uploaded, and that a restore recreates empty.
+    /// The topics whose records are not uploaded.
     pub not_tiered: Vec<String>,
+    /// Those among them that keep the records which were uploaded before a pause.
+    pub paused: Vec<String>,
     /// The partitions that a restore may not bring back completely, each with its name and the
     /// reason.
     pub incomplete: Vec<(TopicPartition, String)>,
@@ -336,7 +338,8 @@ impl RestorePoints {
         }
         let named = |(tp, reason)| (tp, format!("{}: {reason}", partition_name(topology, &tp)));
         let incomplete = incomplete.into_iter().map(named).collect();
-        Ok(Taken { created_ms, not_tiered: not_tiered.into_iter().collect(), incomplete })
+        let paused = paused_topics(topology).into_iter().collect();
+        Ok(Taken { created_ms, not_tiered: not_tiered.into_iter().collect(), paused, incomplete })
     }
 
     /// The time for labels: this broker's clock, without the error that it is known to have.

@@ -85,6 +85,8 @@ pub struct TopicName<'a> {
     pub tenant: &'a str,
     /// Its name.
     pub name: &'a str,
+    /// What the user calls it, for messages. That is `TENANT/NAME` for the operator.
+    pub label: &'a str,
 }
 
 /// A topic that was created.
@@ -335,7 +337,7 @@ impl StoredTopics {
         let topic =
             topic.filter(|of| !is_erased(&self.metadata.topology(), of)).ok_or_else(|| {
                 let time = point_date(point.object.created_ms);
-                StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.name))
+                StoredTopicError::Unknown(format!("there was no topic {} at {time}", source.label))
             })?;
         let rebuild = self.points.settings.topic(&topic.configs).table.rebuild;
         let mut target = Target::of_clone(&point, topic, name, rebuild != TableRebuild::Retained);
@@ -346,7 +348,9 @@ impl StoredTopics {
             self.logs(dir, tables.clone(), index, RestoredTransactions::of_clone).await?;
         let cloned = async {
             logs.index(&point, &catalog, false).await.map_err(RestoreError::from)?;
-            let written = self.write_clone(&point, &logs, topic, target, at_ms.is_some()).await?;
+            let written = self
+                .write_clone(&point, &logs, topic, source.label, target, at_ms.is_some())
+                .await?;
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             self.clone_schemas(tables, source, &written.target).await?;
             written.create(&self.metadata).await?;
@@ -392,12 +396,14 @@ impl StoredTopics {
         }
     }
 
-    /// Writes the history that `topic` has in `point` under the id of `target`.
+    /// Writes the history that `topic` has in `point` under the id of `target`. Errors call it
+    /// `label`.
     pub(crate) async fn write_clone(
         &self,
         point: &Point,
         logs: &LogRestore,
         topic: &Topic,
+        label: &str,
         target: Target,
         checks_manifest: bool,
     ) -> Result<WrittenTopic, StoredTopicError> {
@@ -408,13 +414,12 @@ impl StoredTopics {
         });
         let sources: Vec<Source> = sources.collect();
         if !sources.iter().any(|source| source.wanted.is_tiered) {
-            return Err(not_stored(&topic.name));
+            return Err(not_stored(label));
         }
         let refusal = |partition: i32, reason: &str| {
             let time = point_date(point.object.created_ms);
             StoredTopicError::Incomplete(format!(
-                "{}-{partition} as of {time}: {reason}; choose another time",
-                &*topic.name
+                "{label}-{partition} as of {time}: {reason}; choose another time"
             ))
         };
         if let Some(tp) = point.uncertain().find(|tp| tp.topic_id == topic.id) {
@@ -424,7 +429,7 @@ impl StoredTopics {
         self.metadata.propose(ReserveTopic { topic_id: target.id, tenant, name }).await?;
         // A later erasure covers the reserved id, and so the objects that are written now.
         if is_erased(&self.metadata.topology(), topic) {
-            return Err(StoredTopicError::Unknown(format!("{} was erased", &*topic.name)));
+            return Err(StoredTopicError::Unknown(format!("{label} was erased")));
         }
         let written = self.write(logs, &sources, target).await?;
         match (0..).zip(&written.logs).find(|(_, log)| log.is_commit_in_doubt) {
@@ -477,7 +482,7 @@ impl StoredTopics {
                 "topic {} already exists. If a client or a link has recreated it, stop the client \
                  or delete the link. Then delete the topic, and run undelete with --at and a time \
                  before the first deletion",
-                topic.name
+                topic.label
             )));
         }
         let unknown = || {
@@ -485,7 +490,7 @@ impl StoredTopics {
             StoredTopicError::Unknown(format!(
                 "no topic {} was deleted in the last {retention} (tier.trash.retention), or it \
                  was erased",
-                topic.name
+                topic.label
             ))
         };
         let note = self.deleted(topic, at_ms).ok_or_else(unknown)?;
@@ -505,6 +510,7 @@ impl StoredTopics {
                 moment: Moment::Newest,
                 marked_producers: Some(Vec::new()),
                 is_tiered: true,
+                is_paused: false,
                 // Segments of earlier leaders that are in no manifest may belong to a history that
                 // a restore discarded.
                 leader_epochs: *leader_epoch..leader_epoch.saturating_add(1),
@@ -522,7 +528,7 @@ impl StoredTopics {
                 source.version > 0 || logs.tails.of(&source.wanted.tp).next().is_some()
             });
             if !has_any && !is_tiered {
-                return Err(not_stored(topic.name));
+                return Err(not_stored(topic.label));
             }
             let written = self.write(&logs, &sources, target).await?;
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;

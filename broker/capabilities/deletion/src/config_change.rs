@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strandline_metadata::protection::{Effect, RETENTION, RISKS, Risk, is_protected, limit, risks};
-use strandline_settings::topic_settings::{RETENTION_BYTES, RETENTION_MS};
+use strandline_settings::topic_settings::{REMOTE_LOG_COPY_DISABLE, RETENTION_BYTES, RETENTION_MS};
 use strandline_settings::{Settings, describe, humane_bytes, humane_milliseconds};
 
 use crate::deletion::{Deletion, Retention};
@@ -84,7 +84,11 @@ fn warning(risk: &Risk) -> Option<String> {
     let text = match risk.effect {
         // The leaders count these.
         Effect::Expires | Effect::Compacts | Effect::LeavesStore => return None,
-        Effect::EndsBackup => "will not be uploaded, so a restore will lack its new records",
+        Effect::EndsBackup if risk.config == REMOTE_LOG_COPY_DISABLE.name => {
+            "will not be uploaded, so a restore will have only the records that are in the bucket \
+             now, and it cannot be cloned from later restore points"
+        }
+        Effect::EndsBackup => "will not be backed up, so a restore will recreate it empty",
         Effect::ElectsUnclean => {
             "will lose acknowledged records if all its in-sync replicas are down"
         }

@@ -108,14 +108,23 @@ async fn snapshot(admin: &AdminPort, format: DataFormat) -> Result<()> {
     if format == DataFormat::Json {
         return Ok(super::output::json(&json!(point))?);
     }
-    Ok(line(match point.not_tiered.is_empty() {
-        true => "created a restore point; the cluster can be restored to its current state".into(),
-        false => format!(
-            "created a restore point, without the records of these topics, which are not tiered \
-             (remote.storage.enable): {}",
-            point.not_tiered.join(", ")
-        ),
-    })?)
+    let (mut not_tiered, paused) = (point.not_tiered, point.paused);
+    not_tiered.retain(|topic| !paused.contains(topic));
+    let mut text = "created a restore point".to_owned();
+    if not_tiered.is_empty() && paused.is_empty() {
+        text += "; the cluster can be restored to its current state";
+    }
+    if !not_tiered.is_empty() {
+        text +=
+            ", without the records of these topics, which are not tiered (remote.storage.enable): ";
+        text += &not_tiered.join(", ");
+    }
+    if !paused.is_empty() {
+        text += "; of these topics it has only the records that were uploaded before their uploads \
+                 were paused (remote.log.copy.disable): ";
+        text += &paused.join(", ");
+    }
+    Ok(line(text)?)
 }
 
 /// Prints the result of a verification, and fails unless all objects are intact.

@@ -60,7 +60,7 @@ pub(super) async fn of_store(
         "The newest complete restore point is that of {}: {} topics, {} partitions; {checked}.",
         report.time, report.topics, report.partitions
     ))?;
-    list("Not backed up (remote.storage.enable)", &report.not_tiered)?;
+    list_unchecked(&report)?;
     Ok(line(format!(
         "To restore it, stop the replication and run: strandline cluster restore --from '{url}' --at {at_ms}"
     ))?)
@@ -105,9 +105,17 @@ fn show(report: &DrillReport) -> Result<()> {
             report.time, report.topics, report.partitions, report.offsets, report.compared_batches
         ))?;
     }
-    list("Not backed up (remote.storage.enable)", &report.not_tiered)?;
+    list_unchecked(report)?;
     list("Created, deleted or changed since", &report.changed_since)?;
     Ok(report.problems.iter().try_for_each(|problem| line(format!("Problem: {problem}")))?)
+}
+
+fn list_unchecked(report: &DrillReport) -> std::io::Result<()> {
+    list("Not backed up (remote.storage.enable)", &(&report.not_tiered - &report.paused))?;
+    list(
+        "Backed up only until their pause, and not checked (remote.log.copy.disable)",
+        &report.paused,
+    )
 }
 
 fn list(title: &str, topics: &BTreeSet<String>) -> std::io::Result<()> {

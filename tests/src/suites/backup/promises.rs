@@ -248,3 +248,56 @@ pub(super) fn discarded_tails(site: &mut Site) -> Result<()> {
     ensure!(delete_and_undelete()? == end, "discarded records have returned");
     Ok(())
 }
+
+/// The records are only in a tail, which every later point must name, also after a restart.
+pub(super) fn paused_uploads(site: &mut Site) -> Result<()> {
+    let mut node = site.start()?;
+    let topic = Topic::create(&node, "orders", &[])?;
+    let uploaded = topic.write(&node, "before the pause")?;
+    node.snapshot()?;
+    node.client("topic alter orders --set remote.log.copy.disable=true")?.output()?;
+    let end = topic.append(&node, "after the pause")?;
+    node.snapshot()?;
+    node.kill()?;
+    site.start_until_point(&mut node)?;
+    for command in ["tier drill", "tier snapshot"] {
+        let said = eventually(|| node.admin(command)?.output())?;
+        ensure!(
+            said.contains("(remote.log.copy.disable): orders") && !said.contains("storage.enable"),
+            "{command} says: {said}"
+        );
+    }
+    node.destroy()?;
+    ensure!(site.find("after the pause")?.is_empty(), "the uploads have continued");
+    let node = site.start_restored(None)?;
+    topic.expect(&node, &uploaded)?;
+    let next = topic.append(&node, "after the restore")?;
+    ensure!(next == end + 20, "offsets were used again: the topic ends at {next}");
+    Ok(())
+}
+
+/// The health report names a topic that no setting has decided about, until one does.
+pub(super) fn older_topic(site: &mut Site) -> Result<()> {
+    let mut node = site.node()?;
+    let config = std::fs::read_to_string(node.config())?;
+    let without_store = config.lines().filter(|line| !line.contains("tier.url"));
+    std::fs::write(node.config(), without_store.collect::<Vec<_>>().join("\n"))?;
+    node.start()?;
+    let topic = Topic::create(&node, "older", &[])?;
+    let records = topic.write(&node, "first")?;
+    node.stop()?;
+    std::fs::write(node.config(), config)?;
+    node.start()?;
+    Topic::create(&node, "scratch", &[NOT_TIERED])?;
+    eventually(|| {
+        let status = node.admin("status --check")?.finish()?;
+        let is_named = status.all().contains("older-0") && !status.all().contains("scratch-0");
+        ensure!(is_named && !status.is_success(), "the status is: {}", status.all());
+        Ok(())
+    })?;
+    node.client("topic alter older --set remote.storage.enable=true")?.output()?;
+    eventually(|| node.admin("status --check")?.output())?;
+    node.snapshot()?;
+    node.destroy()?;
+    topic.expect(&site.start_restored(None)?, &records)
+}

@@ -214,6 +214,7 @@ impl Replica<'_> {
             moment: Moment::Newest,
             marked_producers: Some(Vec::new()),
             is_tiered,
+            is_paused: false,
             leader_epochs: surviving_epochs(self.registration),
             segments: Vec::new(),
         }

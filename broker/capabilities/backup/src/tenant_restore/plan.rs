@@ -75,14 +75,17 @@ impl Plan {
         kept: &[Arc<Topic>],
         obstacles: &mut Vec<String>,
     ) {
-        let mut add = |topic: &Topic, reason: &str| obstacles.push(obstacle(&topic.name, reason));
+        let mut add = |topic: &Topic, reason: &str| obstacles.push(obstacle(topic, reason));
         let lacks_level = !level::allows(present.topology.level, level::SIXTH);
         for topic in &self.restored {
             let rival = present.topology.colliding_topic(&topic.tenant, &topic.name);
             if !is_tiered(point, topic) {
-                add(topic, "was not tiered at that time, so its records cannot be restored");
+                add(
+                    topic,
+                    "was not tiered at that time, or its uploads were paused, so its records cannot be restored",
+                );
             } else if let Some(rival) = rival.filter(|rival| kept.contains(rival)) {
-                add(topic, &format!("collides with the kept topic {}", rival.name));
+                add(topic, &format!("collides with the kept topic {}", label(rival)));
             } else if lacks_level && topic.table.as_ref().is_some_and(|table| table.exists()) {
                 add(
                     topic,
@@ -98,7 +101,10 @@ impl Plan {
             } else if topic.is_protected() && self.restored.iter().all(|it| it.name != topic.name) {
                 add(topic, "is protected, and did not exist at that time");
             } else if !is_tiered(present.backup, topic) {
-                add(topic, "is not tiered, so its present records would be lost");
+                add(
+                    topic,
+                    "is not tiered, or its uploads are paused, so its present records would be lost",
+                );
             } else if let Some(reason) = incomplete.get(&topic.id) {
                 add(topic, &format!("has records that are not in the object store ({reason})"));
             }
@@ -155,8 +161,14 @@ impl Plan {
 }
 
 /// Why a topic prevents the restore, and the way around it.
-pub(super) fn obstacle(topic: &str, reason: &str) -> String {
-    format!("the topic {topic} {reason}; to leave it as it is now, pass --keep {topic}")
+pub(super) fn obstacle(topic: &Topic, reason: &str) -> String {
+    let (label, name) = (label(topic), &topic.name);
+    format!("the topic {label} {reason}; to leave it as it is now, pass --keep {name}")
+}
+
+/// Only the operator restores a tenant, and may have a topic of the same name.
+pub(super) fn label(topic: &Topic) -> String {
+    strandline_metrics::topic_label(&topic.tenant, &topic.name).into_owned()
 }
 
 /// The topics of a tenant, by name.

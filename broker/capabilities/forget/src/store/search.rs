@@ -92,7 +92,8 @@ impl<'a> Search<'a> {
             },
             Some(RootKind::LastPoint) => HolderKind::RestorePoint.because(
                 "the newest restore point. Each new point needs the same objects until the topic is \
-                 compacted, and until open transactions let all topics upload their segments",
+                 compacted, and until open transactions and paused uploads \
+                 (remote.log.copy.disable) let all topics upload their segments",
             ),
             Some(RootKind::Live) if self.needs.examined.len() > 1 => HolderKind::Clone.because(
                 "objects that wait for compaction, or a deleted clone or origin of the topic, which \
@@ -112,7 +113,7 @@ impl<'a> Search<'a> {
     }
 
     /// Reads the directories of tails: `None` for a damaged one, and no ranges for a deleted one.
-    pub(super) fn directories(
+    fn directories(
         &self,
         tails: Vec<BackupObject>,
     ) -> BoxStream<'static, Result<Option<Vec<TailRange>>, TierError>> {

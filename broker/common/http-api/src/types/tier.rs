@@ -295,8 +295,10 @@ objects! {
         time: String,
         /// The same in milliseconds since 1970.
         time_ms: i64,
-        /// The topics whose records it does not have, because they are not tiered.
+        /// The topics whose records it does not have, because they are not tiered or are `paused`.
         not_tiered: Vec<String>,
+        /// Those among them whose uploads are paused. It has their records that were uploaded before.
+        paused: Vec<String> = default,
     }
 
     /// Restores into a scratch directory of the broker, and compares the result with the running
@@ -324,8 +326,10 @@ objects! {
         compared_batches: usize,
         /// What a restore would lose or falsify.
         problems: Vec<String>,
-        /// Topics that a restore recreates empty, because they are not tiered.
+        /// Topics that were not checked, because they are not tiered or are `paused`.
         not_tiered: BTreeSet<String>,
+        /// Those among them whose uploads are paused. A restore has their records that were uploaded before.
+        paused: BTreeSet<String> = default,
         /// Topics that were created, deleted or reconfigured since the point.
         changed_since: BTreeSet<String>,
         /// Only from `tier drill --from`: the time with which a restore selects the point.

@@ -50,6 +50,7 @@ mod offload;
 mod offsets_topic;
 mod older_disks;
 mod older_follower;
+mod packing;
 mod pause;
 mod power_cut;
 mod preview;
@@ -137,6 +138,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
     protect::OPERATION,
     offsets_topic::OPERATION,
     offsets_topic::PAUSE,
+    pause::UPLOADS,
+    packing::OPERATION,
     // Faults.
     kill::OPERATION,
     power_cut::OPERATION,
