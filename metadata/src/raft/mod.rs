@@ -30,6 +30,7 @@ pub(crate) mod log_store;
 mod messages;
 mod network;
 pub(crate) mod node;
+mod other_history;
 mod patient_runtime;
 mod pending_proposals;
 pub mod probe;

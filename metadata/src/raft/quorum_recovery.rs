@@ -17,6 +17,7 @@ use strandline_protocol::clock::Clock;
 
 use super::bootstrap::failed;
 use super::node::Storage;
+use super::other_history;
 use super::types::{Entry, EntryBytes, LogId, Membership, Vote};
 use crate::command::ProposerId;
 use crate::command::batch::{self, NumberedCommand};
@@ -38,6 +39,8 @@ pub struct QuorumRecovery {
     storage: Storage,
     membership: Membership,
     last: Option<LogId>,
+    /// The term from which the others had another history, if this node has exited for that.
+    other_term: Option<u64>,
 }
 
 impl QuorumRecovery {
@@ -56,7 +59,17 @@ impl QuorumRecovery {
         let state = helper.get_membership().await.map_err(|error| failed(&error))?;
         let membership = state.effective().membership().clone();
         let log = storage.log.get_log_state().await.map_err(|error| failed(&error))?;
-        Ok(Self { storage, membership, last: log.last_log_id })
+        let last = log.last_log_id;
+        let other_term =
+            other_history::term(storage.snapshots.directory(), last.map_or(0, |last| last.index))
+                .map_err(|source| MetadataError::Io { dir: dir.to_path_buf(), source })?;
+        Ok(Self { storage, membership, last, other_term })
+    }
+
+    /// Whether an entry of `term` that follows this log may belong to another history, which this
+    /// node has met.
+    pub fn may_be_other_history(&self, term: u64) -> bool {
+        self.other_term.is_some_and(|other| other <= term)
     }
 
     /// Index of the last entry. The member with the highest one has lost least.

@@ -128,6 +128,11 @@ impl RestoredMetadata {
         Ok(Self { image, header })
     }
 
+    /// Term of the last entry that is in it.
+    pub fn term(&self) -> u64 {
+        self.header.last_log_id.map_or(0, |position| position.term)
+    }
+
     /// Index of the last entry that is in it.
     pub fn index(&self) -> u64 {
         self.header.last_log_id.map_or(0, |position| position.index)

@@ -15,6 +15,7 @@ use super::active_controller::ActiveController;
 use super::campaign::pre_vote;
 use super::leader_contact::LeaderContact;
 use super::messages::{self, Request};
+use super::other_history;
 use super::state_machine;
 use super::types::{Raft, TypeConfig};
 use crate::fatal::fatal;
@@ -141,13 +142,17 @@ impl PeerService {
     /// disks. Raft does not expect that, and this node may then have the only copy of newer data.
     fn exit_if_histories_differ(&self, request: &AppendEntriesRequest<TypeConfig>) {
         let metrics = self.raft.metrics();
-        let (vote, applied) = {
+        let (vote, applied, last_index) = {
             let now = metrics.borrow();
-            (now.vote, now.last_applied)
+            (now.vote, now.last_applied, now.last_log_index.unwrap_or(0))
         };
         let Some(applied) = applied.filter(|_| request.vote >= vote) else { return };
         let mut ids = request.prev_log_id.iter().chain(request.entries.iter().map(|it| &it.log_id));
         if let Some(id) = ids.find(|id| id.index <= applied.index && **id > applied) {
+            let dir = self.snapshots.directory();
+            if let Err(error) = other_history::note(dir, last_index, id.leader_id.term) {
+                tracing::error!(%error, "cannot note that the histories differ");
+            }
             let advice = format!(
                 "they lack the committed entries from {} on, so they have started from older copies of \
                  their disks. Keep this data directory. To continue with its newer history, stop all \

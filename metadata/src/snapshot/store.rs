@@ -37,6 +37,11 @@ pub(crate) struct SnapshotStore {
 }
 
 impl SnapshotStore {
+    /// Its directory, which is inside that of the metadata.
+    pub(crate) fn directory(&self) -> &Path {
+        &self.dir
+    }
+
     /// Opens the directory and reads the newest snapshot completely.
     ///
     /// # Errors

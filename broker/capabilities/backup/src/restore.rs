@@ -116,6 +116,8 @@ pub struct RestoredTopic {
     pub purged: i64,
     /// Offsets after the point that stay empty, and were either deleted or lost.
     pub unexplained: i64,
+    /// Offsets at which the recovered broker had records that the store's history does not have.
+    pub superseded: i64,
     /// Partitions whose ends the point does not know, or that have a commit in doubt.
     pub uncertain: usize,
     /// Whether its records are uploaded to the store.
@@ -199,16 +201,21 @@ impl Restore {
         })
     }
 
-    /// Whether the store has a restore point after entry `metadata_index`.
+    /// If the store has a restore point after entry `metadata_index`, the term of the last entry of
+    /// the point that a restore would use.
     ///
     /// # Errors
     /// If the store fails, or has no complete state of a cluster.
-    pub async fn is_newer_than(&self, metadata_index: u64) -> Result<bool, RestoreError> {
+    pub async fn term_after(&self, metadata_index: u64) -> Result<Option<u64>, RestoreError> {
         let cluster_id = cluster_in(self.store.as_ref()).await?;
         let backup = BackupStore::new(Arc::clone(&self.store), cluster_id, Uuid::ZERO);
         let (catalog, store_id) = (backup.catalog().await?, backup.owner().await?);
         let last = catalog.points_of(store_id).next_back();
-        Ok(last.is_some_and(|point| point.metadata_index.unsigned_abs() > metadata_index))
+        if last.is_none_or(|point| point.metadata_index.unsigned_abs() <= metadata_index) {
+            return Ok(None);
+        }
+        let (point, _) = Point::find(&backup, &catalog, None, self.clock.unix_millis()).await?;
+        Ok(Some(point.metadata.term()))
     }
 
     /// Moves the data of a stopped broker aside, so that the restore can replace it. The restore
@@ -387,6 +394,7 @@ fn topics(
         restored.undeleted += log.undeleted;
         restored.purged += log.purged;
         restored.unexplained += log.unexplained;
+        restored.superseded += log.superseded;
         restored.uncertain += usize::from(uncertain.contains(tp) || log.is_commit_in_doubt);
         restored.is_tiered |= log.offsets.is_tiered;
         restored.replication_factor = topology.wanted_replication_factor(topic);

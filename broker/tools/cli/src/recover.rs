@@ -24,6 +24,11 @@ use super::server::settings;
 /// How long to wait for a response from a broker that is reported as lost.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
+const OTHER_HISTORY: &str = "this broker has exited because the others have another history, and the \
+    object store has continued with theirs. A restore from it would lose the changes and records that \
+    only this broker has, so nothing was changed. Keep this data directory, and choose a history: see \
+    \"Two histories\" in docs/operations/runbook.md";
+
 pub(super) fn run(
     configured: &Configured,
     lost: &[u64],
@@ -52,13 +57,11 @@ async fn recover(
     let lost: BTreeSet<u64> = lost.iter().copied().collect();
     check_lost(&settings, &recovery, own, &lost).await?;
     let (last, lost_text) = (recovery.last_index(), list(&mut lost.iter()));
-    if let Some(restore) = newer_backup(&settings, last).await {
+    if let Some((restore, term)) = newer_backup(&settings, last).await {
+        ensure!(!recovery.may_be_other_history(term), "{OTHER_HISTORY}");
         note(format!(
             "Broker {own} has the metadata up to entry {last}, and the object store has a newer \
              state. If other brokers remain, first try this command on them.\n\n\
-             If this broker has exited because the others have another history, that state is \
-             theirs. Changes and records that only this broker has are then lost, and the table \
-             does not list them as missing.\n\n\
              The cluster will be restored from the store, with this broker as its only member. \
              Its own records are kept where they continue the store's. Transactions that were \
              committed after the store's last restore point are aborted, because their offsets \
@@ -136,13 +139,14 @@ async fn check_lost(
     Ok(())
 }
 
-/// The restore of the store's state, if that has metadata after entry `last`.
-async fn newer_backup(settings: &Settings, last: u64) -> Option<Restore> {
+/// The restore of the store's state, if that has metadata after entry `last`, and the term in which
+/// it ends.
+async fn newer_backup(settings: &Settings, last: u64) -> Option<(Restore, u64)> {
     let (url, clock) =
         (settings.get(&TIER_URL)?, Arc::new(SystemClock::default()) as Arc<dyn Clock>);
     let compared = async {
         let restore = restore::new(settings, restore::open(&url, &clock).await?, &clock);
-        anyhow::Ok(restore.is_newer_than(last).await?.then_some(restore))
+        anyhow::Ok(restore.term_after(last).await?.map(|term| (restore, term)))
     };
     Box::pin(compared).await.unwrap_or_else(|error| {
         note(format!("Cannot tell whether {url} has a newer state than this broker: {error:#}\n"));

@@ -12,7 +12,7 @@ use serde_json::json;
 use strandline_admin_api::types;
 use strandline_backup::{
     COMMIT_IN_DOUBT, FormerSetting, Progress, Restore, RestoreError, Restored, RestoredTopic,
-    Retention, point_date,
+    Retention, SUPERSEDED, point_date,
 };
 use strandline_log::{AppendError, JournalOptions, LogError};
 use strandline_node::cluster::{init_restored, joined_cluster, own_node};
@@ -357,7 +357,16 @@ fn report_log_starts(restored: &Restored) {
     );
     for ((tenant, name), topic) in &restored.topics {
         let slash = if tenant.is_empty() { "" } else { "/" };
-        let RestoredTopic { undeleted, purged, unexplained, .. } = *topic;
+        let RestoredTopic { undeleted, purged, unexplained, superseded, .. } = *topic;
+        if superseded > 0 {
+            note(format!(
+                "Left out: {superseded} offsets of {tenant}{slash}{name} that only this broker had, \
+                 because the store continues without them. That is normal for writes that were \
+                 never committed. If other brokers had started from older disks, they may have \
+                 been acknowledged: keep the directory `{SUPERSEDED}`, and see \"Two histories\" \
+                 in docs/operations/runbook.md."
+            ));
+        }
         if undeleted > 0 {
             note(format!(
                 "Back again: {undeleted} offsets of {tenant}{slash}{name} that were deleted after \

@@ -158,6 +158,66 @@ pub(super) fn older_disks(site: &mut Site) -> Result<()> {
     orders.expect(&site.start_restored(None)?, &records)
 }
 
+/// Two brokers continue from disk snapshots and write restore points, while the third has
+/// acknowledged records that they lack.
+pub(super) fn two_histories(site: &mut Site) -> Result<()> {
+    let mut others = found(site)?;
+    let orders = Topic::create(&others[0], "orders", &[])?;
+    orders.wait_for_replicas(&others)?;
+    others[0].snapshot()?;
+    let stored = |site: &Site| anyhow::Ok(&site.objects("point")? | &site.objects("tail")?);
+    let (mut newer, shared) = (others.pop().context("no broker")?, stored(site)?);
+    let lost = format!("{},{}", others[0].id()?, others[1].id()?);
+    others.iter_mut().try_for_each(Node::snapshot_disk)?;
+    let add_entries = |node: &Node, count: u32| {
+        (0..count).try_for_each(|number| {
+            let alter = format!("topic alter orders --set max.message.bytes={}", 100_000 + number);
+            eventually(|| node.client(&alter)?.output()).map(drop)
+        })
+    };
+    let records = orders.write(&newer, "acknowledged")?;
+    add_entries(&newer, 20)?;
+    newer.snapshot()?;
+    newer.save_disk()?;
+    others.iter_mut().try_for_each(Node::revert_disk)?;
+    // The store must not tell the others that they lack anything.
+    (&stored(site)? - &shared).iter().try_for_each(std::fs::remove_file)?;
+
+    start_all(&mut others)?;
+    orders.write(&others[0], "other")?;
+    add_entries(&others[0], 100)?;
+    let points = site.objects("point")?;
+    // The point may be incomplete.
+    others[0].admin("tier snapshot")?.finish()?;
+    site.wait_for_new("point", &points)?;
+    newer.start_in_vain("another history")?;
+    others.iter_mut().try_for_each(Node::kill)?;
+    let recover =
+        |node: &Node| node.configured("cluster recover --yes")?.args(["--lost", &lost]).finish();
+    expect_failure(&recover(&newer)?, "nothing was changed")?;
+
+    let config = std::fs::read_to_string(newer.config())?;
+    let read_without_store = |node: &mut Node| {
+        let without_store = config.lines().filter(|line| !line.contains("tier.url"));
+        std::fs::write(node.config(), without_store.collect::<Vec<_>>().join("\n"))?;
+        recover(node)?.succeeded()?;
+        node.start()?;
+        orders.expect(node, &records)
+    };
+    read_without_store(&mut newer)?;
+
+    // A broker that has never met the others learns of their history only from its records.
+    newer.revert_disk()?;
+    std::fs::write(newer.config(), &config)?;
+    let said = recover(&newer)?.all();
+    ensure!(said.contains("offsets of orders that only this broker had"), "it says: {said}");
+    for part in ["journal", "metadata"] {
+        std::fs::remove_dir_all(newer.data.join(part))?;
+        std::fs::rename(newer.data.join("superseded").join(part), newer.data.join(part))?;
+    }
+    read_without_store(&mut newer)
+}
+
 /// The cluster keeps running during a restore, and has no segment that would tie it to its life.
 pub(super) fn locked_out(site: &mut Site) -> Result<()> {
     let nodes = found(site)?;

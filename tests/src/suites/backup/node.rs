@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
 use serde_json::Value;
 use strandline_client::{Client, ClientOptions};
 use strandline_harness::command::{Cmd, Finished};
@@ -99,6 +100,13 @@ impl Node {
         process.wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))
     }
 
+    /// Starts the broker, and waits until it exits with this reason.
+    pub(super) fn start_in_vain(&self, reason: &str) -> Result<()> {
+        let server = self.configured("server")?.timeout(TIMEOUT).finish()?;
+        ensure!(server.all().contains(reason), "the broker says: {}", server.all());
+        Ok(())
+    }
+
     pub(super) fn start(&mut self) -> Result<()> {
         self.spawn()?;
         self.wait_until_ready()
@@ -124,6 +132,18 @@ impl Node {
     /// Kills the broker, and copies its data directory.
     pub(super) fn save_disk(&mut self) -> Result<()> {
         self.kill()?;
+        self.copy_disk()
+    }
+
+    /// Copies the data directory of a running broker at one moment, as a disk snapshot does.
+    pub(super) fn snapshot_disk(&mut self) -> Result<()> {
+        self.process.as_mut().context("the broker is down")?.signal(Signal::STOP)?;
+        let copied = self.copy_disk();
+        self.process.as_mut().context("the broker is down")?.signal(Signal::CONT)?;
+        copied
+    }
+
+    fn copy_disk(&self) -> Result<()> {
         Cmd::new("cp").arg("-a").arg(&self.data).arg(self.data.with_extension("older")).output()?;
         Ok(())
     }
