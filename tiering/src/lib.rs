@@ -46,6 +46,7 @@ mod manifest;
 mod manifest_log;
 mod merge;
 mod object;
+mod old_versions;
 mod options;
 mod outage;
 mod purge;
@@ -89,6 +90,7 @@ pub use manifest_log::{
 };
 pub use merge::{MergeOptions, MergeOutcome, Merger};
 pub use object::{EPOCHS_PER_LIFE, Keys, ParsedKey, is_same_life};
+pub use old_versions::OldVersions;
 #[cfg(feature = "sabotage")]
 pub use options::Sabotage;
 pub use options::{BLOCK_BYTES, CHUNK_BYTES, ChunkCacheOptions, TierOptions, Verify};

@@ -11,9 +11,9 @@ use std::collections::HashSet;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use futures::{FutureExt as _, TryFutureExt as _};
 use object_store::path::Path;
 use strandline_bucket::{BucketError, Position, Version, Versions};
 use strandline_protocol::Uuid;
@@ -21,7 +21,9 @@ use thiserror::Error;
 
 use crate::backup::{BackupKind, BackupObject, BackupStore};
 use crate::error::{StoreFaultClass, TierError};
+use crate::format::TailRange;
 use crate::object::Keys;
+use crate::old_versions::OldVersions;
 use crate::store::classify::classify;
 use crate::store::copy::delete;
 use crate::store::{StoreLocation, open_versions};
@@ -30,10 +32,6 @@ use crate::unfinished::UnfinishedUpload;
 
 /// Number of concurrent requests.
 const CONCURRENT_REQUESTS: usize = 16;
-
-/// How long after the request of an erasure a broker may still have put its records into a tail,
-/// with a wide margin for clocks. It matters only for tails that cannot be read.
-const LATE_TAILS_MS: i64 = 3_600_000;
 
 /// Why a purge has not finished.
 #[derive(Debug, Error)]
@@ -77,20 +75,16 @@ pub struct Purge<'a> {
     keys: Keys,
     /// Of a bucket.
     versions: Option<Arc<dyn Versions>>,
+    old: Option<OldVersions>,
     /// Of a store in a file system.
     dir: Option<PathBuf>,
     /// The unfinished tail uploads that were in `dir` at the beginning.
     staged: Vec<UnfinishedUpload>,
-    /// Tails and their old versions that have none of the records.
-    clean: HashSet<(Path, Option<String>)>,
-    /// Tails that were created later have none of the records.
-    last_tail_ms: i64,
+    /// Tails that have none of the records.
+    clean: HashSet<Path>,
+    requested_ms: i64,
     /// An object that may have records, and that this round has found soft-deleted.
     soft_deleted: Option<String>,
-    /// When the last of all such objects expires.
-    kept_until_ms: i64,
-    /// The last listing could not show them.
-    hides_soft_deleted: bool,
 }
 
 impl<'a> Purge<'a> {
@@ -113,19 +107,18 @@ impl<'a> Purge<'a> {
         };
         let (keys, versions) = (Keys::new(backup.cluster_id()), open_versions(location).boxed());
         let versions = versions.await?;
-        let last_tail_ms = requested_ms.saturating_add(LATE_TAILS_MS);
+        let old = versions.clone().map(|bucket| OldVersions::new(bucket, backup.clone()));
         Ok(Self {
             tier,
             backup,
             keys,
             versions,
+            old,
             dir,
             staged,
             clean: HashSet::new(),
-            last_tail_ms,
+            requested_ms,
             soft_deleted: None,
-            kept_until_ms: 0,
-            hides_soft_deleted: false,
         })
     }
 
@@ -134,14 +127,10 @@ impl<'a> Purge<'a> {
     /// # Errors
     /// See [`PurgeError`].
     pub async fn deleted_points(&mut self) -> Result<Vec<BackupObject>, PurgeError> {
-        let (mut points, mut next) = (Vec::new(), Some(Position::default()));
-        while let Some(from) = next {
-            let listed;
-            (listed, next) = self.old_backup(from, BackupKind::RestorePoint).await?;
-            let readable = listed.into_iter().filter(|(_, version)| !version.is_soft_deleted);
-            points.extend(readable.map(|(point, _)| point));
-        }
-        Ok(points)
+        let Some(old) = &mut self.old else { return Ok(Vec::new()) };
+        let listed = old.of_backup(BackupKind::RestorePoint).await?;
+        let readable = listed.into_iter().filter(|(_, version)| !version.is_soft_deleted);
+        Ok(readable.map(|(point, _)| point).collect())
     }
 
     /// Removes what it finds of `topics`, and returns whether it has found anything. All rounds of
@@ -183,23 +172,13 @@ impl<'a> Purge<'a> {
         }
     }
 
-    /// Until when soft delete keeps the objects that the rounds have seen, in milliseconds since
-    /// 1970: 0 without any, and the maximum if the store does not tell.
-    #[must_use]
-    pub fn kept_until_ms(&self) -> i64 {
-        self.kept_until_ms
-    }
-
-    /// Whether the store refuses to list soft-deleted objects, so that the last round may have
-    /// missed some.
-    #[must_use]
-    pub fn hides_soft_deleted(&self) -> bool {
-        self.hides_soft_deleted
-    }
-
-    fn note_soft_deleted(&mut self, kept: Version) {
-        self.kept_until_ms = self.kept_until_ms.max(kept.kept_until_ms.unwrap_or(i64::MAX));
-        self.soft_deleted = Some(kept.key);
+    /// As [`OldVersions::hidden_until_ms`], for the rounds so far.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub async fn hidden_until_ms(&self) -> Result<Option<i64>, TierError> {
+        let Some(old) = &self.old else { return Ok(None) };
+        old.hidden_until_ms().await
     }
 
     async fn delete_objects(&self, prefix: &Path) -> Result<usize, PurgeError> {
@@ -251,18 +230,15 @@ impl<'a> Purge<'a> {
         tails: &[BackupObject],
         topics: &HashSet<Uuid>,
     ) -> Result<Vec<Contents>, PurgeError> {
-        let id = |tail: &BackupObject| (tail.key.clone(), tail.version.clone());
         let (backup, clean) = (&self.backup, &self.clean);
         let mut reads = Vec::new();
         for tail in tails {
             let read = async move {
-                if clean.contains(&id(tail)) {
+                if clean.contains(&tail.key) {
                     return Ok(Contents::Clean);
                 }
                 match backup.tail_ranges(tail).await {
-                    Ok(ranges) if ranges.iter().any(|range| topics.contains(&range.topic_id)) => {
-                        Ok(Contents::Erased)
-                    }
+                    Ok(ranges) if has_any(&ranges, topics) => Ok(Contents::Erased),
                     Err(TierError::Corrupt { .. }) => Ok(Contents::Unknown),
                     Err(error) if !is_missing(&error) => Err(error.into()),
                     _ => Ok(Contents::Clean),
@@ -272,7 +248,7 @@ impl<'a> Purge<'a> {
         }
         let contents = all(reads).await?;
         let clean = tails.iter().zip(&contents).filter(|(_, of)| **of == Contents::Clean);
-        self.clean.extend(clean.map(|(tail, _)| id(tail)));
+        self.clean.extend(clean.map(|(tail, _)| tail.key.clone()));
         Ok(contents)
     }
 
@@ -311,22 +287,16 @@ impl<'a> Purge<'a> {
     }
 
     async fn delete_versions(&mut self, prefix: &Path) -> Result<usize, PurgeError> {
-        let Some(versions) = self.versions.clone() else {
-            return Ok(0);
-        };
         let (prefix, mut found) = (format!("{prefix}/"), 0);
         // The markers go last: without its marker, a locked version would be visible again.
         for are_markers in [false, true] {
             let (mut next, mut has_markers) = (Some(Position::default()), false);
-            while let Some(from) = next {
-                let mut page = versions.list(&prefix, from).await?;
-                for kept in page.versions.extract_if(.., |of| of.is_soft_deleted) {
-                    self.note_soft_deleted(kept);
-                }
-                has_markers |= page.versions.iter().any(|version| version.is_marker);
-                page.versions.retain(|version| version.is_marker == are_markers);
-                found += self.delete_all(&page.versions).await?;
-                next = page.next;
+            while let Some((from, old)) = next.zip(self.old.as_mut()) {
+                let mut listed;
+                (listed, next) = old.page(&prefix, from).await?;
+                has_markers |= listed.iter().any(|version| version.is_marker);
+                listed.retain(|version| version.is_marker == are_markers);
+                found += self.delete_all(listed).await?;
             }
             if !has_markers {
                 break;
@@ -337,52 +307,25 @@ impl<'a> Purge<'a> {
 
     /// An old version cannot be rewritten. No restore point needs it, so it goes as a whole.
     async fn delete_old_tails(&mut self, topics: &HashSet<Uuid>) -> Result<usize, PurgeError> {
-        let (mut found, mut next) = (0, Some(Position::default()));
-        while let Some(from) = next {
-            let mut listed;
-            (listed, next) = self.old_backup(from, BackupKind::Tail).await?;
-            for (tail, kept) in listed.extract_if(.., |(_, of)| of.is_soft_deleted) {
-                if tail.created_ms <= self.last_tail_ms {
-                    self.note_soft_deleted(kept);
-                }
-            }
-            let (tails, versions): (Vec<_>, Vec<_>) = listed.into_iter().unzip();
-            let contents = self.inspect(&tails, topics).await?;
-            let versions = versions.into_iter().zip(contents);
-            let erased = versions.filter(|(_, contents)| *contents != Contents::Clean);
-            let erased: Vec<_> = erased.map(|(version, _)| version).collect();
-            found += self.delete_all(&erased).await?;
-        }
-        Ok(found)
-    }
-
-    /// A page of the old versions of tails or of restore points.
-    async fn old_backup(
-        &mut self,
-        from: Position,
-        kind: BackupKind,
-    ) -> Result<(Vec<(BackupObject, Version)>, Option<Position>), PurgeError> {
-        let Some(versions) = &self.versions else {
-            return Ok((Vec::new(), None));
+        let Some(old) = &mut self.old else { return Ok(0) };
+        let judge = |_: &BackupObject, ranges: Option<&[TailRange]>| {
+            ranges.is_none_or(|ranges| has_any(ranges, topics)).then_some(())
         };
-        let prefix = format!("{}/", self.backup.prefix());
-        let page = versions.list(&prefix, from).await?;
-        self.hides_soft_deleted = page.hides_soft_deleted;
-        let old = page.versions.into_iter().filter(|of| !of.is_latest && !of.is_marker);
-        let old = old.filter_map(|old| {
-            let object = self.backup.version_of(&old)?;
-            (object.kind == kind).then_some((object, old))
-        });
-        Ok((old.collect(), page.next))
+        let dirty = old.dirty_tails(self.requested_ms, &judge).await?;
+        self.delete_all(dirty.into_iter().map(|(version, ())| version).collect()).await
     }
 
-    async fn delete_all(&self, old: &[Version]) -> Result<usize, PurgeError> {
-        let mut deletions = Vec::new();
-        for version in old {
-            deletions
-                .extend(self.versions.as_ref().map(|of| of.delete(version).err_into().boxed()));
+    /// Returns the number of versions that could be deleted, and notes a soft-deleted one.
+    async fn delete_all(&mut self, mut versions: Vec<Version>) -> Result<usize, PurgeError> {
+        if let Some(kept) = versions.extract_if(.., |of| of.is_soft_deleted).last() {
+            self.soft_deleted = Some(kept.key);
         }
-        Ok(all(deletions).await?.len())
+        let Some(old) = &self.old else { return Ok(0) };
+        // In parts, so that a refusal is not repeated for thousands of versions.
+        for part in versions.chunks(4 * CONCURRENT_REQUESTS) {
+            old.delete(part).await.into_iter().collect::<Result<(), _>>()?;
+        }
+        Ok(versions.len())
     }
 }
 
@@ -399,6 +342,10 @@ async fn all<T: Send>(
     requests: Vec<BoxFuture<'_, Result<T, PurgeError>>>,
 ) -> Result<Vec<T>, PurgeError> {
     stream::iter(requests).buffered(CONCURRENT_REQUESTS).try_collect().boxed().await
+}
+
+fn has_any(ranges: &[TailRange], topics: &HashSet<Uuid>) -> bool {
+    ranges.iter().any(|range| topics.contains(&range.topic_id))
 }
 
 fn is_missing(error: &TierError) -> bool {

@@ -85,6 +85,7 @@ pub struct Tier {
     /// Segments in the store that are newer than our metadata, by partition.
     unknown: Mutex<HashMap<TopicPartition, u64>>,
     oldest_parts: Mutex<HashMap<TopicPartition, expiry::OldestPart>>,
+    first_records: replacing::FirstRecords,
     known_times: Mutex<HashMap<TopicPartition, hidden_times::KnownTimes>>,
     outage: Outage,
     failed_reads: FailedReads,
@@ -197,6 +198,7 @@ impl Tier {
             rewriting: replacing::Rewriting::default(),
             unknown: Mutex::default(),
             oldest_parts: Mutex::default(),
+            first_records: replacing::FirstRecords::default(),
             known_times: Mutex::default(),
             outage: Outage::default(),
             failed_reads: FailedReads::default(),

@@ -42,6 +42,7 @@ use async_trait::async_trait;
 use strandline_log::PartitionLog;
 
 pub(crate) use compacted_segment::{CompactedSegment, Piece, Sources};
+pub(crate) use object_batches::ObjectBatches;
 pub(crate) use pass::{Pass, Unreadable};
 pub(crate) use swapper::Swapper;
 

@@ -15,7 +15,7 @@ const GET_CHUNKS: u32 = 2;
 
 /// The batches of an object. They bypass the chunk cache, so that they do not evict what consumers
 /// need.
-pub(super) struct ObjectBatches<'a> {
+pub(crate) struct ObjectBatches<'a> {
     store: &'a dyn ObjectStore,
     object: Arc<ObjectHandle>,
     next_chunk: u32,
@@ -24,12 +24,12 @@ pub(super) struct ObjectBatches<'a> {
 }
 
 impl<'a> ObjectBatches<'a> {
-    pub(super) fn new(store: &'a dyn ObjectStore, object: Arc<ObjectHandle>) -> Self {
+    pub(crate) fn new(store: &'a dyn ObjectStore, object: Arc<ObjectHandle>) -> Self {
         Self { store, object, next_chunk: 0, rest: Bytes::new() }
     }
 
     /// The next whole batches; none at the end of the object.
-    pub(super) async fn next(&mut self) -> Result<Vec<RecordBatch>, TierError> {
+    pub(crate) async fn next(&mut self) -> Result<Vec<RecordBatch>, TierError> {
         let chunks = self.object.footer.chunks();
         let mut batches = Vec::new();
         while batches.is_empty() && self.next_chunk < chunks {

@@ -82,6 +82,18 @@ impl Pass<'_> {
         }
     }
 
+    /// Rewrites one object that is compacted already, which drops its records below the log start.
+    /// Returns `None` if the host stopped the pass.
+    pub(crate) async fn run_on(self, entry: SegmentEntry) -> Result<Option<Compacted>, TierError> {
+        let dirty_start = self.reader.manifests().manifest(self.tp)?.clean_end_offset();
+        let cleaner = Arc::new(Mutex::new(self.cleaner(&(dirty_start..dirty_start))?));
+        let done = Compacted { end_offset: entry.end_offset, ..Compacted::default() };
+        let outcomes = TransactionOutcomes::default();
+        let mut state = State { cleaner, dirty_start, end_offset: -1, outcomes, done };
+        // No object is the last one of such a pass, so the cleaner checkpoint stays.
+        Ok(self.rewrite(&mut state, vec![entry], i64::MAX).await?.then_some(state.done))
+    }
+
     async fn attempt(&self, dirty: Range<i64>) -> Result<Option<Compacted>, TierError> {
         let (cleaner, dirty_start) = (Arc::new(Mutex::new(self.cleaner(&dirty)?)), dirty.start);
         let Some(known_end) = self.learn(&cleaner, dirty).await?.filter(|end| *end > dirty_start)

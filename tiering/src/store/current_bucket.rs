@@ -8,8 +8,11 @@ use object_store::path::Path;
 use strandline_bucket::{BucketError, Version, Versions};
 use tokio::sync::Mutex;
 
-use super::{Locator, StoreLocation, StoreOptions, open_s3_bucket, open_versions};
+use super::{Cloud, Locator, StoreLocation, StoreOptions, open_s3_bucket, open_versions};
+use crate::backup::BackupStore;
 use crate::error::TierError;
+use crate::old_versions::OldVersions;
+use crate::purge::PurgeError;
 
 /// Number of keys whose versions are removed concurrently.
 const CONCURRENT_KEYS: usize = 16;
@@ -80,6 +83,24 @@ impl CurrentBucket {
             Some(bucket) => bucket.configuration().await.is_ok_and(|it| it.locks_objects()),
             None => false,
         }
+    }
+
+    /// Records until when Google keeps objects, given the key of one that was just deleted. Nobody
+    /// can find that out after soft delete is turned off.
+    ///
+    /// # Errors
+    /// If the bucket refuses or fails.
+    pub async fn record_soft_delete(
+        &self,
+        backup: BackupStore,
+        deleted: &Path,
+    ) -> Result<(), PurgeError> {
+        if matches!(self.location()?, StoreLocation::Bucket(it) if it.cloud == Cloud::Google)
+            && let Some(bucket) = self.versions().await?
+        {
+            OldVersions::new(bucket, backup).list(deleted.as_ref()).await?;
+        }
+        Ok(())
     }
 
     /// Removes the old versions and delete markers that the deletion of `keys` has left.

@@ -288,6 +288,10 @@ impl<'a> World<'a> {
         };
         let tombstones = self.tombstones().await;
         let host = Host { left: Mutex::new(left) };
+        let first = self.leader.compact_first_object(tp(0), self.epoch, options.clone(), &host);
+        if let Ok(Some(_)) = first.await {
+            assert_eq!(self.leader.record_below(tp(0), self.log_start).await.unwrap(), None);
+        }
         let done = self.leader.compact(tp(0), self.epoch, options, &host).await;
         let add = |counter: &AtomicU64, is: bool| counter.fetch_add(is.into(), Ordering::Relaxed);
         add(&self.coverage.failed, done.is_err());

@@ -322,6 +322,11 @@ impl Collection {
                 // The check of the bucket warns of a missing right or a lock.
                 tracing::debug!("deleted tails stay as old versions: {error}");
             }
+            if let Some(tail) = tails.last()
+                && let Err(error) = self.bucket.record_soft_delete(backup, tail).boxed().await
+            {
+                tracing::info!("cannot check whether the bucket has soft delete: {error}");
+            }
         }
         self.known.collected_for = catalog.points().to_vec();
         Ok(())

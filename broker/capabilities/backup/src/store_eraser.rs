@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use strandline_metadata::{Erasure, level};
+use strandline_metadata::Erasure;
 use strandline_protocol::Uuid;
 use strandline_replica::tier::StoreLocator;
 use strandline_settings::Settings;
@@ -38,8 +38,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 /// The metadata remembers a deleted topic for an hour at least, so points that are this far apart
 /// have all names.
 const NAMES_INTERVAL_MS: i64 = 1_800_000;
-
-const DAY_MS: i64 = 86_400_000;
 
 const KEPT_BUT_HIDDEN: &str = "the bucket's soft delete is off, but still keeps the objects that \
                                were deleted while it was on: the erasure completes when their \
@@ -172,41 +170,28 @@ impl StoreEraser {
         self.check_unused(erasure, &topics)?;
         let folders: Vec<_> = service.metadata.topology().table_folders(&erasure.tenant).collect();
         for _ in 0..ROUNDS_MAX {
-            let has_found = purge.round(&topics, &folders).boxed().await;
-            let kept_until_ms = self.remember_kept(erasure, purge.kept_until_ms()).boxed().await?;
-            let has_found = has_found?;
+            let has_found = purge.round(&topics, &folders).boxed().await?;
             if self.place().await? != place {
                 return Err(later("the object store has moved meanwhile"));
             }
             if !has_found {
-                let now_ms = service.metadata.deletion_time_ms().unwrap_or(0);
-                if purge.hides_soft_deleted() && kept_until_ms > now_ms {
-                    return Err(Stop::Blocked(KEPT_BUT_HIDDEN.to_owned()));
-                }
+                self.check_hidden(erasure, &purge).boxed().await?;
                 return refusal.map_or(Ok(()), |reason| Err(Stop::Blocked(reason)));
             }
         }
         Err(later("objects of the erased topics keep appearing in the object store"))
     }
 
-    /// Adds to the list until when soft delete keeps records, because Google stops telling that when
-    /// soft delete is turned off. Returns the latest such time that is known.
-    async fn remember_kept(&self, erasure: &Erasure, seen_ms: i64) -> Result<i64, TierError> {
-        let StoreService { metadata, tier, .. } = &*self.service;
-        let mut listed = self.listed.lock().await;
-        let mut entry = listed.1.get(&erasure.id).cloned().ok_or(TierError::Closed)?;
-        if seen_ms <= entry.kept_until_ms || metadata.topology().level < level::FIFTH {
-            return Ok(seen_ms.max(entry.kept_until_ms));
+    /// Fails while soft delete may keep objects that the purge could not list.
+    async fn check_hidden(&self, erasure: &Erasure, purge: &Purge<'_>) -> Result<(), Stop> {
+        let Some(until_ms) = purge.hidden_until_ms().await? else { return Ok(()) };
+        // Earlier releases recorded that time in the list.
+        let listed_ms =
+            self.listed.lock().await.1.get(&erasure.id).map_or(0, |it| it.kept_until_ms);
+        match until_ms.max(listed_ms) > self.service.metadata.deletion_time_ms().unwrap_or(0) {
+            true => Err(Stop::Blocked(KEPT_BUT_HIDDEN.to_owned())),
+            false => Ok(()),
         }
-        // Whole days, so that each further tail that expires does not add an entry.
-        let is_far = seen_ms > metadata.cluster_now_ms() + DAY_MS;
-        entry.kept_until_ms =
-            if is_far { (seen_ms - seen_ms % DAY_MS).saturating_add(DAY_MS) } else { seen_ms };
-        let backup = tier.backup();
-        tier.confirm().await?;
-        backup.put_erasure(&entry).await?;
-        listed.1.update(&backup, &backup.catalog().await?).await?;
-        Ok(entry.kept_until_ms)
     }
 
     /// Checks that objects may be removed now, and returns what a move or a restore would change.
@@ -236,15 +221,18 @@ impl StoreEraser {
             return Ok(());
         };
         let notes = tables.deleted_topics();
-        let live = topology.topics().map(|of| (of.id, &of.name, &of.origins));
-        let mut all = live.chain(notes.values().map(|of| (of.topic_id, &of.name, &of.origins)));
-        let user = all.find(|(id, _, origins)| {
+        let live = topology.topics().map(|of| (of.id, &of.tenant, &of.name, &of.origins));
+        let deleted = notes.values().map(|of| (of.topic_id, &of.tenant, &of.name, &of.origins));
+        let user = live.chain(deleted).find(|(id, .., origins)| {
             !topology.is_erased(id) && (id == used || origins.contains(used))
         });
         Err(Stop::Blocked(format!(
             "topic {} was made from the erased records: erase it with `strandline topic delete \
              --erase`",
-            user.map_or_else(|| used.to_string(), |(_, name, _)| name.to_string())
+            user.map_or_else(
+                || used.to_string(),
+                |(_, tenant, name, _)| strandline_metrics::topic_label(tenant, name).into_owned()
+            )
         )))
     }
 

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use futures::FutureExt as _;
+use futures::stream::{self, StreamExt as _};
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::{Holder, HolderKind};
 use strandline_erasure::{DiskPasses, state_file};
 use strandline_log::Journal;
+use strandline_log::compaction::record_below;
 use strandline_metadata::Metadata;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
@@ -19,6 +22,9 @@ use tokio::sync::Mutex;
 use crate::marks::Mark;
 use crate::state::State;
 use crate::store::Store;
+
+/// The partitions whose first records are read concurrently.
+const CONCURRENT_CHECKS: usize = 16;
 
 /// The parts of a broker that a [`Forgetter`] works with.
 #[derive(Debug)]
@@ -112,23 +118,44 @@ impl Forgetter {
             let tp = partition.topic_partition();
             let current = topology.partition(&tp.topic_id, tp.partition)?;
             let leads = partition.leader_epoch() == Some(current.leader_epoch);
-            leads.then(|| (tp, partition.log().log_end_offset()))
+            leads.then(|| (tp, (self.log_start(tp), partition.log().log_end_offset())))
         };
         let own = topics.iter().flat_map(|topic_id| partitions.of_topic(topic_id));
         let ends: BTreeMap<_, _> = own.filter_map(end_as_leader).collect();
         let add = |state: &mut State| {
             state.drop_outdated(&topology);
-            for (tp, &end_offset) in &ends {
+            for (tp, &(start, end)) in &ends {
                 let topic = state.marks.entry(tp.topic_id.to_string()).or_default();
-                topic.entry(tp.partition).or_default().add(Mark::new(
-                    time_ms,
-                    end_offset,
-                    is_requested,
-                ));
+                topic.entry(tp.partition).or_default().add(Mark {
+                    start_offset: Some(start),
+                    ..Mark::new(time_ms, end, is_requested)
+                });
             }
         };
         self.change_state(add).await;
-        Ok(ends)
+        Ok(ends.into_iter().map(|(tp, (_, end))| (tp, end)).collect())
+    }
+
+    pub(crate) fn log_start(&self, tp: TopicPartition) -> i64 {
+        let local = self.parts.journal.log(&tp).map_or(0, |log| log.log_start_offset());
+        local.max(self.parts.metadata.tables().partition_state(&tp).log_start_offset)
+    }
+
+    /// The lowest offset below `start` at which the first batch of this broker's log, or the first
+    /// object in the store, may still have a record. What cannot be read may have any.
+    pub(crate) async fn record_below(&self, tp: TopicPartition, start: i64) -> Option<i64> {
+        if start <= 0 {
+            return None;
+        }
+        let (mut local, mut stored) = (None, None);
+        if let Some(log) = self.parts.journal.log(&tp) {
+            let read = tokio::task::spawn_blocking(move || record_below(&log, start)).await;
+            local = read.ok().and_then(Result::ok).unwrap_or(Some(0));
+        }
+        if let Some(store) = &self.parts.store {
+            stored = store.tier.record_below(tp, start).boxed().await.unwrap_or(Some(0));
+        }
+        local.into_iter().chain(stored).min()
     }
 
     /// How far a partition is compacted in the store.
@@ -137,31 +164,48 @@ impl Forgetter {
         store.tier.dirtiness(tp).map_or(0, |dirt| dirt.clean_end_offset)
     }
 
-    /// Requests compaction up to `goal`, which is by partition, and returns what has not got there.
-    /// If it `seals`, newer records are uploaded too: they may have the marker of a transaction that
-    /// began below the goal.
-    pub(crate) fn compact(&self, topic_id: Uuid, goal: &[i64], seals: bool) -> Vec<Lag> {
+    /// Requests compaction up to `goal`, without the records below `starts`, and returns what has not
+    /// got there. Both are by partition. If it `seals`, newer records are uploaded too: they may have
+    /// the marker of a transaction that began below the goal.
+    pub(crate) async fn compact(
+        &self,
+        topic_id: Uuid,
+        (starts, goal): (&[i64], &[i64]),
+        seals: bool,
+    ) -> Vec<Lag> {
+        let mut lags = Vec::new();
+        for (index, (partition, &end)) in (0..).zip(goal).enumerate() {
+            let start = starts.get(index).copied().unwrap_or(0);
+            lags.push(self.lag(TopicPartition { topic_id, partition }, start, end, seals).boxed());
+        }
+        let lags: Vec<_> = stream::iter(lags).buffered(CONCURRENT_CHECKS).collect().boxed().await;
+        lags.into_iter().flatten().collect()
+    }
+
+    async fn lag(&self, tp: TopicPartition, start: i64, goal: i64, seals: bool) -> Option<Lag> {
         let ForgetterOptions { journal, partitions, .. } = &self.parts;
-        let lag = |(partition, &goal): (i32, &i64)| {
-            let tp = TopicPartition { topic_id, partition };
-            let log = journal.log(&tp)?;
-            let clean_end = log.clean_end_offset().min(self.stored_clean_end(tp));
-            if clean_end >= goal {
-                return None;
+        let log = journal.log(&tp)?;
+        let deleted = self.record_below(tp, start).await;
+        let compacted_end = log.clean_end_offset().min(self.stored_clean_end(tp));
+        let clean_end = compacted_end.min(deleted.unwrap_or(i64::MAX));
+        if clean_end >= goal {
+            return None;
+        }
+        let obstacle = partitions.get(&tp).and_then(|replica| {
+            replica.request_compaction(goal);
+            // Until then, the pass that is due drops those records too.
+            if compacted_end >= goal {
+                replica.request_clean_start();
             }
-            let obstacle = partitions.get(&tp).and_then(|replica| {
-                replica.request_compaction(goal);
-                self.obstacle(&replica, goal)
-            });
-            if obstacle.is_none() {
-                if seals {
-                    log.roll();
-                }
-                partitions.tier_waker().wake(tp);
+            self.obstacle(&replica, goal)
+        });
+        if obstacle.is_none() {
+            if seals {
+                log.roll();
             }
-            Some(Lag { partition, clean_end, obstacle })
-        };
-        (0..).zip(goal).filter_map(lag).collect()
+            partitions.tier_waker().wake(tp);
+        }
+        Some(Lag { partition: tp.partition, clean_end, obstacle })
     }
 
     fn obstacle(&self, replica: &Partition, goal: i64) -> Option<Holder> {

@@ -10,6 +10,9 @@ const MARKS_MAX: usize = 48;
 pub(crate) struct Mark {
     pub(crate) time_ms: i64,
     pub(crate) end_offset: i64,
+    /// Where the log began. `None` in the marks of earlier releases.
+    #[serde(default)]
+    pub(crate) start_offset: Option<i64>,
     /// When the log was first seen to end there.
     pub(crate) since_ms: i64,
     /// Whether a user has asked for this time, and may ask for it again.
@@ -18,7 +21,7 @@ pub(crate) struct Mark {
 
 impl Mark {
     pub(crate) fn new(time_ms: i64, end_offset: i64, is_requested: bool) -> Self {
-        Self { time_ms, end_offset, since_ms: time_ms, is_requested }
+        Self { time_ms, end_offset, start_offset: None, since_ms: time_ms, is_requested }
     }
 }
 
@@ -29,7 +32,13 @@ pub(crate) struct Marks(pub(crate) Vec<Mark>);
 impl Marks {
     /// Adds the newest mark. The older the others are, the further apart they are kept.
     pub(crate) fn add(&mut self, mut new: Mark) {
-        for outdated in self.0.extract_if(.., |old| old.end_offset >= new.end_offset) {
+        let (start, end) = (new.start_offset, new.end_offset);
+        let is_outdated = |old: &mut Mark| {
+            old.end_offset > end
+                || old.end_offset == end
+                    && (old.start_offset.is_none() || old.start_offset >= start)
+        };
+        for outdated in self.0.extract_if(.., is_outdated) {
             new.is_requested |= outdated.is_requested;
             new.since_ms = new.since_ms.min(outdated.since_ms);
         }
@@ -50,6 +59,11 @@ impl Marks {
     /// The lowest offset that is known to be above all records from before `time_ms`.
     pub(crate) fn end_at(&self, time_ms: i64) -> Option<i64> {
         self.0.iter().filter(|mark| mark.time_ms >= time_ms).map(|mark| mark.end_offset).min()
+    }
+
+    /// The lowest offset that is known to be above all records that were deleted before `time_ms`.
+    pub(crate) fn start_at(&self, time_ms: i64) -> Option<i64> {
+        self.0.iter().filter(|mark| mark.time_ms >= time_ms).filter_map(|it| it.start_offset).min()
     }
 
     /// The earliest time at which the log is known to have had a record at `offset`.
@@ -83,6 +97,19 @@ mod tests {
             assert!((0..=(26_000 - hour) / 2).contains(&error), "{error} hours at {hour}");
             assert!(marks.end_at(hour * HOUR_MS).unwrap() >= hour);
         }
+    }
+
+    #[test]
+    fn an_earlier_time_keeps_its_log_start() {
+        let mut marks = Marks::default();
+        for (time_ms, start_offset) in [(10, None), (20, Some(3)), (30, Some(3)), (40, Some(7))] {
+            marks.add(Mark { start_offset, ..Mark::new(time_ms, 9, true) });
+        }
+        assert_eq!(marks.0.len(), 2);
+        assert_eq!(
+            [10, 30, 31, 41].map(|ms| marks.start_at(ms)),
+            [Some(3), Some(3), Some(7), None]
+        );
     }
 
     #[test]

@@ -23,9 +23,20 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Step {
-    Mark { time_ms: i64 },
-    Compact { goal: Vec<i64>, seals: bool },
-    Purge { goal: Vec<i64> },
+    Mark {
+        time_ms: i64,
+    },
+    Compact {
+        goal: Vec<i64>,
+        #[serde(default)]
+        starts: Vec<i64>,
+        seals: bool,
+    },
+    Purge {
+        goal: Vec<i64>,
+        #[serde(default)]
+        starts: Vec<i64>,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,11 +74,13 @@ impl Forgetter {
                     self.read_state(|state| state.marks.get(&topic_id.to_string()).cloned());
                 answer.marks = marks.await.unwrap_or_default();
             }
-            Step::Compact { goal, seals } => answer.lags = self.compact(topic_id, goal, *seals),
-            Step::Purge { goal } => {
+            Step::Compact { goal, starts, seals } => {
+                answer.lags = self.compact(topic_id, (starts, goal), *seals).await;
+            }
+            Step::Purge { goal, starts } => {
                 // The pass has to know which clones are deleted.
                 self.parts.metadata.catch_up().await.map_err(|error| error.to_string())?;
-                answer.lags = self.compact(topic_id, goal, false);
+                answer.lags = self.compact(topic_id, (starts, goal), false).await;
                 self.parts.passes.purge(vec![topic_id]).await?;
             }
         }

@@ -8,7 +8,8 @@ use futures::FutureExt as _;
 use strandline_admin_api::types::{ForgetValues, Forgotten, Holder, HolderKind};
 use strandline_admin_api::{Code, Reporter, Result};
 use strandline_metadata::{Topic, level};
-use strandline_protocol::Uuid;
+use strandline_metrics::topic_label;
+use strandline_protocol::{TopicPartition, Uuid};
 use strandline_supervisor::Backoff;
 use tokio::time::{Instant, sleep};
 
@@ -51,8 +52,10 @@ pub struct Removal {
 /// The records whose predecessors have to go.
 struct Goal {
     time_ms: i64,
-    /// By partition. So are `marks`.
+    /// By partition. So are `starts` and `marks`.
     ends: Vec<i64>,
+    /// The records below these offsets have to go too.
+    starts: Vec<i64>,
     marks: Vec<Marks>,
 }
 
@@ -104,8 +107,10 @@ impl Removal {
     pub async fn run(self, reporter: Reporter) -> Result<()> {
         let parts = &self.forgetter.parts;
         let goal = self.goal().boxed().await?;
-        let mut cleaner =
-            parts.store.as_ref().map(|store| StoreCleaner::new(store, &parts.metadata));
+        let mut cleaner = parts
+            .store
+            .as_ref()
+            .map(|store| StoreCleaner::new(store, &parts.metadata, &goal.starts));
         let mut pauses = ROUNDS;
         let mut noted = Vec::new();
         reporter.note("Compacting the topic, then clearing the object store and the disks.");
@@ -122,7 +127,7 @@ impl Removal {
             let excepted = self.add_copies(&topic, has_table, &mut holds);
             // The disks come last, because reads of the store's objects leave copies there.
             if round == 0 || holds.holders.is_empty() {
-                let purge = Step::Purge { goal: goal.ends.clone() };
+                let purge = Step::Purge { goal: goal.ends.clone(), starts: goal.starts.clone() };
                 add_answers(&mut holds, self.forgetter.ask_all(self.topic_id, purge).boxed().await);
             }
             if holds.holders.is_empty() || !self.request.wait {
@@ -172,8 +177,12 @@ impl Removal {
         let answers = self.forgetter.ask_all(self.topic_id, Step::Mark { time_ms: now_ms }).await;
         let answered = || answers.iter().flatten();
         let earlier_ms = self.request.before_ms.filter(|time_ms| *time_ms < now_ms);
-        let mut goal =
-            Goal { time_ms: earlier_ms.unwrap_or(now_ms), ends: Vec::new(), marks: Vec::new() };
+        let mut goal = Goal {
+            time_ms: earlier_ms.unwrap_or(now_ms),
+            ends: Vec::new(),
+            starts: Vec::new(),
+            marks: Vec::new(),
+        };
         for partition in (0..).take(self.topic()?.partitions.len()) {
             let Some(&end) = answered().filter_map(|answer| answer.ends.get(&partition)).max()
             else {
@@ -186,7 +195,12 @@ impl Removal {
             let all = answered().filter_map(|it| it.marks.get(&partition)).flat_map(|it| &it.0);
             let marks = Marks(all.copied().filter(|mark| mark.time_ms <= now_ms).collect());
             let earlier_end = earlier_ms.and_then(|time_ms| marks.end_at(time_ms));
-            goal.ends.push(earlier_end.map_or(end, |earlier| earlier.min(end)));
+            let end = earlier_end.map_or(end, |earlier| earlier.min(end));
+            let tp = TopicPartition { topic_id: self.topic_id, partition };
+            let start =
+                marks.start_at(goal.time_ms).unwrap_or_else(|| self.forgetter.log_start(tp));
+            goal.ends.push(end);
+            goal.starts.push(start.min(end));
             goal.marks.push(marks);
         }
         Ok(goal)
@@ -204,7 +218,8 @@ impl Removal {
             if seals {
                 seal_at += seal_pauses.next_pause();
             }
-            let step = Step::Compact { goal: goal.ends.clone(), seals };
+            let step =
+                Step::Compact { goal: goal.ends.clone(), starts: goal.starts.clone(), seals };
             let answers = self.forgetter.ask_all(self.topic_id, step).await;
             let lags: Vec<&Lag> =
                 answers.iter().flatten().flat_map(|answer| &answer.lags).collect();
@@ -235,8 +250,8 @@ impl Removal {
             false => holds.add_unknown(kind.because(format!("{subject}. {advice}"))),
         };
         for other in related.filter(|other| other.id != topic.id) {
-            let subject =
-                format!("the topic {}, which shares its history through a clone", &*other.name);
+            let label = topic_label(&other.tenant, &other.name);
+            let subject = format!("the topic {label}, which shares its history through a clone");
             let advice = "Delete that topic, or write the tombstones to both and run this command \
                           for each with --except-clones";
             add(HolderKind::Clone, self.request.except_clones, &subject, advice);

@@ -29,6 +29,9 @@ const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 const MARK_INTERVAL: Duration = Duration::from_hours(1);
 
+/// The longest pause between two requests to drop the records below log starts.
+const CLEAN_START_INTERVAL_MAX: Duration = Duration::from_hours(24);
+
 /// How long a compaction that is due may take before it is reported.
 const COMPACTION_TIME: Duration = Duration::from_hours(1);
 
@@ -41,6 +44,8 @@ struct Progress {
     local_start: Option<i64>,
     local_clean_end: Option<i64>,
     stored_clean_end: i64,
+    /// No batch or object that the log start cuts has a record below it.
+    first_record: i64,
 }
 
 struct Schedule {
@@ -48,12 +53,19 @@ struct Schedule {
     /// Empty after a start, which therefore counts as a compaction.
     seen: BTreeMap<TopicPartition, Progress>,
     mark_at: Instant,
+    /// When compaction was last asked to drop the records below log starts.
+    starts_cleaned: Option<Instant>,
 }
 
 pub(crate) fn start(forgetter: Arc<Forgetter>, supervisor: &Supervisor) {
     let interval =
         (forgetter.parts.passes.delay / 10).clamp(CHECK_INTERVAL_MIN, CHECK_INTERVAL_MAX);
-    let mut schedule = Schedule { forgetter, seen: BTreeMap::new(), mark_at: Instant::now() };
+    let mut schedule = Schedule {
+        forgetter,
+        seen: BTreeMap::new(),
+        mark_at: Instant::now(),
+        starts_cleaned: None,
+    };
     supervisor.spawn_job(JOB, |job| async move {
         loop {
             let checked = job.watch(schedule.check().boxed()).await;
@@ -74,7 +86,7 @@ impl Schedule {
             return Ok(());
         }
         let ids: Vec<Uuid> = topics.iter().map(|topic| topic.id).collect();
-        let forgetter = &self.forgetter;
+        let forgetter = Arc::clone(&self.forgetter);
         let now_ms = forgetter.parts.metadata.cluster_now_ms();
         if self.mark_at <= Instant::now()
             && forgetter.parts.metadata.clock_problem().is_none()
@@ -83,9 +95,10 @@ impl Schedule {
             self.mark_at = Instant::now() + MARK_INTERVAL;
         }
         self.seal_neighbours(&topics, now_ms);
-        let progress = self.progress(&topics);
+        let progress = self.progress(&topics).boxed().await;
         let changed_ms = (progress != self.seen).then_some(now_ms);
         self.seen = progress;
+        self.clean_starts(&topics);
         let mut pending_ms = forgetter.read_state(|state| state.pending_ms).await;
         if pending_ms.is_none() && changed_ms.is_some() {
             pending_ms = changed_ms;
@@ -99,21 +112,40 @@ impl Schedule {
                 "removed compacted records from the data directory"
             );
             // What was compacted meanwhile may be left, and its delay has already begun.
-            let pending_ms = (self.progress(&topics) != self.seen).then_some(now_ms);
+            let pending_ms = (self.progress(&topics).boxed().await != self.seen).then_some(now_ms);
             forgetter.change_state(|state| state.pending_ms = pending_ms).await;
         }
         Ok(())
+    }
+
+    /// Without new records, no pass would drop those that the log start has passed. A start can move
+    /// all the time, so its object is rewritten only as often as the deadline needs.
+    fn clean_starts(&mut self, topics: &[Arc<Topic>]) {
+        let pause = (self.shortest_lag(topics) / 2).min(CLEAN_START_INTERVAL_MAX);
+        if self.starts_cleaned.is_some_and(|time| time.elapsed() < pause) {
+            return;
+        }
+        for (tp, progress) in &self.seen {
+            if progress.first_record < self.forgetter.log_start(*tp)
+                && let Some(replica) = self.forgetter.parts.partitions.get(tp)
+            {
+                replica.request_clean_start();
+                self.starts_cleaned = Some(Instant::now());
+            }
+        }
+    }
+
+    fn shortest_lag(&self, topics: &[Arc<Topic>]) -> Duration {
+        let settings = &self.forgetter.parts.settings;
+        let lags = topics.iter().filter_map(|it| settings.topic(&it.configs).compaction_lag_max);
+        lags.min().unwrap_or(Duration::MAX)
     }
 
     /// All topics share tails, which stay until each of them has a segment. A topic with a long
     /// `tier.seal.max.age` must not keep the values of another beyond their deadline.
     fn seal_neighbours(&self, topics: &[Arc<Topic>], now_ms: i64) {
         let parts = &self.forgetter.parts;
-        let lags = topics
-            .iter()
-            .filter_map(|topic| parts.settings.topic(&topic.configs).compaction_lag_max);
-        let age_max =
-            lags.min().unwrap_or(Duration::MAX).max(parts.settings.get(&TIER_SEAL_MAX_AGE));
+        let age_max = self.shortest_lag(topics).max(parts.settings.get(&TIER_SEAL_MAX_AGE));
         for partition in
             parts.partitions.with_config(|it| it.tiered && it.tier_seal_max_age > age_max)
         {
@@ -173,16 +205,22 @@ impl Schedule {
         candidates.filter(has_deadline).cloned().collect()
     }
 
-    fn progress(&self, topics: &[Arc<Topic>]) -> BTreeMap<TopicPartition, Progress> {
+    async fn progress(&self, topics: &[Arc<Topic>]) -> BTreeMap<TopicPartition, Progress> {
         let mut all = BTreeMap::new();
         for topic in topics {
             for partition in (0..).take(topic.partitions.len()) {
                 let tp = TopicPartition { topic_id: topic.id, partition };
+                let start = self.forgetter.log_start(tp);
+                let first_record = match self.seen.get(&tp) {
+                    Some(seen) if seen.first_record == start => start,
+                    _ => self.forgetter.record_below(tp, start).await.unwrap_or(start),
+                };
                 let log = self.forgetter.parts.journal.log(&tp);
                 let progress = Progress {
                     local_start: log.as_ref().map(|log| log.local_log_start_offset()),
                     local_clean_end: log.map(|log| log.clean_end_offset()),
                     stored_clean_end: self.forgetter.stored_clean_end(tp),
+                    first_record,
                 };
                 all.insert(tp, progress);
             }

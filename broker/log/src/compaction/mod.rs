@@ -34,7 +34,7 @@ mod key_map;
 mod pass;
 mod spilled_keys;
 
-pub use cleaner::{Cleaner, CleanerOptions, batch_from, batch_until};
+pub use cleaner::{Cleaner, CleanerOptions, batch_from, batch_until, first_record_offset};
 pub use empty_batches::empty_batches;
 pub use key_map::KeyMap;
-pub use pass::{Compacted, Compaction, CompactionError, CompactionOptions, Progress};
+pub use pass::{Compacted, Compaction, CompactionError, CompactionOptions, Progress, record_below};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_protocol::record_batch::{BatchHeader, RecordBatch};
 
-use super::cleaner::{Cleaner, CleanerOptions};
+use super::cleaner::{Cleaner, CleanerOptions, first_record_offset};
 use super::key_map::KeyMap;
 use crate::error::{LogError, ReadError};
 use crate::journal::rewrite::Rewrite;
@@ -105,6 +105,8 @@ pub struct Compaction {
     /// Up to there keys are known.
     known_end: i64,
     clean_end: i64,
+    /// False for a pass that only drops the records below the log start.
+    notes_keys: bool,
     borders: Vec<i64>,
     generation: u64,
     rewrite: Option<Rewrite>,
@@ -140,11 +142,33 @@ impl Compaction {
             end: scope.end,
             known_end: scope.end,
             clean_end: scope.clean_end,
+            notes_keys: true,
             borders: scope.borders,
             generation: scope.generation,
             rewrite: None,
             done: Compacted::default(),
         })
+    }
+
+    /// A pass that rewrites only the first batch, without its records below the log start. `None` if
+    /// it has none, or was never compacted, so that an ordinary pass drops them. Blocks.
+    ///
+    /// # Errors
+    /// As [`Self::begin`].
+    pub fn of_first_batch(
+        log: &Arc<PartitionLog>,
+        options: &CompactionOptions,
+    ) -> Result<Option<Self>, ReadError> {
+        let is_cut = |batch: &RecordBatch| {
+            first_record_offset(batch).is_some_and(|offset| offset < log.log_start_offset())
+        };
+        let (first, end_offset) = (first_batch(log)?.filter(is_cut), log.clean_end_offset());
+        let Some(first) = first.filter(|_| end_offset > log.local_log_start_offset()) else {
+            return Ok(None);
+        };
+        let pass = Self::begin(log, &CompactionOptions { end_offset, ..*options })?;
+        let end = log.run_border(first.header().end_offset());
+        Ok(Some(Self { end, known_end: pass.clean_end, notes_keys: false, ..pass }))
     }
 
     /// Does a piece of the work. Blocks. After an error the log is as it was, or compacted up to some offset.
@@ -188,8 +212,10 @@ impl Compaction {
         } else if self.next < self.end || self.outcomes.awaits_marker_below(self.end) {
             return Ok(Progress::Worked(bytes));
         }
-        self.phase = Phase::NotingKeys;
-        self.next = self.clean_end;
+        (self.phase, self.next) = match self.notes_keys {
+            true => (Phase::NotingKeys, self.clean_end),
+            false => (Phase::Cleaning, self.log.local_log_start_offset()),
+        };
         Ok(Progress::Worked(bytes))
     }
 
@@ -312,4 +338,23 @@ impl Compaction {
         };
         rewrite.finish(self.known_end)?.then_some(()).ok_or(CompactionError::Interrupted)
     }
+}
+
+/// The lowest offset below `start` at which a log may still have a record. A log drops only whole
+/// batches when its start moves. Blocks.
+///
+/// # Errors
+/// If the first batch cannot be read.
+pub fn record_below(log: &PartitionLog, start: i64) -> Result<Option<i64>, ReadError> {
+    let local_start = log.local_log_start_offset();
+    let first = first_batch(log)?.as_ref().and_then(first_record_offset);
+    Ok(Some(first.map_or(local_start, |it| it.min(local_start))).filter(|offset| *offset < start))
+}
+
+fn first_batch(log: &PartitionLog) -> Result<Option<RecordBatch>, ReadError> {
+    let records = match log.read(log.local_log_start_offset(), 1, i64::MAX, true)? {
+        LocalRead::Ready(records) => records,
+        LocalRead::Disk(plan) => plan.run()?,
+    };
+    Ok(records.batches().next().and_then(Result::ok))
 }

@@ -4,7 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_log::compaction::{Compaction, CompactionOptions, Progress, empty_batches};
+use strandline_log::compaction::{
+    Compaction, CompactionOptions, Progress, empty_batches, record_below,
+};
 use strandline_log::disk::sim::SimDisk;
 use strandline_log::{AppendOrigin, Backfill, Journal, PartitionLog, PartitionLogOptions};
 use strandline_protocol::compression::Codec;
@@ -12,6 +14,16 @@ use strandline_protocol::record_batch::RecordBatchBuilder;
 
 use crate::consumer::consume_range;
 use crate::support::{open, sim_options, tp};
+
+const OPTIONS: CompactionOptions = CompactionOptions {
+    uploaded_end: i64::MAX,
+    end_offset: 20,
+    high_watermark: 30,
+    now_ms: 1,
+    delete_retention_ms: 0,
+    deletes_below: i64::MAX,
+    key_bytes_max: 1 << 20,
+};
 
 fn batch(records: usize) -> Bytes {
     let mut builder = RecordBatchBuilder::new(Codec::None);
@@ -47,18 +59,30 @@ fn a_pass_leaves_no_hole_behind_a_start_within_a_run() {
     log.roll();
     append(&journal, &log, &[10]);
     log.set_log_start_offset(5, 1).unwrap();
-    let options = CompactionOptions {
-        uploaded_end: i64::MAX,
-        end_offset: 20,
-        high_watermark: 30,
-        now_ms: 1,
-        delete_retention_ms: 0,
-        deletes_below: i64::MAX,
-        key_bytes_max: 1 << 20,
-    };
-    let mut pass = Compaction::begin(&log, &options).unwrap();
+    let mut pass = Compaction::begin(&log, &OPTIONS).unwrap();
     while !matches!(pass.step().unwrap(), Progress::Done(done) if done.end_offset == 20) {}
     assert_eq!(offsets(&log, 5..30), (10..30).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_compacted_batch_loses_the_records_that_the_start_has_passed() {
+    let (journal, log) = log();
+    let finish = |mut pass: Compaction| while !matches!(pass.step().unwrap(), Progress::Done(_)) {};
+    append(&journal, &log, &[20]);
+    log.roll();
+    append(&journal, &log, &[10]);
+    log.set_log_start_offset(2, 1).unwrap();
+    assert_eq!(record_below(&log, 2).unwrap(), Some(0));
+    assert!(Compaction::of_first_batch(&log, &OPTIONS).unwrap().is_none());
+    finish(Compaction::begin(&log, &OPTIONS).unwrap());
+    assert_eq!(record_below(&log, 2).unwrap(), None);
+
+    log.set_log_start_offset(5, 2).unwrap();
+    assert_eq!(record_below(&log, 5).unwrap(), Some(2));
+    finish(Compaction::of_first_batch(&log, &OPTIONS).unwrap().unwrap());
+    assert_eq!(record_below(&log, 5).unwrap(), None);
+    assert_eq!(log.clean_end_offset(), 20);
+    assert_eq!(offsets(&log, 5..30), (5..30).collect::<Vec<_>>());
 }
 
 #[test]

@@ -7,9 +7,13 @@ use strandline_harness::wait::wait_until;
 use super::Setting;
 use super::site::{Site, TIMEOUT, files, options};
 use crate::suites::model::now;
+use crate::suites::tenants::search;
 
 const COMMITS: usize = 20;
 const DAY_MS: i64 = 86_400_000;
+
+/// The value of the rows that retention deletes.
+const EXPIRED: &str = "expired-row";
 
 pub(super) fn small_files(setting: Setting<'_>) -> Result<()> {
     let mut broker = options(setting.dir).set("tier.trash.retention", 1_000).start()?;
@@ -45,20 +49,30 @@ pub(super) fn small_files(setting: Setting<'_>) -> Result<()> {
 }
 
 pub(super) fn old_rows(setting: Setting<'_>) -> Result<()> {
-    let mut broker = options(setting.dir).start()?;
+    let quick = options(setting.dir).set("tier.trash.retention", 1_000);
+    let mut broker = quick.set("tier.restore.interval", 1_000).start()?;
     let site = Site::of(&broker);
     site.create("aged", 1, "table.mode=raw retention.ms=-1")?;
     // The first spec puts each day in a file of its own, the second all days in one.
     for (spec, suffix) in [("day(timestamp)", ""), ("bucket(2,key)", " too")] {
         site.set("aged", &format!("table.partition.by={spec}"))?;
         let record = |(days, value): (i64, &str)| json!({"key": "k", "value": format!("{value}{suffix}"), "timestamp": now() - days * DAY_MS});
-        let lines = [(40, "old"), (1, "new")].map(|of| format!("{}\n", record(of))).concat();
+        let lines = [(40, EXPIRED), (1, "new")].map(|of| format!("{}\n", record(of))).concat();
         site.command("produce aged --input json")?.input(lines).output()?;
         site.caught_up("aged")?;
     }
-    site.has_values("aged", &["old", "old too", "new", "new too"])?;
+    site.has_values("aged", &[EXPIRED, &format!("{EXPIRED} too"), "new", "new too"])?;
+    // The topic keeps its records, so only the table's files are searched.
+    let holders = || {
+        let mut found = search(&setting.dir.join("store"), &[EXPIRED])?;
+        found.retain(|path| path.to_string_lossy().contains("/rows/"));
+        anyhow::Ok(found)
+    };
     site.set("aged", &format!("table.retention.ms={}", 30 * DAY_MS))?;
     site.wait_for("aged", |table| table["rows"] == 2)?;
+    ensure!(holders()?.len() >= 2, "the snapshots have lost their rows, or the search misses them");
+    site.set("aged", "table.snapshot.retention.ms=1000")?;
+    wait_until("no file has the deleted rows", TIMEOUT, || Ok(holders()?.is_empty()))?;
     site.has_values("aged", &["new", "new too"])?;
     broker.stop()
 }

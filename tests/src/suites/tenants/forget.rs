@@ -21,7 +21,7 @@ const TOPIC: &str = "people";
 const NEIGHBOUR: &str = "orders";
 
 /// Nothing is sealed or compacted unless the command or the lag asks for it.
-const SETTINGS: [(&str, &str); 5] = [
+pub(super) const SETTINGS: [(&str, &str); 5] = [
     ("tier.trash.retention", "5s"),
     ("tier.seal.max.age", "3600000"),
     ("log.cleaner.backoff.ms", "300"),
@@ -37,6 +37,10 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("a broker that is down is named, and cleared later", broker_down(&mut site));
     run.check("an open transaction is named", transaction(&site));
     run.check("a clone is named, also after its deletion", clone(&site));
+    run.check("--key deletes nobody else", super::forget_keys::integers(&site));
+    run.check("--key finds a key by its schema", super::forget_keys::schemas(&site));
+    run.check("a tenant learns who does the rest", super::forget_keys::of_tenant(&site));
+    run.check("the operator gets full names", super::forget_keys::full_names(&site));
     run.check("every listed point restores", points_restore(&mut site));
     run.check("a point is named, and brings the value back", held_by_point(&mut site));
     run.check("the log has no errors", site.check_logs(&[]));

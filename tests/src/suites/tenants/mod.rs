@@ -9,6 +9,8 @@ mod customer;
 mod deletions;
 mod erasure;
 mod forget;
+mod forget_copies;
+mod forget_keys;
 mod kafka;
 mod life_cycle;
 mod limits;
@@ -48,7 +50,7 @@ pub(crate) const PLANS_SUITE: Suite = Suite {
     budget_seconds: 420,
     needs: &[Need::Minio, Need::Faketime],
     inputs: &["docs/operations/tenants.md"],
-    run: run_parts,
+    run: |run| run_parts(run, PARTS),
 };
 
 pub(crate) const FORGET_SUITE: Suite = Suite {
@@ -56,10 +58,10 @@ pub(crate) const FORGET_SUITE: Suite = Suite {
     about: "a value with a tombstone leaves all disks and object versions, on request and by itself",
     when: When::Changed,
     class: Class::Waiting,
-    budget_seconds: 240,
-    needs: &[Need::Minio],
+    budget_seconds: 420,
+    needs: &[Need::Minio, Need::Python],
     inputs: &[],
-    run: forget::run,
+    run: |run| run_parts(run, FORGET_PARTS),
 };
 
 const SELECTED: &str = "STRANDLINE_TEST_PARTS";
@@ -84,13 +86,19 @@ const PARTS: &[Part] = &[
     ("apply", apply::run),
 ];
 
-fn run_parts(run: &mut Run) -> Result<()> {
+const FORGET_PARTS: &[Part] = &[
+    ("holders", forget::run),
+    ("copies", forget_copies::run),
+    ("deadlines", forget_copies::run_deadlines),
+];
+
+fn run_parts(run: &mut Run, parts: &[Part]) -> Result<()> {
     let selected = std::env::var(SELECTED).unwrap_or_default();
     let selected: Vec<&str> = selected.split_terminator(',').collect();
     for name in &selected {
-        ensure!(PARTS.iter().any(|part| part.0 == *name), "{SELECTED}: there is no part `{name}`");
+        ensure!(parts.iter().any(|part| part.0 == *name), "{SELECTED}: there is no part `{name}`");
     }
-    for (name, part) in PARTS {
+    for (name, part) in parts {
         if selected.is_empty() || selected.contains(name) {
             let outcome = part(run);
             run.check(name, outcome);

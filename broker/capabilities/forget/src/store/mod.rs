@@ -20,7 +20,7 @@ use futures::stream::{self, StreamExt as _};
 use strandline_admin_api::types::HolderKind;
 use strandline_backup::{Collection, Effort, RestorePointError, RestorePoints, Root, StoreService};
 use strandline_metadata::{Metadata, Topic};
-use strandline_protocol::Uuid;
+use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::store::CurrentBucket;
 use strandline_tiering::{Keys, StoreFaultClass, Tier, TierError, UnfinishedUpload};
 
@@ -55,6 +55,8 @@ pub struct Store {
 pub(crate) struct StoreCleaner<'a> {
     store: &'a Store,
     metadata: &'a Metadata,
+    /// By partition, the offset below which no record may be left.
+    starts: &'a [i64],
     collection: Collection,
     /// The topic, its origins and all their clones, deleted ones included.
     relatives: HashSet<Uuid>,
@@ -62,11 +64,12 @@ pub(crate) struct StoreCleaner<'a> {
 }
 
 impl<'a> StoreCleaner<'a> {
-    pub(crate) fn new(store: &'a Store, metadata: &'a Metadata) -> Self {
+    pub(crate) fn new(store: &'a Store, metadata: &'a Metadata, starts: &'a [i64]) -> Self {
         let collection = Collection::new(Arc::clone(&store.service), Arc::clone(&store.bucket));
         Self {
             store,
             metadata,
+            starts,
             collection,
             relatives: HashSet::new(),
             knows_former_relatives: false,
@@ -126,20 +129,24 @@ impl<'a> StoreCleaner<'a> {
             self.knows_former_relatives = refusal.is_none();
         }
         let topology = self.metadata.topology();
-        let mut examined = self.relatives.clone();
-        examined.retain(|id| *id == topic.id || topology.topic(id).is_none());
-        self.collection.collect_now(&examined).boxed().await?;
+        let mut needs = self.scope(topic);
+        let owners: HashSet<Uuid> = needs.owners().into_iter().collect();
+        self.collection.collect_now(&owners).boxed().await?;
 
         let keys = Keys::new(backup.cluster_id());
         let mut objects = Vec::new();
-        for topic_id in &examined {
+        for topic_id in &owners {
             objects.push((*topic_id, backup.keys_below(&keys.topic(*topic_id)).await?));
         }
         let tails = backup.all_tails().await?;
         // After the listings, so that the roots know every object that was committed before.
         self.metadata.catch_up().await?;
         let roots = self.collection.roots_of(&self.relatives).boxed().await?;
-        let needs = self.needs(topic, examined, roots).boxed().await?;
+        if self.scope(topic).examined != needs.examined {
+            let reason = "a clone or origin of the topic was deleted or undeleted meanwhile";
+            return Err(TierError::Invalid(reason.to_owned()).into());
+        }
+        self.add_roots(&mut needs, roots).boxed().await?;
         let mut search = Search::new(self.store, needs, goal_ms, holds);
         for (topic_id, listed) in objects {
             listed.iter().for_each(|key| search.judge_object(topic_id, key));
@@ -157,43 +164,51 @@ impl<'a> StoreCleaner<'a> {
         tier.confirm().await?;
         // Old versions come last, because an object that is deleted meanwhile becomes one.
         let uploads = search.abort_uploads(unfinished_tails).boxed().await;
-        let versions = search.delete_versions(&tables).boxed().await;
+        let now_ms = self.metadata.deletion_time_ms().unwrap_or(0);
+        let versions = search.delete_versions(&tables, now_ms).boxed().await;
         for error in [refusal, uploads.err(), versions.err()].into_iter().flatten() {
             search.note_refusal(error)?;
         }
         Ok(search)
     }
 
-    async fn needs(
-        &self,
-        topic: &Topic,
-        examined: HashSet<Uuid>,
-        roots: Vec<Root>,
-    ) -> Result<Needs, TierError> {
+    /// What is examined, by the current metadata.
+    fn scope(&self, topic: &Topic) -> Needs {
+        let topology = self.metadata.topology();
+        let mut examined = self.relatives.clone();
+        examined.retain(|id| *id == topic.id || topology.topic(id).is_none());
+        let origins = topic.origins.iter().copied().filter(|id| !examined.contains(id)).collect();
         let epochs = topic
             .partitions
             .iter()
             .map(|it| Epochs { leader: it.leader_epoch, unclean: it.unclean_epoch });
         let epochs: HashMap<_, _> = (0..).zip(epochs).collect();
-        let mut needs = Needs::new(topic.id, epochs, examined);
+        Needs::new(topic.id, epochs, examined, origins)
+    }
+
+    async fn add_roots(&self, needs: &mut Needs, roots: Vec<Root>) -> Result<(), TierError> {
+        let starts: HashMap<_, _> = (0..)
+            .map(|partition| TopicPartition { topic_id: needs.topic_id, partition })
+            .zip(self.starts.iter().copied())
+            .collect();
         for Root { kind, is_own_life, objects, tails } in roots {
-            let reads = objects
-                .manifests
-                .iter()
-                .map(|(tp, state)| self.store.tier.clean_ends(*tp, state).boxed());
+            let reads = objects.manifests.iter().map(|(tp, state)| {
+                let start = starts.get(tp).copied().filter(|_| is_own_life).unwrap_or(0);
+                self.store.tier.clean_ends(*tp, state, start).boxed()
+            });
             let reads = stream::iter(reads.collect::<Vec<_>>()).buffered(CONCURRENT_REQUESTS);
             let contents: Vec<_> = reads.collect().boxed().await;
             for ((tp, _), segments) in objects.manifests.iter().zip(contents) {
                 // After `tier.trash.retention` was raised, a deleted topic is a root again although
                 // its pages are gone.
-                let is_deleted = tp.topic_id != topic.id && needs.examined.contains(&tp.topic_id);
+                let is_deleted =
+                    tp.topic_id != needs.topic_id && needs.examined.contains(&tp.topic_id);
                 let failure = segments.as_ref().err().and_then(TierError::store_class);
                 if is_deleted && failure == Some(StoreFaultClass::NotFound) {
                     continue;
                 }
                 for (segment, clean_end) in segments? {
-                    needs.keep(segment, kind);
-                    needs.prove(tp.topic_id, is_own_life, segment, clean_end);
+                    needs.prove(tp.topic_id, (kind, is_own_life), segment, clean_end);
                 }
             }
             objects.segments.into_iter().for_each(|segment| needs.keep(segment, kind));
@@ -203,6 +218,6 @@ impl<'a> StoreCleaner<'a> {
                 needs.former_life = Some(kind);
             }
         }
-        Ok(needs)
+        Ok(())
     }
 }

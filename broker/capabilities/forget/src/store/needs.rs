@@ -23,13 +23,17 @@ pub(super) struct Needs {
     pub(super) epochs: HashMap<i32, Epochs>,
     /// The topic and its deleted relatives, all of whose objects are examined.
     pub(super) examined: HashSet<Uuid>,
+    /// The origins that still exist. The topic may have had some of their objects.
+    pub(super) origins: Vec<Uuid>,
     /// The root that keeps each segment longest, by object id.
     pub(super) segments: HashMap<Uuid, RootKind>,
     pub(super) tails: HashMap<Path, RootKind>,
     /// The last point of another life. It also keeps objects that it does not name.
     pub(super) former_life: Option<RootKind>,
-    /// How far the manifests prove each segment to be compacted.
-    clean_ends: HashMap<Uuid, i64>,
+    /// The segments in the topic's own manifests, and how far those prove each to be compacted.
+    clean_ends: HashMap<Uuid, Option<i64>>,
+    /// The segments in the manifests of relatives that still exist.
+    of_others: HashSet<Uuid>,
 }
 
 impl Needs {
@@ -37,31 +41,38 @@ impl Needs {
         topic_id: Uuid,
         epochs: HashMap<i32, Epochs>,
         examined: HashSet<Uuid>,
+        origins: Vec<Uuid>,
     ) -> Self {
-        Self { topic_id, epochs, examined, ..Self::default() }
+        Self { topic_id, epochs, examined, origins, ..Self::default() }
+    }
+
+    /// The topics below whose prefixes objects are judged.
+    pub(super) fn owners(&self) -> Vec<Uuid> {
+        self.examined.iter().chain(&self.origins).copied().collect()
     }
 
     pub(super) fn keep(&mut self, segment: Uuid, root: RootKind) {
         self.segments.entry(segment).and_modify(|kind| *kind = root.max(*kind)).or_insert(root);
     }
 
-    /// Notes that a manifest of `topic_id` has a segment that is compacted up to `clean_end`.
+    /// Notes that a manifest of `topic_id` in `root` has a segment that is compacted up to
+    /// `clean_end`.
     pub(super) fn prove(
         &mut self,
         topic_id: Uuid,
-        is_own_life: bool,
+        (root, is_own_life): (RootKind, bool),
         segment: Uuid,
         clean_end: i64,
     ) {
-        let proven = if !self.examined.contains(&topic_id) {
-            // An existing relative is reported as a whole.
-            i64::MAX
-        } else if topic_id == self.topic_id && is_own_life {
-            clean_end
-        } else {
+        if !self.examined.contains(&topic_id) {
+            self.of_others.insert(segment);
             return;
-        };
-        self.clean_ends.entry(segment).and_modify(|end| *end = proven.max(*end)).or_insert(proven);
+        }
+        self.keep(segment, root);
+        if topic_id == self.topic_id {
+            let proven = self.clean_ends.entry(segment).or_default();
+            *proven = is_own_life.then_some(clean_end).max(*proven);
+        }
     }
 
     /// How clean an object below the prefix of `tp` is; `None` if it has no records.
@@ -71,8 +82,15 @@ impl Needs {
         let is_own = tp.topic_id == self.topic_id
             && is_same_life(leader_epoch, epochs.leader)
             && leader_epoch >= epochs.unclean;
-        let unproven = if is_own { base_offset } else { 0 };
-        let offset = self.clean_ends.get(&id).copied().unwrap_or(unproven);
+        // What an origin wrote at higher offsets, it wrote after the topic was cloned from it.
+        let unproven = if is_own || self.origins.contains(&tp.topic_id) { base_offset } else { 0 };
+        // An existing relative is reported as a whole. But an object is left to it only when no
+        // manifest of this topic has the object any more, or each could leave it to the other.
+        let offset = match self.clean_ends.get(&id) {
+            Some(proven) => proven.unwrap_or(unproven),
+            None if self.of_others.contains(&id) => i64::MAX,
+            None => unproven,
+        };
         Some(CleanEnd { partition: tp.partition, offset })
     }
 
@@ -96,12 +114,13 @@ mod tests {
     const TOPIC: Uuid = Uuid([1; 16]);
     const DELETED_CLONE: Uuid = Uuid([2; 16]);
     const CLONE: Uuid = Uuid([3; 16]);
+    const ORIGIN: Uuid = Uuid([5; 16]);
     const SEGMENT: Uuid = Uuid([4; 16]);
     const EPOCH: i32 = EPOCHS_PER_LIFE + 5;
 
     fn needs(unclean: i32) -> Needs {
         let epochs = [(0, Epochs { leader: EPOCH, unclean })];
-        Needs::new(TOPIC, epochs.into(), [TOPIC, DELETED_CLONE].into())
+        Needs::new(TOPIC, epochs.into(), [TOPIC, DELETED_CLONE].into(), vec![ORIGIN])
     }
 
     fn segment(needs: &Needs, topic_id: Uuid, leader_epoch: i32) -> i64 {
@@ -112,16 +131,28 @@ mod tests {
     #[test]
     fn only_a_manifest_of_the_same_history_proves_a_segment_clean() {
         let mut needs = needs(-1);
-        needs.prove(TOPIC, false, SEGMENT, 90);
-        needs.prove(DELETED_CLONE, true, SEGMENT, 90);
+        needs.prove(TOPIC, (RootKind::Live, false), SEGMENT, 90);
+        needs.prove(DELETED_CLONE, (RootKind::Live, true), SEGMENT, 90);
         assert_eq!(segment(&needs, TOPIC, EPOCH), 10);
         assert_eq!(segment(&needs, TOPIC, 5), 0);
         assert_eq!(segment(&needs, DELETED_CLONE, EPOCH), 0);
-        needs.prove(TOPIC, true, SEGMENT, 50);
-        needs.prove(TOPIC, true, SEGMENT, 40);
+        needs.prove(TOPIC, (RootKind::Live, true), SEGMENT, 50);
+        needs.prove(TOPIC, (RootKind::Live, true), SEGMENT, 40);
         assert_eq!(segment(&needs, TOPIC, 5), 50);
-        needs.prove(CLONE, true, SEGMENT, 0);
-        assert_eq!(segment(&needs, TOPIC, 5), i64::MAX);
+    }
+
+    #[test]
+    fn a_shared_segment_is_left_to_a_relative_only_when_no_own_manifest_has_it() {
+        let point = RootKind::Point { expires_ms: 7 };
+        for (owner, relative) in [(TOPIC, CLONE), (ORIGIN, ORIGIN)] {
+            let mut needs = needs(-1);
+            assert_eq!(segment(&needs, owner, EPOCH), 10);
+            needs.prove(relative, (RootKind::Live, true), SEGMENT, 0);
+            assert_eq!(segment(&needs, owner, EPOCH), i64::MAX);
+            needs.prove(TOPIC, (point, true), SEGMENT, 20);
+            assert_eq!(segment(&needs, owner, EPOCH), 20);
+            assert_eq!(needs.segments[&SEGMENT], point);
+        }
     }
 
     #[test]

@@ -1,36 +1,45 @@
 //! Deletes the old versions that may have replaced values.
 
 use futures::FutureExt as _;
-use futures::stream::{self, StreamExt as _};
 use object_store::path::Path;
 use strandline_admin_api::types::{Holder, HolderKind};
-use strandline_backup::RootKind;
-use strandline_bucket::{BucketError, Position, Version, Versions};
-use strandline_tiering::{BackupKind, PurgeError};
+use strandline_backup::{RootKind, point_date};
+use strandline_bucket::{BucketError, Version};
+use strandline_tiering::{BackupObject, OldVersions, PurgeError, TailRange};
 
-use super::CONCURRENT_REQUESTS;
 use super::search::Search;
 use crate::holds::CleanEnd;
 
-/// A soft-deleted tail cannot be read. One that was written this long after the goal counts as
-/// clean, as it does for an erasure.
-const LATE_TAILS_MS: i64 = 3_600_000;
-
-struct DirtyVersion {
-    version: Version,
+/// How clean a version is, and what needs it.
+struct Dirt {
     ends: Vec<CleanEnd>,
     root: Option<RootKind>,
 }
 
 impl Search<'_> {
     /// `tables` are the prefixes of dropped tables.
-    pub(super) async fn delete_versions(&mut self, tables: &[Path]) -> Result<(), PurgeError> {
+    pub(super) async fn delete_versions(
+        &mut self,
+        tables: &[Path],
+        now_ms: i64,
+    ) -> Result<(), PurgeError> {
         let Some(bucket) = self.store.bucket.versions().await? else { return Ok(()) };
-        let dirty = self.deletable(&*bucket, tables).boxed().await?;
+        let mut old = OldVersions::new(bucket, self.backup.clone());
+        let dirty = self.deletable(&mut old, tables).boxed().await?;
         if !dirty.is_empty() {
-            self.delete(&*bucket, &dirty).boxed().await?;
-            // Soft delete keeps a version although its deletion succeeds.
-            self.deletable(&*bucket, tables).boxed().await?;
+            self.delete(&old, dirty).boxed().await?;
+            self.deletable(&mut old, tables).boxed().await?;
+        }
+        if let Some(until_ms) = old.hidden_until_ms().boxed().await?.filter(|ms| *ms > now_ms) {
+            self.holds.add_unknown(Holder {
+                kind: HolderKind::OldVersions,
+                detail: format!(
+                    "the bucket's soft delete, which is off but keeps what was deleted while it \
+                     was on, until about {}",
+                    point_date(until_ms)
+                ),
+                until_ms: Some(until_ms),
+            });
         }
         Ok(())
     }
@@ -38,74 +47,46 @@ impl Search<'_> {
     /// Lists the dirty versions, and adds those that have to stay to the holds.
     async fn deletable(
         &mut self,
-        bucket: &dyn Versions,
+        old: &mut OldVersions,
         tables: &[Path],
-    ) -> Result<Vec<DirtyVersion>, PurgeError> {
-        let mut dirty = self.dirty_tails(bucket).boxed().await?;
-        for topic_id in &self.needs.examined {
-            for version in old_versions(bucket, &self.keys.topic(*topic_id)).await? {
-                if let Some(segment) = self.dirty_segment(*topic_id, &version.key.as_str().into()) {
-                    dirty.push(DirtyVersion {
-                        version,
-                        ends: vec![segment.end],
-                        root: segment.root,
-                    });
+    ) -> Result<Vec<(Version, Dirt)>, PurgeError> {
+        let judge = |tail: &BackupObject, ranges: Option<&[TailRange]>| {
+            let ends = self.dirty_ranges(tail, ranges);
+            (!ends.is_empty()).then(|| Dirt { ends, root: self.root_of_tail(tail) })
+        };
+        let mut dirty = old.dirty_tails(self.goal_ms, &judge).boxed().await?;
+        for topic_id in self.needs.owners() {
+            for version in old.list(&format!("{}/", self.keys.topic(topic_id))).await? {
+                if let Some(segment) = self.dirty_segment(topic_id, &version.key.as_str().into()) {
+                    dirty.push((version, Dirt { ends: vec![segment.end], root: segment.root }));
                 }
             }
         }
         for prefix in tables {
-            for version in old_versions(bucket, prefix).await? {
-                dirty.push(DirtyVersion { version, ends: self.every_partition(), root: None });
+            for version in old.list(&format!("{prefix}/")).await? {
+                dirty.push((version, Dirt { ends: self.every_partition(), root: None }));
             }
         }
-        // If somebody has deleted or overwritten an object that is needed, this is its only copy.
-        for needed in dirty.extract_if(.., |it| it.root.is_some()) {
-            self.hold(&needed.version.key.as_str().into(), &needed.ends, needed.root);
-        }
-        for kept in dirty.extract_if(.., |it| it.version.is_soft_deleted) {
+        for (kept, dirt) in dirty.extract_if(.., |(version, _)| version.is_soft_deleted) {
             let holder = HolderKind::OldVersions
                 .because("the bucket's soft delete, until its retention has passed");
-            self.holds.add(&kept.ends, Holder { until_ms: kept.version.kept_until_ms, ..holder });
+            self.holds.add(&dirt.ends, Holder { until_ms: kept.kept_until_ms, ..holder });
         }
-        Ok(dirty)
-    }
-
-    async fn dirty_tails(&self, bucket: &dyn Versions) -> Result<Vec<DirtyVersion>, PurgeError> {
-        let mut dirty = Vec::new();
-        let mut readable = Vec::new();
-        for version in old_versions(bucket, &self.backup.prefix()).await? {
-            let Some(tail) =
-                self.backup.version_of(&version).filter(|it| it.kind == BackupKind::Tail)
-            else {
-                continue;
-            };
-            if !version.is_soft_deleted {
-                readable.push((tail, version));
-            } else if tail.created_ms <= self.goal_ms + LATE_TAILS_MS {
-                dirty.push(DirtyVersion { version, ends: self.every_partition(), root: None });
-            }
-        }
-        let mut directories =
-            self.directories(readable.iter().map(|(tail, _)| tail.clone()).collect());
-        for (tail, version) in readable {
-            let ranges = directories.next().await.transpose()?.flatten();
-            let ends = self.dirty_ranges(&tail, ranges.as_deref());
-            if !ends.is_empty() {
-                dirty.push(DirtyVersion { version, ends, root: self.root_of_tail(&tail) });
-            }
+        // If somebody has deleted or overwritten an object that is needed, this is its only copy.
+        for (needed, dirt) in dirty.extract_if(.., |(_, dirt)| dirt.root.is_some()) {
+            self.hold(&needed.key.as_str().into(), &dirt.ends, dirt.root);
         }
         Ok(dirty)
     }
 
     async fn delete(
         &mut self,
-        bucket: &dyn Versions,
-        dirty: &[DirtyVersion],
+        old: &OldVersions,
+        dirty: Vec<(Version, Dirt)>,
     ) -> Result<(), PurgeError> {
-        let deletions: Vec<_> = dirty.iter().map(|it| bucket.delete(&it.version)).collect();
-        let outcomes: Vec<_> =
-            stream::iter(deletions).buffered(CONCURRENT_REQUESTS).collect().boxed().await;
-        for (DirtyVersion { ends, .. }, outcome) in dirty.iter().zip(outcomes) {
+        let (versions, dirt): (Vec<_>, Vec<_>) = dirty.into_iter().unzip();
+        let outcomes = old.delete(&versions).await;
+        for (Dirt { ends, .. }, outcome) in dirt.iter().zip(outcomes) {
             match outcome {
                 Ok(()) => {}
                 Err(error @ BucketError::Locked { .. }) => {
@@ -120,15 +101,4 @@ impl Search<'_> {
         }
         Ok(())
     }
-}
-
-async fn old_versions(bucket: &dyn Versions, prefix: &Path) -> Result<Vec<Version>, BucketError> {
-    let mut old = Vec::new();
-    let mut next = Some(Position::default());
-    while let Some(from) = next {
-        let page = bucket.list(&format!("{prefix}/"), from).await?;
-        old.extend(page.versions.into_iter().filter(|it| !it.is_latest && !it.is_marker));
-        next = page.next;
-    }
-    Ok(old)
 }

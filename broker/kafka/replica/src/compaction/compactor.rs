@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -154,7 +155,9 @@ impl Compactor {
             if let Some(dirt) = dirt {
                 let is_wanted =
                     dirt.dirty_bytes > 0 && dirt.clean_end_offset < partition.wanted_clean_end();
-                let is_due = is_wanted || is_due(&config, &dirt, now_ms);
+                let cleans_start =
+                    partition.wants_clean_start[place as usize].load(Ordering::Relaxed);
+                let is_due = is_wanted || cleans_start || is_due(&config, &dirt, now_ms);
                 candidates.push(((tp, place), dirt, is_due));
             }
         }
@@ -208,9 +211,11 @@ impl Compactor {
         while !stop.is_cancelled() {
             let tp = partition.topic_partition();
             let began = self.clock.monotonic();
+            let cleans_start =
+                partition.wants_clean_start[place as usize].swap(false, Ordering::Relaxed);
             let done = match place {
-                Place::Journal => self.compact_journal(&partition, &stop).await,
-                Place::Store => self.compact_store(&partition, &stop).await,
+                Place::Journal => self.compact_journal(&partition, cleans_start, &stop).await,
+                Place::Store => self.compact_store(&partition, cleans_start, &stop).await,
             };
             let took = self.clock.monotonic().saturating_sub(began);
             if matches!(done, Err(Failure::Lasting)) {

@@ -10,10 +10,11 @@ use super::compactor::{Compactor, Failure, Pass, Place, ms};
 use crate::Partition;
 
 impl Compactor {
-    /// One pass over this broker's copy.
+    /// One pass over this broker's copy. If it `cleans_start`, the first batch may be enough.
     pub(super) async fn compact_journal(
         &self,
         partition: &Arc<Partition>,
+        cleans_start: bool,
         stop: &CancellationToken,
     ) -> Pass {
         let options = self.journal_options(partition);
@@ -24,6 +25,10 @@ impl Compactor {
                 let mut running = running.lock();
                 let compaction = match &mut *running {
                     Some(compaction) => compaction,
+                    None if cleans_start => match Compaction::of_first_batch(&log, &options)? {
+                        Some(compaction) => running.insert(compaction),
+                        None => running.insert(Compaction::begin(&log, &options)?),
+                    },
                     None => running.insert(Compaction::begin(&log, &options)?),
                 };
                 compaction.step()

@@ -58,10 +58,12 @@ impl Compactor {
         free.min((self.key_bytes() as u64).saturating_mul(SPILL_FACTOR))
     }
 
-    /// One pass over what is in the object store. Only the leader makes one.
+    /// One pass over what is in the object store. Only the leader makes one. If it `cleans_start`,
+    /// the first object may be enough.
     pub(super) async fn compact_store(
         &self,
         partition: &Arc<Partition>,
+        cleans_start: bool,
         stop: &CancellationToken,
     ) -> Pass {
         let (Some(tier), Some(leader_epoch)) = (&self.tier, partition.leader_epoch()) else {
@@ -85,10 +87,19 @@ impl Compactor {
             segment_bytes: config.segment_bytes.into(),
         };
         let host = Host { compactor: self, partition, leader_epoch, stop };
+        let pass = async {
+            if cleans_start {
+                let first = tier.compact_first_object(tp, leader_epoch, options.clone(), &host);
+                if let Some(done) = Box::pin(first).await? {
+                    return Ok(Some(done));
+                }
+            }
+            tier.compact(tp, leader_epoch, options, &host).await
+        };
         let done = tokio::select! {
             // What it has not committed is deleted by the next leader.
             () = stop.cancelled() => return Ok(None),
-            done = StoreJob::Compaction.run(tier.compact(tp, leader_epoch, options, &host)) => done,
+            done = StoreJob::Compaction.run(pass) => done,
         };
         done.map_err(|error| match error.kind() {
             ErrorKind::Fenced | ErrorKind::Conflict | ErrorKind::Retriable => {
