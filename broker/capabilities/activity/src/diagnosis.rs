@@ -44,6 +44,8 @@ pub struct Evidence {
     pub rebalances: Vec<Rebalance>,
     /// The clients of the group's tenant that a quota delays.
     pub throttled: Vec<ConnectedClient>,
+    /// The group's tenant, if the operator reads the findings.
+    pub inspected: Option<String>,
 }
 
 #[derive(Debug)]
@@ -181,8 +183,13 @@ impl Evidence {
         Some(finding(Cause::BlockedRebalance, Some(member), message, advice))
     }
 
+    /// The operator may have a topic of the same name.
+    fn label(&self, topic: &str) -> String {
+        self.inspected.iter().map(|tenant| format!("{tenant}/")).collect::<String>() + topic
+    }
+
     fn of_partition(&self, of: &PartitionEvidence, excused: &[Participant]) -> Vec<Finding> {
-        let (name, track) = (format!("{}-{}", of.topic, of.partition), &of.track);
+        let (name, track) = (format!("{}-{}", self.label(&of.topic), of.partition), &of.track);
         let Some(end) = track.end else {
             let message = format!("{name} has no leader that responds, so its lag is unknown.");
             let advice = "Start the brokers that are down; see `strandline cluster status`.";
@@ -216,7 +223,8 @@ impl Evidence {
                 Some(_) => format!(
                     "Check the consumer's log, and that it commits offsets. Inspect the next record \
                      with `strandline consume {} --partition {} --from-offset {position} -n 1`.",
-                    of.topic, of.partition
+                    self.label(&of.topic),
+                    of.partition
                 ),
                 None => {
                     "With auto.offset.reset=latest, it skips these records and waits for new ones. \
@@ -303,7 +311,8 @@ impl Evidence {
             // Applications that assign partitions themselves commit without being members.
             let is_advancing =
                 !is_abandoned && totals.rates.is_some_and(|(consumed, _)| consumed > 0.0);
-            let message = format!("No member reads {topic}, where {lag} offsets are waiting.");
+            let label = self.label(topic);
+            let message = format!("No member reads {label}, where {lag} offsets are waiting.");
             let advice = match self.members.is_empty() {
                 true => "Start a consumer with this group id, or delete the group if it is unused.",
                 false => "Check the subscriptions of the members.",

@@ -115,25 +115,17 @@ impl HealthSource for Previews {
         let notice = |(topic, note): (Arc<Topic>, Note)| {
             let (starts, stored_bytes) = self.extent(&topic);
             let label = topic_label(&topic.tenant, &topic.name).into_owned();
-            let of_tenant = if topic.tenant.is_empty() {
-                String::new()
-            } else {
-                format!(" The operator calls the source {label}.")
-            };
             let finding = HealthKind::Deletion.finding(
                 format!("a change of {} has deleted most of a topic", note.configs),
                 "Consumers can no longer read those records.",
                 format!(
-                    "If that was a mistake, bring back the last restore point before the change, until {}: `{}`.{of_tenant}",
+                    "If that was a mistake, bring back the last restore point before the change, until {}: `{}`.",
                     date(self.undo_until_ms(note.time_ms)),
-                    self.clone_command(&topic, &topic.name, note.time_ms)
+                    self.clone_command(&topic, &label, note.time_ms)
                 ),
             );
-            let finding = finding
-                .about(&label)
-                .caused_by(&*topic.name)
-                .of_tenant(&topic.tenant)
-                .into_notice();
+            let finding =
+                finding.about(&label).caused_by(&label).of_tenant(&topic.tenant).into_notice();
             let finding = HealthFinding { topic: Some(label), since_ms: note.time_ms, ..finding };
             note.has_happened(starts, stored_bytes).then_some(finding)
         };

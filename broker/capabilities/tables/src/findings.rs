@@ -37,15 +37,13 @@ impl HealthSource for Tables {
 fn findings(table: &Table, circumstances: Circumstances<'_>) -> Vec<HealthFinding> {
     let (Circumstances { tenant, delays_compaction, needs_operator }, topic) =
         (circumstances, &table.topic);
-    // The tenant reads these commands.
-    let name = topic.rsplit('/').next().unwrap_or(topic);
     let remedy = match table.state {
         TableState::Blocked => Some("It continues when that is solved.".to_owned()),
         TableState::Behind => {
             Some("It tries again by itself; see: strandline table list".to_owned())
         }
         TableState::Off if delays_compaction => Some(format!(
-            "Set table.mode again, or table.upsert.rebuild=lossy. If nobody needs the table: strandline table drop {name}"
+            "Set table.mode again, or table.upsert.rebuild=lossy. If nobody needs the table: strandline table drop {topic}"
         )),
         _ => None,
     };
@@ -70,7 +68,7 @@ fn findings(table: &Table, circumstances: Circumstances<'_>) -> Vec<HealthFindin
         ..HealthKind::TableDiffers.finding(
             format!("the table of {topic} may differ from its source"),
             "Queries can get outdated rows, or miss some.",
-            format!("Cure that, or accept it: strandline table acknowledge {name}"),
+            format!("Cure that, or accept it: strandline table acknowledge {topic}"),
         )
     });
     let about = |finding: HealthFinding| HealthFinding {
@@ -101,6 +99,16 @@ mod tests {
         assert_eq!(kinds(TableState::Off, &[], Circumstances::default()), []);
         assert_eq!(kinds(TableState::Off, &[], waits), [(HealthKind::Table, false)]);
         assert_eq!(kinds(TableState::Following, &[], waits), []);
+    }
+
+    #[test]
+    fn commands_name_the_topic_of_a_tenant_in_full() {
+        let (topic, differences) = ("acme/a".to_owned(), vec!["a gap".to_owned()]);
+        let table = Table { topic, state: TableState::Off, differences, ..Table::default() };
+        let waits = Circumstances { tenant: "acme", delays_compaction: true, ..Default::default() };
+        let found = findings(&table, waits);
+        assert!(found[0].remedy.contains("table drop acme/a"), "{found:?}");
+        assert!(found[1].remedy.contains("table acknowledge acme/a"), "{found:?}");
     }
 
     #[test]

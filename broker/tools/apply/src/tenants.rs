@@ -99,10 +99,11 @@ pub(crate) async fn compare(
     let erasure = |tenant: types::Tenant| {
         let types::Tenant { name, protected_topics, .. } = tenant;
         if !protected_topics.is_empty() {
+            let topics: Vec<_> = protected_topics.iter().map(|it| format!("{name}/{it}")).collect();
             bail!(
                 "{} omits the tenant {name}, which has protected topics: {}. To erase them, run `strandline tenant delete {name} --erase-protected`",
                 file.place(None),
-                protected_topics.join(", ")
+                topics.join(", ")
             );
         }
         Ok(Change::new(Action::Erase, KIND, &name, None)

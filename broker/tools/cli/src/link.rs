@@ -106,9 +106,10 @@ async fn note_stranded(admin: &AdminPort, tenant: Option<String>) -> Result<()> 
     let names: Vec<_> =
         topics.into_iter().map(|it| it.topic).filter(|it| !copied.contains_key(it)).collect();
     if !names.is_empty() {
+        let option = tenant.map(|tenant| format!(" --tenant {tenant}")).unwrap_or_default();
         note(format!(
             "warning: these topics stay read-only, and no link copies them: {}. Create their link \
-             again and cut over, or make them writable as they are with `strandline link promote`",
+             again and cut over, or make them writable as they are with `strandline link promote{option}`",
             names.join(", ")
         ));
     }

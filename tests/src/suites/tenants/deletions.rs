@@ -118,7 +118,9 @@ fn shortened(site: &Site) -> Result<()> {
         eventually(|| site.admin(OPERATOR, "status --check")?.finish()?.succeeded())?.all();
     let undo =
         notice["remedy"].as_str().and_then(|text| text.split('`').nth(1)).context("no command")?;
-    ensure!(site.admin(OPERATOR, "status")?.output()?.contains(undo), "{status}");
+    let in_full = undo.replace("clone events ", "clone acme/events ");
+    ensure!(in_full != undo, "the tenant is told to run {undo}");
+    ensure!(site.admin(OPERATOR, "status")?.output()?.contains(&in_full), "{status}");
     site.admin(OWNER, undo.trim_start_matches("strandline "))?.output()?;
     wait_for_count(site, "events-recovered", 90)
 }
@@ -210,7 +212,7 @@ fn protected(site: &Site) -> Result<()> {
     }
     refuses(site.admin(OWNER, "topic delete ledger --erase --yes")?, PROTECTED)?;
     refuses(site.admin(OWNER, "topic delete source --erase --yes")?, "ledger is protected")?;
-    refuses(site.admin(OPERATOR, "tenant delete acme --yes")?, "protected topics: ledger")?;
+    refuses(site.admin(OPERATOR, "tenant delete acme --yes")?, "protected topics: acme/ledger")?;
     // AlterConfigs resets what it omits.
     let configs = [("segment.ms", "86400000"), ("remote.storage.enable", "true")];
     let configs = configs
@@ -268,7 +270,7 @@ fn apply(site: &Site) -> Result<()> {
     apply("beta/admin", kept)?.output()?;
     apply("beta/admin", r#"{"topics": {"kept": {"configs": {}}}}"#)?.output()?;
     refuses(apply("beta/admin", r#"{"topics": {"other": {}}}"#)?, "nothing was changed")?;
-    refuses(apply(OPERATOR, r#"{"tenants": {"acme": {}}}"#)?, "protected topics: kept")?;
+    refuses(apply(OPERATOR, r#"{"tenants": {"acme": {}}}"#)?, "protected topics: acme/kept")?;
 
     site.api("beta/admin").expect(204, "PUT /v1/users/ci", &json!({ "password": PASSWORD }))?;
     site.client("beta/admin", "acl allow ci all --cluster")?.output()?;

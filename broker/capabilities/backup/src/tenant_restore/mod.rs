@@ -35,7 +35,7 @@ use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
 use self::offsets::Successors;
-use self::plan::{Plan, Present, actions, group_name, groups_of, obstacle, topics_of};
+use self::plan::{Plan, Present, actions, group_name, groups_of, label, obstacle, topics_of};
 use crate::error::{RestoreError, RestorePointError};
 use crate::point_reader::{Point, point_date};
 use crate::restore_points::{Effort, Taken};
@@ -320,11 +320,13 @@ impl TenantRestoration<'_> {
                 let mut target =
                     Target::of_restored(point, topic, &self.topics.metadata.topology());
                 self.topics.pin_former_defaults(point, &mut target);
-                let mut new = self.topics.write_clone(point, &logs, topic, target, true).await?;
+                let name = label(topic);
+                let mut new =
+                    self.topics.write_clone(point, &logs, topic, &name, target, true).await?;
                 new.inherit_table(point, topic);
                 if let missing @ 1.. = new.missing() {
                     let reason = format!("has {missing} offsets that are not in the object store");
-                    obstacles.push(obstacle(&topic.name, &reason));
+                    obstacles.push(obstacle(topic, &reason));
                 }
                 written.push(new);
             }
@@ -385,7 +387,8 @@ impl TenantRestoration<'_> {
         let mut successors = Successors::new();
         for (former, new) in plan.restored.iter().zip(written) {
             let created = new.create(self.metadata).await;
-            created.map_err(|error| format!("cannot create the topic {}: {error}", former.name))?;
+            created
+                .map_err(|error| format!("cannot create the topic {}: {error}", label(former)))?;
             for (partition, log) in (0..).zip(&new.logs) {
                 let tp = |topic_id| TopicPartition { topic_id, partition };
                 successors.insert(tp(former.id), (tp(new.target.id), log.offsets.end));
@@ -436,7 +439,7 @@ impl TenantRestoration<'_> {
         }
         for topic in topics_of(topology, tenant) {
             if !ids.contains(&topic.id) && !self.request.keep.iter().any(|of| **of == *topic.name) {
-                return Err(format!("the topic {} was created meanwhile", topic.name));
+                return Err(format!("the topic {} was created meanwhile", label(&topic)));
             }
         }
         for (former, (tp, end)) in successors {

@@ -50,7 +50,7 @@ pub(super) async fn page(cx: &Context<'_>) -> Result<Page> {
     });
     let (shown, pager) = paging::page(cx, &moves, |of| of.topic.len())?;
     let moving = shown.iter().map(|of| html! {
-        th scope="row" { (of.topic) "-" (of.partition) } td { (joined(&of.from)) } td { (joined(&of.to)) } td { (of.copied(size)) } td { (of.reason) }
+        th scope="row" { @if let Some(tenant) = &of.tenant { (tenant) "/" } (of.topic) "-" (of.partition) } td { (joined(&of.from)) } td { (joined(&of.to)) } td { (of.copied(size)) } td { (of.reason) }
     });
     let columns = [
         "Broker",

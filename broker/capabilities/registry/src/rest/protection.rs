@@ -25,7 +25,7 @@ pub(super) fn check_unprotected(cx: &Cx<'_>, subject: &str) -> Result<()> {
     });
     let Some(topic) = found else { return Ok(()) };
     let access = cx.caller.access(tenant, Operation::Describe, Resource::topic(&topic.name));
-    let name = if cx.caller.has(&access) { &*topic.name } else { "a topic" };
+    let name = if cx.caller.has(&access) { access.resource().name } else { "a topic" };
     let consequence = format!("its schemas in '{subject}' cannot be deleted permanently");
     Err(Code::NotPermitted.because(refusal_of_protected(name, &consequence).0))
 }

@@ -54,7 +54,10 @@ impl Moves {
         let leaving =
             leaving.iter().map(|it| LeavingBroker { id: it.broker, state: it.to_string() });
         let partitions = moving.into_iter().map(|it| MovingPartition {
-            partition: format!("{}-{}", it.topic, it.partition),
+            partition: match &it.tenant {
+                Some(tenant) => format!("{tenant}/{}-{}", it.topic, it.partition),
+                None => format!("{}-{}", it.topic, it.partition),
+            },
             copied: it.copied(humane),
             from: it.from,
             to: it.to,

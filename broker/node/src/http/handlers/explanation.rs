@@ -81,6 +81,7 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
         partitions: partitions.collect(),
         rebalances: rebalances.into_iter().rev().map(|of| rebalance(of, now, now_ms)).collect(),
         throttled,
+        inspected: cx.visitor.is_inspecting().then(|| cx.visitor.tenant().name().to_owned()),
     };
     Ok(Explanation {
         summary: summary(&request.group, sample, Totals::of(tracks.iter().map(|of| of.2))),

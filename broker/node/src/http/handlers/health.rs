@@ -29,5 +29,6 @@ pub(super) async fn read(cx: &Session, freshness: Freshness) -> Health {
         }
     };
     let (tenant, sees) = (cx.visitor.tenant().name(), &|topic: &str| cx.visitor.sees(topic));
-    Viewer { tenant, sees, sees_all_topics: cx.sees_all_topics() }.view(&report)
+    let is_inspecting = cx.visitor.is_inspecting();
+    Viewer { tenant, sees, sees_all_topics: cx.sees_all_topics(), is_inspecting }.view(&report)
 }

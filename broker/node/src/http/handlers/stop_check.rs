@@ -63,8 +63,12 @@ fn describe(
         topology,
         partitions,
     )?;
-    let viewer =
-        Viewer { tenant: "", sees: &|topic| cx.visitor.sees(topic), sees_all_topics: false };
+    let viewer = Viewer {
+        tenant: "",
+        sees: &|topic| cx.visitor.sees(topic),
+        sees_all_topics: false,
+        is_inspecting: false,
+    };
     Some(viewer.show(&finding)?.description())
 }
 

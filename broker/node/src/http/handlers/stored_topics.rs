@@ -75,11 +75,11 @@ fn topic_name<'a>(cx: &'a Session, text: &'a str) -> Result<TopicName<'a>> {
         _ => (own.name(), text),
     };
     check_topic_name(name).map_err(|reason| Code::Invalid.because(reason))?;
-    Ok(TopicName { tenant, name })
+    Ok(TopicName { tenant, name, label: text })
 }
 
-fn check_free(cx: &Session, TopicName { tenant, name }: TopicName<'_>, hint: &str) -> Result<()> {
-    match cx.metadata()?.topology().topic_by_name(tenant, name) {
+fn check_free(cx: &Session, topic: TopicName<'_>, hint: &str) -> Result<()> {
+    match cx.metadata()?.topology().topic_by_name(topic.tenant, topic.name) {
         Some(_) => Err(Code::Conflict.because(format!("the topic already exists; {hint}"))),
         None => Ok(()),
     }

@@ -163,6 +163,7 @@ pub(super) async fn delete(
     living(cx, &topology, &tenant)?;
     let protected = protected_topics(&topology, &tenant);
     if !protected.is_empty() && !is_forced {
+        let protected: Vec<_> = protected.iter().map(|name| format!("{tenant}/{name}")).collect();
         return Err(Code::Conflict.because(format!("{tenant} has protected topics: {}. To erase them too, add --erase-protected (`erase_protected` in the API)", protected.join(", "))));
     }
     let pins = Some(super::tenant_pins::find(cx, &tenant).await?);

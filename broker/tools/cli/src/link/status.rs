@@ -24,6 +24,10 @@ pub(super) async fn show(
     for link in &mut links {
         if let Some(tenant) = &link.tenant {
             link.name = format!("{tenant}/{}", link.name);
+            // Scripts rely on the names in the JSON.
+            for it in link.topics.iter_mut().filter(|_| format == DataFormat::Text) {
+                it.topic = format!("{tenant}/{}", it.topic);
+            }
         }
     }
     let groups: Vec<_> = links.iter().flat_map(group_rows).collect();
