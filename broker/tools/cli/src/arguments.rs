@@ -19,6 +19,7 @@ mod dev;
 mod erasure;
 mod examples;
 mod filter;
+mod forget;
 mod group;
 mod kubernetes;
 mod link;
@@ -43,6 +44,7 @@ pub(super) use self::cluster::{
 pub(super) use self::consume::{Consume, Short};
 pub(super) use self::dev::{Dev, DevCommand, Fault};
 pub(super) use self::erasure::{Erase, Erasure, ErasureCommand};
+pub(super) use self::forget::ForgetKey;
 pub(super) use self::group::{Group, GroupCommand, Reset};
 pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
@@ -424,9 +426,8 @@ pub(super) enum TopicCommand {
     Forget {
         /// Topic name
         name: String,
-        /// First delete this key: read the topic, and write a tombstone to every partition that has it
-        #[arg(long, allow_hyphen_values = true, conflicts_with = "before")]
-        key: Option<String>,
+        #[command(flatten)]
+        key: ForgetKey,
         /// Only the values that were replaced before this time have to be gone [default: now]
         #[arg(long, value_name = "TIME", value_parser = timestamp)]
         before: Option<i64>,

@@ -1,11 +1,11 @@
 //! `topic clone`, of a topic as it is now or as it was at a restore point.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use rand::Rng as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{CONTEXT_CONFIG, TENANT, qualified, split};
+use crate::suites::model::reference::{CONTEXT_CONFIG, Reference, TENANT, qualified, split};
 use crate::suites::model::world::{World, now, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -23,25 +23,37 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         None => (None, world.reference()),
     };
     let tiered = state.topics.iter().filter(|(_, topic)| topic.is_tiered());
-    let Some((source, topic)) = pick(random, tiered) else {
+    let Some((source, _)) = pick(random, tiered) else {
         return Ok(Done::NotApplicable);
     };
     let Some(name) = world.pick_free_name(random, split(source).0) else {
         return Ok(Done::NotApplicable);
     };
+    let (source, state) = (source.clone(), state.clone());
+    let is_made = clone_topic(world, &source, &name, (at, &state))?;
+    Ok(if is_made { Done::Yes } else { Done::NotApplicable })
+}
+
+/// Clones `source` as it is in `state`, which the cluster had at a time or has now. Returns false
+/// if that state has become too old.
+pub(super) fn clone_topic(
+    world: &mut World,
+    source: &str,
+    name: &str,
+    (at, state): (Option<i64>, &Reference),
+) -> Result<bool> {
     let option = at.map(|time| format!(" --at {time}")).unwrap_or_default();
-    let (words, topic) =
-        (format!("topic clone {source} {}{option}", split(&name).1), topic.clone());
-    let (source, subjects) = (source.clone(), state.subjects.clone());
-    if !create_from_store(world, &words, &name, at)? {
-        return Ok(Done::NotApplicable);
+    let words = format!("topic clone {source} {}{option}", split(name).1);
+    let topic = state.topics.get(source).context("no topic")?;
+    if !create_from_store(world, &words, name, at)? {
+        return Ok(false);
     }
     if topic.config(CONTEXT_CONFIG).is_empty() {
-        world.timeline.change().clone_subject(&subjects, &source, &name);
+        world.timeline.change().clone_subject(&state.subjects, source, name);
     }
     let clone = topic.copy(world.next_number());
-    world.put_topic(&name, clone)?;
-    Ok(Done::Yes)
+    world.put_topic(name, clone)?;
+    Ok(true)
 }
 
 /// The product refuses states that expire soon.

@@ -95,7 +95,7 @@ fn compare_all(world: &mut World, _: &mut SmallRng) -> Result<Done> {
 pub(super) fn row_ids(world: &World, name: &str) -> Result<BTreeSet<String>> {
     let node = world.cluster.live().next().context("no broker is up")?;
     let rows = rows_of(&node.table_lines()?, &[caught_up(world, name)?])?.concat();
-    rows.iter().map(|row| text(&row["headers"][0]["value"])).collect()
+    rows.iter().map(id_of).collect()
 }
 
 /// The committed records of each partition.
@@ -170,7 +170,7 @@ fn compare(topic: &Topic, logs: &[Read], rows: &[Value]) -> Result<()> {
     for row in rows {
         let partition: usize = row["partition"].as_u64().context("no partition")?.try_into()?;
         let offset = row["offset"].as_i64().context("no offset")?;
-        let (id, key) = (text(&row["headers"][0]["value"])?, text(&row["key"])?);
+        let (id, key) = (id_of(row)?, text(&row["key"])?);
         let is_right = match missing.remove(&(partition, offset)) {
             Some(own) => own == id,
             // A row outlives its record, but not a later record of its key that the table could read.
@@ -194,6 +194,10 @@ fn compare(topic: &Topic, logs: &[Read], rows: &[Value]) -> Result<()> {
     missing.first_key_value().map_or(Ok(()), |record| {
         Err(Mismatch::behind("a record has no row", format!("{record:?}")).into())
     })
+}
+
+fn id_of(row: &Value) -> Result<String> {
+    row["headers"].get(0).map_or_else(|| Ok(String::new()), |header| text(&header["value"]))
 }
 
 /// The text in a column of bytes, which is printed as hexadecimal digits.

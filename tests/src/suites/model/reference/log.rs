@@ -10,7 +10,8 @@ pub(crate) struct Record {
     /// `None` for a tombstone.
     pub(crate) value: Option<String>,
     pub(crate) timestamp: i64,
-    /// The value of its only header, which no other record has.
+    /// The value of its only header, which no other record has. It is empty for a tombstone of
+    /// `topic forget`, which has no header.
     pub(crate) id: String,
 }
 
@@ -145,7 +146,7 @@ impl Log {
 
     /// The text that only each of its records has.
     pub(crate) fn ids(&self) -> impl Iterator<Item = &String> {
-        self.entries.values().map(|(record, _)| &record.id)
+        self.entries.values().map(|(record, _)| &record.id).filter(|id| !id.is_empty())
     }
 
     /// The ids of the records that a later committed one with the same key has replaced.
@@ -160,6 +161,7 @@ impl Log {
                 later_keys.insert(&record.key);
             }
         }
+        replaced.retain(|id| !id.is_empty());
         replaced
     }
 

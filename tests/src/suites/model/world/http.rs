@@ -120,7 +120,7 @@ fn records_of(page: &Page, partition: i32) -> Result<Vec<(i64, Record)>> {
             key: text(&json["key"])?,
             value: text(&json["value"]),
             timestamp: json["timestamp"].as_i64()?,
-            id: text(&json["headers"][0][1])?,
+            id: text(&json["headers"][0][1]).unwrap_or_default(),
         };
         Some((json["offset"].as_i64()?, record))
     };
