@@ -125,8 +125,8 @@ fn finding(name: &str, listeners: &[&str], groups: &[Group]) -> HealthFinding {
     let finding = HealthKind::Job.finding(
         format!("the brokers differ in {name}{place} ({described})"),
         "What happens to clients and records depends on which broker does the work.",
-        "Give all brokers the same value, or finish the rolling change. `strandline config` shows \
-         the values in a broker's file.",
+        "Give all brokers the same value, or finish the rolling change. To see the value of a \
+         broker, run: strandline cluster config --broker ID",
     );
     let count: usize = groups.iter().map(|(ids, _)| ids.len()).sum();
     let minorities = groups.iter().filter(|(ids, _)| ids.len() * 2 <= count);
