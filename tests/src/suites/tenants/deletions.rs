@@ -270,7 +270,7 @@ fn apply(site: &Site) -> Result<()> {
     apply("beta/admin", kept)?.output()?;
     apply("beta/admin", r#"{"topics": {"kept": {"configs": {}}}}"#)?.output()?;
     refuses(apply("beta/admin", r#"{"topics": {"other": {}}}"#)?, "nothing was changed")?;
-    refuses(apply(OPERATOR, r#"{"tenants": {"acme": {}}}"#)?, "protected topics: acme/kept")?;
+    refuses(apply(OPERATOR, r#"{"tenants": {"acme": {}}}"#)?, "protected topics: beta/kept")?;
 
     site.api("beta/admin").expect(204, "PUT /v1/users/ci", &json!({ "password": PASSWORD }))?;
     site.client("beta/admin", "acl allow ci all --cluster")?.output()?;
