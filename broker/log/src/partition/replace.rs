@@ -68,7 +68,8 @@ impl PartitionLog {
             end_offset,
             clean_end_offset: clean_end,
             clean_bytes: inner.bytes_in(inner.local_start, clean_end),
-            dirty_bytes: inner.bytes_in(clean_end, end_offset),
+            // The estimate omits a run that the log start cuts.
+            dirty_bytes: inner.bytes_in(clean_end, end_offset).max((clean_end < end_offset).into()),
             dirty_since_ms: dirty.map(|s| s[0].created_ms).filter(|_| clean_end < end_offset),
         }
     }

@@ -73,6 +73,7 @@ fn a_compacted_batch_loses_the_records_that_the_start_has_passed() {
     append(&journal, &log, &[10]);
     log.set_log_start_offset(2, 1).unwrap();
     assert_eq!(record_below(&log, 2).unwrap(), Some(0));
+    assert!(log.dirtiness(30, 0).dirty_bytes > 0);
     assert!(Compaction::of_first_batch(&log, &OPTIONS).unwrap().is_none());
     finish(Compaction::begin(&log, &OPTIONS).unwrap());
     assert_eq!(record_below(&log, 2).unwrap(), None);

@@ -139,7 +139,8 @@ impl Target<'_> {
             let old = entry.data_file();
             let url = self.directory.url_of(&self.directory.key(old.file_path())?);
             let mut file = copy_of(old, &url, widened(old.partition(), &partition_type), spec_id);
-            retain_statistics(&mut file, old, schema, |_| true);
+            // Bounds are values of rows, and this manifest stays until the table changes again.
+            retain_statistics(&mut file, old, schema, |_| entry.is_alive());
             let (file, own) =
                 (file.build()?, entry.sequence_number.unwrap_or(UNASSIGNED_SEQUENCE_NUMBER));
             match (entry.status, entry.snapshot_id) {
