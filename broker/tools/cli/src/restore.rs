@@ -285,7 +285,8 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         .iter()
         .map(|((tenant, name), topic)| {
             let name = if tenant.is_empty() { name.clone() } else { format!("{tenant}/{name}") };
-            let RestoredTopic { partitions, offsets, missing, uncertain, .. } = topic;
+            let RestoredTopic { partitions, offsets, uncertain, .. } = topic;
+            let missing = topic.missing + topic.superseded;
             vec![json!(name), json!(partitions), json!(offsets), json!(missing), json!(uncertain)]
         })
         .collect();

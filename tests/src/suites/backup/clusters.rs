@@ -192,8 +192,8 @@ pub(super) fn two_histories(site: &mut Site) -> Result<()> {
     site.wait_for_new("point", &points)?;
     newer.start_in_vain("another history")?;
     others.iter_mut().try_for_each(Node::kill)?;
-    let recover =
-        |node: &Node| node.configured("cluster recover --yes")?.args(["--lost", &lost]).finish();
+    let words = format!("cluster recover --yes --output json --lost {lost}");
+    let recover = |node: &Node| node.configured(&words)?.finish();
     expect_failure(&recover(&newer)?, "nothing was changed")?;
 
     let config = std::fs::read_to_string(newer.config())?;
@@ -202,6 +202,8 @@ pub(super) fn two_histories(site: &mut Site) -> Result<()> {
         std::fs::write(node.config(), without_store.collect::<Vec<_>>().join("\n"))?;
         recover(node)?.succeeded()?;
         node.start()?;
+        let unclean = "topic alter orders --set unclean.leader.election.enable=true";
+        eventually(|| node.client(unclean)?.output())?;
         orders.expect(node, &records)
     };
     read_without_store(&mut newer)?;
@@ -209,8 +211,8 @@ pub(super) fn two_histories(site: &mut Site) -> Result<()> {
     // A broker that has never met the others learns of their history only from its records.
     newer.revert_disk()?;
     std::fs::write(newer.config(), &config)?;
-    let said = recover(&newer)?.all();
-    ensure!(said.contains("offsets of orders that only this broker had"), "it says: {said}");
+    let report: Value = serde_json::from_str(&recover(&newer)?.stdout)?;
+    ensure!(report[0]["missing"] == records.len(), "the report is {report}");
     for part in ["journal", "metadata"] {
         std::fs::remove_dir_all(newer.data.join(part))?;
         std::fs::rename(newer.data.join("superseded").join(part), newer.data.join(part))?;

@@ -86,10 +86,12 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 fn run(run: &mut Run) -> Result<()> {
     let dir = run.dir();
-    let outcomes = parallel::map(CHECKS, THREADS, |(name, check)| {
+    let selected = std::env::var("STRANDLINE_TEST_PARTS").unwrap_or_default();
+    let checks: Vec<_> = CHECKS.iter().filter(|(name, _)| name.contains(&selected)).collect();
+    let outcomes = parallel::map(&checks, THREADS, |(name, check)| {
         check(&mut Site::new(dir.join(name.replace([' ', ','], "-")))?)
     });
-    for ((name, _), outcome) in CHECKS.iter().zip(outcomes) {
+    for ((name, _), outcome) in checks.into_iter().zip(outcomes) {
         run.check(name, outcome);
     }
     Ok(())
