@@ -10,6 +10,9 @@ use strandline_protocol::clock::{Clock as _, SystemClock};
 use super::http::{Request, Response};
 use super::{Received, SEGMENT, TAIL};
 
+/// The end of an object is never forgotten, because restore points read the directories of tails.
+const KEPT_BYTES: usize = 256 << 10;
+
 #[derive(Debug, Default)]
 pub(super) struct Bucket {
     objects: BTreeMap<String, Object>,
@@ -29,7 +32,8 @@ struct Object {
     /// Kept as they were uploaded, because joining them would cost a copy.
     parts: Vec<Bytes>,
     size: usize,
-    is_forgotten: bool,
+    /// The bytes before `parts` that were dropped.
+    forgotten: usize,
     tag: String,
     modified: SystemTime,
 }
@@ -55,11 +59,10 @@ impl Bucket {
             }
             ("PUT", _) if !request.headers.contains_key("x-amz-copy-source") => self.put(request),
             ("GET" | "HEAD", key) => match self.objects.get(key) {
-                Some(object) if object.is_forgotten && request.method == "GET" => {
+                Some(object) => object.get(request).unwrap_or_else(|| {
                     self.received.late_reads += 1;
                     error(500, "InternalError")
-                }
-                Some(object) => object.get(request.headers.get("range")),
+                }),
                 None => error(404, "NoSuchKey"),
             },
             ("DELETE", key) => {
@@ -78,7 +81,7 @@ impl Bucket {
         let since_1970 = Duration::from_millis(SystemClock::default().unix_millis().unsigned_abs());
         let (size, modified) =
             (parts.iter().map(Bytes::len).sum(), SystemTime::UNIX_EPOCH + since_1970);
-        let object = Object { parts, size, is_forgotten: false, tag: self.new_tag(), modified };
+        let object = Object { parts, size, forgotten: 0, tag: self.new_tag(), modified };
         self.objects.insert(key.to_owned(), object);
         if key.ends_with(SEGMENT) {
             self.received.segment_bytes += size;
@@ -92,7 +95,7 @@ impl Bucket {
         let expired = self.expiring.partition_point(|(end, _)| *end <= now);
         for (_, key) in self.expiring.drain(..expired) {
             if let Some(object) = self.objects.get_mut(&key) {
-                (object.parts, object.is_forgotten) = (Vec::new(), true);
+                object.forget();
             }
         }
     }
@@ -161,25 +164,43 @@ impl Bucket {
 }
 
 impl Object {
-    fn get(&self, range: Option<&String>) -> Response {
+    fn forget(&mut self) {
+        let start = self.size.saturating_sub(KEPT_BYTES);
+        // A slice would keep its whole part in memory.
+        self.parts = vec![self.slices(start..self.size).concat().into()];
+        self.forgotten = start;
+    }
+
+    /// `None` if the request is for forgotten bytes.
+    fn get(&self, request: &Request) -> Option<Response> {
         let mut headers = vec![
             ("ETag", self.tag.clone()),
             ("Last-Modified", httpdate::fmt_http_date(self.modified)),
         ];
-        let Some(range) = range else {
-            return Response { status: 200, headers, body: self.parts.clone(), length: self.size };
-        };
-        let Some(Range { start, end }) = parse_range(range, self.size) else {
-            return error(416, "InvalidRange");
-        };
-        headers.push(("Content-Range", format!("bytes {start}-{}/{}", end - 1, self.size)));
-        let (mut body, mut position) = (Vec::new(), 0);
+        let (mut status, mut range) = (200, 0..self.size);
+        if let Some(header) = request.headers.get("range") {
+            let Some(Range { start, end }) = parse_range(header, self.size) else {
+                return Some(error(416, "InvalidRange"));
+            };
+            headers.push(("Content-Range", format!("bytes {start}-{}/{}", end - 1, self.size)));
+            (status, range) = (206, start..end);
+        }
+        (range.start >= self.forgotten || request.method == "HEAD").then(|| Response {
+            status,
+            headers,
+            length: range.len(),
+            body: self.slices(range),
+        })
+    }
+
+    fn slices(&self, range: Range<usize>) -> Vec<Bytes> {
+        let (mut slices, mut position) = (Vec::new(), self.forgotten);
         for part in &self.parts {
             let within = |at: usize| at.saturating_sub(position).min(part.len());
-            body.push(part.slice(within(start)..within(end)));
+            slices.push(part.slice(within(range.start)..within(range.end)));
             position += part.len();
         }
-        Response { status: 206, headers, body, length: end - start }
+        slices
     }
 }
 

@@ -130,7 +130,7 @@ impl Store {
     }
 
     /// Drops the content of each segment and tail after `time`, because a steady load uploads more than fits into
-    /// memory. They are still listed.
+    /// memory. They are still listed, and their ends can be read.
     pub(crate) fn forget_after(&self, time: Duration) {
         lock(&self.state).bucket.content_lifetime = Some(time);
     }
@@ -234,15 +234,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn forgotten_tail_keeps_its_size_and_other_objects_their_content() {
+    async fn forgotten_tail_keeps_its_size_and_its_end() {
         let store = Store::start().unwrap();
         store.forget_after(Duration::ZERO);
-        let (client, tail, other) = (store.client().unwrap(), "0.tail".into(), "manifest".into());
-        client.put(&other, "other".into()).await.unwrap();
-        client.put(&tail, "records".into()).await.unwrap();
-        assert_eq!(client.head(&tail).await.unwrap().size, 7);
-        assert_eq!(client.get_range(&other, 0..5).await.unwrap(), "other");
-        assert_eq!(store.received().tail_bytes, 7);
+        let (client, tail) = (store.client().unwrap(), Path::from("0.tail"));
+        let content = [vec![0; 1_000_000], b"directory".to_vec()].concat();
+        client.put(&tail, content.into()).await.unwrap();
+        assert_eq!(client.head(&tail).await.unwrap().size, 1_000_009);
+        assert_eq!(client.get_range(&tail, 1_000_000..1_000_009).await.unwrap(), "directory");
+        let received = store.received();
+        assert_eq!((received.tail_bytes, received.late_reads), (1_000_009, 0));
     }
 
     #[tokio::test]
