@@ -12,7 +12,7 @@ use super::options::{Clients, Load, Side};
 use crate::cloud::{Received, Store};
 use crate::compare::Run;
 use crate::load::{Events, create_replicated_topic, delete_topic, trim};
-use crate::machine::{device_written_bytes, prefault_free};
+use crate::machine::device_written_bytes;
 use crate::metrics::replicated::expositions;
 use crate::process::machine_cpu_time;
 use crate::row::{median, number};
@@ -94,9 +94,8 @@ impl Turn<'_> {
         let configs = self.configs();
         let configs: Vec<_> = configs.iter().map(|(name, value)| (*name, &**value)).collect();
         create_replicated_topic(brokers, &topic, load.partitions, &configs)?;
-        // As in `warm::measure`.
+        // The turn before has left pages to write and blocks to free.
         rustix::fs::sync();
-        prefault_free(run.memory.path())?;
         let backlog_bytes: usize = if run.quick { 256 << 20 } else { 2 << 30 };
         let traffic = Traffic {
             load,
