@@ -9,8 +9,8 @@ use futures::stream::{self, StreamExt as _};
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::{Holder, HolderKind};
 use strandline_erasure::{DiskPasses, state_file};
-use strandline_log::Journal;
 use strandline_log::compaction::record_below;
+use strandline_log::{Journal, PartitionLog};
 use strandline_metadata::Metadata;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
@@ -185,6 +185,7 @@ impl Forgetter {
     async fn lag(&self, tp: TopicPartition, start: i64, goal: i64, seals: bool) -> Option<Lag> {
         let ForgetterOptions { journal, partitions, .. } = &self.parts;
         let log = journal.log(&tp)?;
+        self.adopt_log_start(&log).await;
         let deleted = self.record_below(tp, start).await;
         let compacted_end = log.clean_end_offset().min(self.stored_clean_end(tp));
         let clean_end = compacted_end.min(deleted.unwrap_or(i64::MAX));
@@ -206,6 +207,19 @@ impl Forgetter {
             partitions.tier_waker().wake(tp);
         }
         Some(Lag { partition: tp.partition, clean_end, obstacle })
+    }
+
+    /// A follower would otherwise keep deleted records until the next check of retention. If this
+    /// fails, they remain a lag.
+    async fn adopt_log_start(&self, log: &Arc<PartitionLog>) {
+        let (start, index) =
+            (self.log_start(log.topic_partition()), self.parts.metadata.applied_index());
+        // A replica that ends below it is reset from its leader.
+        if (log.log_start_offset() + 1..=log.durable_end_offset()).contains(&start) {
+            let log = Arc::clone(log);
+            let _ =
+                tokio::task::spawn_blocking(move || log.set_log_start_offset(start, index)).await;
+        }
     }
 
     fn obstacle(&self, replica: &Partition, goal: i64) -> Option<Holder> {

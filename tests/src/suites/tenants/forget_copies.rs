@@ -26,7 +26,9 @@ use crate::suites::model::{To, check, now};
 const PEOPLE: usize = 100;
 
 pub(super) fn run(run: &mut Run) -> Result<()> {
-    let site = Site::start(&run.dir().join("copies"), 3, Store::Versioned, &SETTINGS)?;
+    // Followers adopt a log start at this interval, for which the command must not wait.
+    let settings = [&SETTINGS[..], &[("log.retention.check.interval.ms", "3600000")]].concat();
+    let site = Site::start(&run.dir().join("copies"), 3, Store::Versioned, &settings)?;
     run.check("a value below the log start", below_start(&site));
     run.check("an object that a clone shares with its origin", shared(&site));
     run.check("a value in a packed batch", packed(&site));
@@ -97,7 +99,7 @@ fn expect_gone(site: &Site, topic: &str, person: usize) -> Result<()> {
 /// The start first cuts a batch that was never compacted, and then one that was.
 fn below_start(site: &Site) -> Result<()> {
     create(site, "cut", &json!({ "cleanup.policy": "compact,delete" }))?;
-    for person in [10, 20] {
+    for person in [10, 20, PEOPLE - 1] {
         delete_before(site, "cut", person + 1)?;
         expect_stored(site, &value("cut", person))?;
         forget(site, "cut")?;
