@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn a_topic_describes_the_settings_of_kafka_and_ours() {
         let all = topic(&settings(&[]), &map(&[]));
-        assert_eq!(all.len(), 62);
+        assert_eq!(all.len(), 63);
         assert!(all.iter().all(|entry| entry.source == ConfigSource::Default && !entry.read_only));
         let flush = entry(all, "flush.messages");
         assert_eq!(flush.value.as_deref(), Some("1"));

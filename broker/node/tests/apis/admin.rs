@@ -289,7 +289,7 @@ async fn settings_are_described_in_every_version() {
             ..describe(2, "t")
         };
         let result = node.ask(version, &request).await.results.remove(0);
-        assert_eq!((result.error_code, result.configs.len()), (0, 62));
+        assert_eq!((result.error_code, result.configs.len()), (0, 63));
         let described = values(&result);
         assert_eq!(described["retention.ms"], (Some("5000".to_owned()), 1));
         assert_eq!(described["segment.bytes"], (Some("1073741824".to_owned()), 5));
@@ -315,7 +315,7 @@ async fn settings_are_described_in_every_version() {
     assert_eq!(node.ask(4, &some).await.results[0].configs.len(), 1);
     some.resources[0].configuration_keys = Some(Vec::new());
     let all = node.ask(4, &some).await.results.remove(0);
-    assert_eq!(all.configs.len(), 62, "no names stand for all");
+    assert_eq!(all.configs.len(), 63, "no names stand for all");
 
     let cases = [
         (2, "missing", 3),

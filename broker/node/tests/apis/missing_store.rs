@@ -140,15 +140,12 @@ fn stored_tiering(node: &Node, name: &str) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_topic_is_tiered_while_the_cluster_uses_a_store() {
+async fn a_new_topic_can_be_tiered_while_the_cluster_uses_a_store() {
     let node = Node::start(Arc::new(AllowAll), &["tier.url=memory", OFTEN]).await;
-    offloaded_topic(&node, &[]).await;
+    offloaded_topic(&node, &[(TIERED, "true")]).await;
     let node = node.start_again_with(&[OFTEN]).await;
-    for (name, configs, expected) in [
-        ("plain", &[][..], "true"),
-        ("on", &[(TIERED, "true")], "true"),
-        ("off", &[(TIERED, "false")], "false"),
-    ] {
+    for (name, expected) in [("on", "true"), ("off", "false")] {
+        let configs = &[(TIERED, expected)];
         let created = node.ask(7, &create(vec![topic(name, 1, configs)])).await;
         assert_eq!(created.topics[0].error_code, 0, "{name}");
         assert_eq!(stored_tiering(&node, name).as_deref(), Some(expected), "{name}");
