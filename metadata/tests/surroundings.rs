@@ -6,6 +6,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use rand::distr::Alphanumeric;
+use rand::rngs::SmallRng;
+use rand::{Rng as _, SeedableRng as _};
 use strandline_metadata::{Metadata, RaftTimers};
 use strandline_transport::MemoryNetwork;
 use tempfile::TempDir;
@@ -131,7 +134,10 @@ async fn a_follower_with_an_older_disk_counts_only_for_the_entries_that_it_has()
     copy(&own, &older);
     let third = group.restart_third(4, SETTLE_TIMEOUT).await;
     let (leader, term) = (&group.nodes[0], group.nodes[0].stats().term);
-    leader.propose(create_topic("t", 100, 1)).await.unwrap();
+    let mut large = create_topic("t", 100, 1);
+    let noise = SmallRng::seed_from_u64(1).sample_iter(Alphanumeric).take(20_000);
+    large.configs[0].value = noise.map(char::from).collect::<String>().into();
+    leader.propose(large).await.unwrap();
     let lost = leader.applied_index();
     until_counted(leader, |index| index >= lost).await;
     third.kill().await;
@@ -139,8 +145,9 @@ async fn a_follower_with_an_older_disk_counts_only_for_the_entries_that_it_has()
     std::fs::remove_dir_all(&own).unwrap();
     std::fs::rename(&older, &own).unwrap();
 
-    // Heartbeats arrive, but entries do not.
-    group.network.limit_frames(3, 100);
+    // Only the lost entry cannot arrive. Later ones must, because the leader sends them in place of
+    // heartbeats, and learns of the loss from the answer.
+    group.network.limit_frames(3, 10_000);
     let heal = async {
         until_counted(leader, |index| index < lost).await;
         group.network.heal();
