@@ -100,8 +100,8 @@ fn expect_gone(site: &Site, topic: &str, person: usize) -> Result<()> {
 fn below_start(site: &Site) -> Result<()> {
     create(site, "cut", &json!({ "cleanup.policy": "compact,delete" }))?;
     for person in [10, 20, PEOPLE - 1] {
-        delete_before(site, "cut", person + 1)?;
         expect_stored(site, &value("cut", person))?;
+        delete_before(site, "cut", person + 1)?;
         forget(site, "cut")?;
         expect_gone(site, "cut", person)?;
     }
