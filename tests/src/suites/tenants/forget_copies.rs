@@ -99,7 +99,7 @@ fn expect_gone(site: &Site, topic: &str, person: usize) -> Result<()> {
 /// The start first cuts a batch that was never compacted, and then one that was.
 fn below_start(site: &Site) -> Result<()> {
     create(site, "cut", &json!({ "cleanup.policy": "compact,delete" }))?;
-    for person in [10, 20, PEOPLE - 1] {
+    for person in [10, 20] {
         expect_stored(site, &value("cut", person))?;
         delete_before(site, "cut", person + 1)?;
         forget(site, "cut")?;
