@@ -131,7 +131,9 @@ fn metered(site: &Site) -> Result<()> {
     let stored = limits.as_array().into_iter().flatten().find(|it| it["name"] == "stored.bytes");
     ensure!(stored.and_then(|it| it["used"].as_u64()) > Some(bytes), "{bytes}: {limits}");
     eventually(|| {
-        let usage = beta.get("/v1/tenants/beta/usage")?["items"][0].take();
+        // The figures of a topic are reported only when it has had traffic.
+        kafka.values("t", 0)?;
+        let usage = beta.get("/v1/tenants/beta/usage")?["items"][0].clone();
         // The record alone has less than 100 bytes.
         let mean = usage["tiered_byte_hours"].as_f64().zip(usage["partition_hours"].as_f64());
         ensure!(
