@@ -208,6 +208,10 @@ impl Topic {
     fn compare_metadata(&self, name: &str, seen: &SeenTopic, path: Path) -> Result<(), Mismatch> {
         Mismatch::unless_equal("other partitions", name, &self.logs.len(), &seen.replicas.len())?;
         for (config, value) in &self.configs {
+            // A read-only replica never uploads.
+            if path == Path::Replica && config == "remote.log.copy.disable" {
+                continue;
+            }
             let subject = format!("{config} of {name}");
             let found = seen.configs.get(config);
             Mismatch::unless_equal("another config", &subject, &Some(value), &found)?;
