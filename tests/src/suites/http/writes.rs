@@ -1,6 +1,6 @@
 //! Records are written over HTTP, and read over Kafka's protocol.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::{apache_kafka, tools};
 
@@ -14,6 +14,7 @@ pub(super) fn run(run: &mut Run, site: &Site) {
     run.check("keys have the partitions of Java's producer", partitions(site));
     run.check("a write that partly fails says which part", partial(site));
     run.check("schemas encode, validate and decode", schemas(site));
+    run.check("an invalid line refuses the whole body", invalid_line(site));
     run.check("a published client of the REST Proxy", published_client(site));
     run.check("version 3 of the REST Proxy, and its consumers", version_3(site));
 }
@@ -104,6 +105,30 @@ fn schemas(site: &Site) -> Result<()> {
         eventually(|| site.http_at(id, OPERATOR).expect(400, raw, &json!({ "n": 8 })))?;
     }
     api.expect(200, &encoded, &json!({ "n": 8 })).map(drop)
+}
+
+/// A shipper repeats a refused body, so the batches before the invalid value must not be written.
+fn invalid_line(site: &Site) -> Result<()> {
+    const LINES: usize = 20_000;
+    let create = "topic create shipped --set schema.validation=full --set max.message.bytes=20000";
+    site.client(OPERATOR, create)?.output()?;
+    site.admin(OPERATOR, "schema register shipped-value - --type avro")?
+        .input(r#""string""#)
+        .output()?;
+    let (api, path) = (site.http_at(1, OPERATOR), "/v1/topics/shipped/records");
+    api.expect(200, &format!("POST {path}?schema=value"), &json!("an event that is valid"))?;
+    let stored = api.read_all("shipped", "", None)?.records;
+    let line = stored[0]["value"].as_str().context("the encoded value is not text")?;
+    ensure!(!line.contains('\n'), "the schema's id makes two lines of {line:?}");
+    let valid = format!("{line}\n").repeat(LINES);
+    let split = format!("{path}?split=true");
+    let answer = api.post(&split, "text/plain", &format!("{valid}no schema\n{valid}"))?;
+    let is_named = answer.body.contains(&format!("record {} ", LINES + 1));
+    ensure!(answer.status == 400 && is_named, "{} {:.300}", answer.status, answer.body);
+    ensure!(api.post(&split, "text/plain", &valid)?.status == 200, "valid lines are refused");
+    let count = api.read_all("shipped", "", None)?.records.len();
+    ensure!(count == 1 + LINES, "the topic has {count} records");
+    Ok(())
 }
 
 fn published_client(site: &Site) -> Result<()> {

@@ -13,6 +13,7 @@ mod route;
 mod schemas;
 mod split;
 mod topic;
+mod validation;
 
 pub(crate) use self::delivery::deliver;
 pub(crate) use self::producers::Producers;

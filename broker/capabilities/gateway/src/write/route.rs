@@ -1,5 +1,7 @@
 //! `POST /v1/topics/TOPIC/records`.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::response::Response;
 use serde::Deserialize;
@@ -11,6 +13,7 @@ use strandline_security::Operation;
 use super::headers::{PARTITION_KEY, has_event_attributes, kept};
 use super::record::{HEADERS_MAX, check_headers};
 use super::split::split;
+use super::validation::validate;
 use super::{
     Api, Destination, Header, Outcome, RECORD_BYTES, Record, SchemaChoice, check_count, deliver,
     encode,
@@ -79,10 +82,12 @@ pub(crate) async fn post(
             Box::pin(SchemaChoice::default().encoder(&caller, &destination, part)).await?;
         records = encode(&caller, Api::Own, encoder, part, records).await?;
     }
+    let records = Arc::new(records);
     // A shipper sends a refused body again. Its records share their key and their timestamp, so a rule
     // about those refuses the first one already.
     if is_split {
         destination.check_sizes(&caller, &records).await?;
+        Box::pin(validate(&caller, &mut destination, &records)).await?;
     }
     let outcomes = deliver(&caller, Api::Own, &mut destination, &records, &mut memory).await?;
     drop(records);
@@ -251,8 +256,6 @@ fn summary(outcomes: &[Outcome]) -> Option<Error> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use serde_json::{Value, json};
     use strandline_protocol::ErrorCode;
 
