@@ -93,7 +93,8 @@ mod tests {
     #[test]
     fn a_deleted_item_does_not_shift_the_next_page() {
         let page = |after, items: &[&'static str]| {
-            ListTopics { after, limit: Limit(2) }.page(items.to_vec(), |item| (*item).to_owned())
+            ListTopics { after, limit: Limit(2), ..Default::default() }
+                .page(items.to_vec(), |item| (*item).to_owned())
         };
         let first = page(None, &["d", "b", "a", "c"]);
         assert_eq!(first.items, ["a", "b"]);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Error, Result, ensure};
 use serde_json::{Map, Value, json};
-use strandline_admin::answer::{assignment, check_partition};
+use strandline_admin::answer::{assignment, check_partition, error_code};
 use strandline_admin::extents::extents;
 use strandline_admin::previews::{Preview, warning_of_creation};
 use strandline_admin::topics::{self, SET_ON_TOPIC};
@@ -74,6 +74,12 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
     }
 }
 
+/// Whether a broker with current metadata has refused. One without a majority gives a retriable error,
+/// and may still describe a topic that was deleted.
+fn is_definite(error: &Error) -> bool {
+    error_code(error).is_some_and(|code| !code.is_retriable())
+}
+
 /// The commands that need no admin port.
 async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat) -> Result<()> {
     match command {
@@ -86,7 +92,7 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
                     match topics::create(client, &name, partitions, replication_factor, &set).await
                     {
                         // A conflict may also be a name that differs only in `.` and `_`.
-                        Err(error) if if_not_exists => {
+                        Err(error) if if_not_exists && is_definite(&error) => {
                             let count = client.partitions(&name).await.map_err(|_| error)?.len();
                             let result =
                                 json!({ "topic": name, "partitions": count, "existed": true });

@@ -12,10 +12,12 @@ use strandline_harness::batch::batch;
 use strandline_harness::broker::refuses;
 use strandline_harness::clients::{Client, Reading, Span, Topic};
 use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::command::Cmd;
 use strandline_harness::wire::{REQUEST_TIMED_OUT, Wire};
 
 use self::comeback::Copied;
 use super::clients::matrix;
+use crate::shared::common::strandline;
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
@@ -253,10 +255,20 @@ fn watch_offsets(topic: &Topic, watching: &AtomicBool) -> Result<()> {
     Ok(())
 }
 
+/// Commands that succeed without a change if the broker knows their topic.
+fn confirmations(cluster: &Cluster, node: i32) -> Result<[Cmd; 2]> {
+    let create = strandline("topic create known --if-not-exists -b")?.arg(cluster.address(node)?);
+    let apply = strandline("apply -f - --admin")?.arg(cluster.admin_address(node)?);
+    Ok([create, apply.input("topics:\n  known: {}\n")])
+}
+
 /// Without a majority nothing changes, and clients are told to try again; with it everything goes on.
 fn lost_majority(cluster: &mut Cluster) -> Result<()> {
     let controller = cluster.controller()?;
     let victims: Vec<i32> = NODES.into_iter().filter(|node| *node != controller).collect();
+    for command in confirmations(cluster, controller)? {
+        command.output()?;
+    }
     for victim in &victims {
         cluster.kill(*victim)?;
     }
@@ -264,6 +276,11 @@ fn lost_majority(cluster: &mut Cluster) -> Result<()> {
     let error = wire.create_topic("without-majority", 1, &[]).err().context("it was created")?;
     let expected = format!("error {REQUEST_TIMED_OUT}");
     ensure!(error.to_string().contains(&expected), "{error}");
+    // The others could have deleted the topic meanwhile.
+    for command in confirmations(cluster, controller)? {
+        let finished = command.finish()?;
+        ensure!(finished.status.and_then(|status| status.code()) == Some(1), "{}", finished.all());
+    }
     // A start waits for the others.
     let (first, second) = (victims[0], victims[1]);
     cluster.start_again(first)?;

@@ -8,7 +8,10 @@ use crate::shape::objects;
 
 lists! {
     /// Lists the topics.
-    struct ListTopics {}
+    struct ListTopics {
+        /// If true, a broker responds with 503 unless it can confirm that its metadata is current.
+        current: Option<bool>,
+    }
 
     /// Lists the partitions of a topic, with their replicas and offsets.
     struct ListPartitions {

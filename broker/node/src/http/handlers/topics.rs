@@ -24,6 +24,9 @@ use strandline_metadata::Limit;
 use strandline_operations::{Start, Work};
 
 pub(super) async fn list(cx: &Session, request: ListTopics) -> Result<Page<Topic>> {
+    if request.current == Some(true) {
+        cx.current_metadata().await?;
+    }
     let topics = cx.kafka().await?.metadata(None).await.map_err(failed)?.topics;
     let topology = cx.metadata()?.topology();
     Ok(request.page(topics.iter().map(|it| topic(&topology, it)), |topic| topic.name.clone()))
