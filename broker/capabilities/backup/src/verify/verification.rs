@@ -1,5 +1,5 @@
-//! `strandline tier verify`: reads every segment, tail object and restore point, and verifies their
-//! checksums. The scrub of tail objects is a part of that.
+//! `strandline tier verify`: reads every segment in a manifest, every tail object and every restore
+//! point, and verifies their checksums. The scrub of tail objects is a part of that.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;

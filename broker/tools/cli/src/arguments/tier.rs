@@ -35,7 +35,10 @@ pub(crate) enum TierCommand {
         #[arg(long, value_name = "HOST:PORT")]
         admin: Option<String>,
     },
-    /// Read every object in the store and verify its checksums
+    /// Read the stored records and restore points, and verify their checksums
+    ///
+    /// Segments that only earlier restore points need are not read, such as those that retention,
+    /// compaction or a repair has removed from a topic.
     ///
     /// Damaged objects are uploaded again if this broker leads the partition and still has the
     /// records on its disk. Brokers also run this check automatically, once per
