@@ -7,8 +7,10 @@ pub(super) mod tools;
 
 use anyhow::{Result, ensure};
 use strandline_harness::clients::Client;
+use strandline_harness::process::Process;
 
 use self::stage::Stage;
+use self::tools::TIMEOUT;
 use crate::shared::witnesses::Witnesses;
 use crate::suite::{Class, Need, Run, Suite, When};
 
@@ -160,11 +162,17 @@ fn a_dead_broker_is_replaced(_: &Run, stage: &mut Stage) -> Result<()> {
         stage.kafka("TopicCommand", &["--delete", "--topic", topic])?;
     }
     stage.cluster.kill(3)?;
-    stage.cluster.add(5)?;
+    stage.cluster.wait_for_live(2)?;
     let removed = stage.unregister(3)?;
     ensure!(removed.contains("Broker 3 is no longer registered."), "{removed}");
-    // The rest of the same operation.
-    stage.strandline("replace", 3)?;
+    // The rest of the same operation. The new broker starts later, because the command does not know a
+    // removed broker whose replicas have all moved.
+    let mut replacing = Process::start("cluster replace", stage.cluster_command("replace", 3)?)?;
+    replacing
+        .wait_for("its first report", TIMEOUT, |line| line.contains("broker 3").then_some(()))?;
+    ensure!(!replacing.has_ended()?, "it ends without a new broker: {:?}", replacing.lines());
+    stage.cluster.add(5)?;
+    ensure!(replacing.wait_end(TIMEOUT)?.success(), "{:?}", replacing.lines());
     stage.cluster.wait_for_sync()?;
     stage.check_members(&[1, 4, 5])
 }

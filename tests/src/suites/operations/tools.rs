@@ -8,11 +8,12 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use strandline_harness::apache_kafka::{tool, tool_at};
 use strandline_harness::broker::Broker;
+use strandline_harness::command::Cmd;
 use strandline_harness::process::Process;
 
 use super::stage::Stage;
 
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Writes a file for kafka-reassign-partitions.sh that moves the first partition of a topic.
 pub(in crate::suites) fn write_move(file: &Path, topic: &str, replicas: &[i32]) -> Result<()> {
@@ -81,9 +82,13 @@ impl Stage {
     }
 
     /// `strandline cluster COMMAND BROKER`.
-    pub(in crate::suites) fn strandline(&self, command: &str, broker: i32) -> Result<()> {
+    pub(super) fn cluster_command(&self, command: &str, broker: i32) -> Result<Cmd> {
         let command = Broker::command_line()?.args(["cluster", command, &broker.to_string()]);
-        let command = command.args(["-b", self.bootstrap()]).timeout(TIMEOUT);
-        command.finish()?.succeeded().map(drop)
+        Ok(command.args(["-b", self.bootstrap()]).timeout(TIMEOUT))
+    }
+
+    /// Runs [`Self::cluster_command`], which must succeed.
+    pub(in crate::suites) fn strandline(&self, command: &str, broker: i32) -> Result<()> {
+        self.cluster_command(command, broker)?.finish()?.succeeded().map(drop)
     }
 }
