@@ -193,6 +193,9 @@ pub enum ReadError {
         /// One past the last offset.
         log_end_offset: i64,
     },
+    /// The log was deleted after the reader had found it.
+    #[error("the log was deleted")]
+    Deleted,
     /// The bytes of this range are lost or do not verify. They are never served.
     #[error("offsets [`{start}`, `{end}`) are damaged in file {file}: {reason}")]
     Damaged {

@@ -406,7 +406,7 @@ impl FollowerStream {
         let records = match read.map(|records| starting_at(records, session.next_offset())) {
             Ok(records) => records,
             Err(error) => {
-                if !matches!(error, ReadError::BelowLocalStart { .. }) {
+                if !matches!(error, ReadError::BelowLocalStart { .. } | ReadError::Deleted) {
                     let (topic, partition) =
                         (&*session.partition.topic().label(), session.partition.topic_partition());
                     tracing::error!(topic, %partition, %error,

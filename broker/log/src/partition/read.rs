@@ -103,6 +103,9 @@ impl PartitionLog {
 
     /// The files that the wanted offsets are in. The caller holds the lock of `inner`.
     fn plan(&self, inner: &Inner, collector: Collector) -> Result<LocalRead, ReadError> {
+        if inner.deleted {
+            return Err(ReadError::Deleted);
+        }
         let Some(first) = extents::find(&inner.extents, collector.offset) else {
             let start = collector.offset;
             self.core.found_damage(self.topic_partition, start);

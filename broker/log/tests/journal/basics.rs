@@ -55,6 +55,19 @@ fn the_page_cache_fallback_serves_the_same() {
 }
 
 #[test]
+fn a_reader_of_a_deleted_log_finds_no_damage() {
+    let dir = tempfile::tempdir().unwrap();
+    let (journal, _) = open_os(dir.path(), false);
+    journal.on_damage(|tp, offset| panic!("damage is reported in {tp} at {offset}"));
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    let end = append(&log, 1, 100);
+    journal.flush().unwrap();
+    journal.delete_log(tp(0), 1).unwrap();
+    let read = log.read(0, 1 << 20, end, true);
+    assert!(matches!(read, Err(ReadError::Deleted)), "{read:?}");
+}
+
+#[test]
 fn a_second_broker_on_the_directory_is_told_who_has_it() {
     let dir = tempfile::tempdir().unwrap();
     let (_journal, _) = open_os(dir.path(), true);

@@ -56,6 +56,7 @@ impl<'a> Reader<'a> {
             (ReadError::BelowLocalStart { .. } | ReadError::AboveEnd { .. }, _) => {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
+            (ReadError::Deleted, _) => return Err(ErrorCode::NotLeaderOrFollower),
             (_, Some(tier)) if offset < tier.tiered_end_offset(tp) => return Ok(tier),
             (ReadError::Damaged { .. }, _) => damage_error(partition),
             _ => ErrorCode::KafkaStorageError,
