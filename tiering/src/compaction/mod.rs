@@ -77,6 +77,8 @@ pub struct TierCompactionOptions {
     pub deletes_below: i64,
     /// Memory for keys, in bytes.
     pub key_bytes_max: usize,
+    /// `max.message.bytes`
+    pub message_bytes_max: usize,
     /// A directory for the keys that exceed it, and the bytes that they may take there.
     pub spill: Option<(PathBuf, u64)>,
     /// Objects are merged while the total size of the sources is at most this many bytes.

@@ -176,6 +176,7 @@ impl Pass<'_> {
             deletes_below: self.options.deletes_below.min(dirty.start),
             log_start_offset: self.reader.manifests().manifest(self.tp)?.log_start_offset,
             batch_bytes: BATCH_BYTES,
+            message_bytes_max: self.options.message_bytes_max,
         };
         let offsets = u64::try_from(dirty.end - dirty.start).unwrap_or(0);
         let mut keys = KeyMap::new(self.options.key_bytes_max, offsets);

@@ -283,6 +283,7 @@ impl<'a> World<'a> {
             lag_ms: 0,
             deletes_below: if self.rng.random_bool(0.8) { i64::MAX } else { 0 },
             key_bytes_max: if has_small_map { 24 * 6 } else { 1 << 20 },
+            message_bytes_max: usize::MAX,
             spill: self.rng.random_bool(0.5).then(|| (std::env::temp_dir(), 24 * 12)),
             segment_bytes: self.rng.random_range(100..8_000),
         };

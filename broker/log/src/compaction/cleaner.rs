@@ -37,6 +37,8 @@ pub struct CleanerOptions {
     pub log_start_offset: i64,
     /// Batches with fewer bytes of records are joined.
     pub batch_bytes: usize,
+    /// `max.message.bytes`, which no joined batch exceeds.
+    pub message_bytes_max: usize,
 }
 
 /// Rewrites the batches of a log, one after the other.
@@ -110,11 +112,13 @@ impl Cleaner {
     /// they are at the end of what is rewritten.
     #[must_use]
     pub fn new(
-        options: CleanerOptions,
+        mut options: CleanerOptions,
         keys: KeyMap,
         borders: Vec<i64>,
         live: &[ProducerState],
     ) -> Self {
+        // A joined batch has up to twice `batch_bytes`, and a codec can enlarge its records.
+        options.batch_bytes = options.batch_bytes.min(options.message_bytes_max / 4);
         let batches = live.iter().flat_map(|state| &state.batches).map(|batch| batch.base_offset);
         let markers = live.iter().map(|state| state.last_marker_offset);
         Self {
@@ -621,22 +625,28 @@ mod tests {
     /// Offset, key, and length of the value.
     type RemainingRecord = (i64, Vec<u8>, Option<usize>);
 
-    /// Compacts a log after the horizon of its tombstones: the records that are left, and where batches end.
-    fn compacted(log: &[RecordBatch]) -> (Vec<RemainingRecord>, i64) {
+    /// Compacts a log after the horizon of its tombstones.
+    fn cleaned(log: &[RecordBatch], message_bytes_max: usize) -> Vec<Bytes> {
         let options = CleanerOptions {
             now_ms: HORIZON_MS,
             delete_retention_ms: 0,
             deletes_below: i64::MAX,
             log_start_offset: 0,
             batch_bytes: 1 << 10,
+            message_bytes_max,
         };
         let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 100), Vec::new(), &[]);
         assert!(log.iter().all(|batch| cleaner.note_keys(batch, Outcome::Committed, 0).is_none()));
         let mut out = Vec::new();
         log.iter().for_each(|batch| cleaner.clean(batch, Outcome::Committed, &mut out).unwrap());
         cleaner.finish(&mut out).unwrap();
+        out
+    }
+
+    /// The records that compaction leaves, and where batches end.
+    fn compacted(log: &[RecordBatch]) -> (Vec<RemainingRecord>, i64) {
         let (mut left, mut end) = (Vec::new(), 0);
-        for batch in out {
+        for batch in cleaned(log, usize::MAX) {
             let batch = RecordBatch::parse(&batch).unwrap();
             batch.verify_crc().unwrap();
             assert_eq!(batch.header().base_offset, end);
@@ -657,6 +667,21 @@ mod tests {
             let log = [batch(codec, 0, &large), batch(codec, 3, &[("gone", None)])];
             let (left, end) = compacted(&log);
             assert_eq!((left, end), (vec![(1, b"stays".to_vec(), Some(7 << 20))], 4), "{codec}");
+        }
+    }
+
+    #[test]
+    fn joined_batches_stay_within_max_message_bytes() {
+        for codec in Codec::ALL {
+            let one = |offset: i64| batch(codec, offset, &[(&offset.to_string(), Some(1))]);
+            let log: Vec<_> = (0..500).map(one).collect();
+            for limit in [150, 300, 700, 1_500] {
+                let out = cleaned(&log, limit);
+                assert!(out.iter().all(|batch| batch.len() <= limit), "{codec}, {limit}");
+                let count = |batch: &Bytes| BatchHeader::parse(batch).unwrap().records_count;
+                assert_eq!(out.iter().map(count).sum::<i32>(), 500);
+                assert!(limit < 1_500 || out.len() < 100, "small batches are still joined");
+            }
         }
     }
 

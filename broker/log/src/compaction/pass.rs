@@ -34,6 +34,8 @@ pub struct CompactionOptions {
     pub deletes_below: i64,
     /// Memory for keys, in bytes.
     pub key_bytes_max: usize,
+    /// `max.message.bytes`
+    pub message_bytes_max: usize,
 }
 
 /// Why a pass ended early.
@@ -130,6 +132,7 @@ impl Compaction {
             deletes_below: options.deletes_below.min(scope.clean_end),
             log_start_offset: log.log_start_offset(),
             batch_bytes: log.core().store.options.run_bytes_max / 2,
+            message_bytes_max: options.message_bytes_max,
         };
         let keys = KeyMap::new(options.key_bytes_max, keys);
         Ok(Self {
@@ -194,8 +197,10 @@ impl Compaction {
         let records = match self.log.read(self.next, STEP_BYTES, end, true) {
             Ok(LocalRead::Ready(records)) => records,
             Ok(LocalRead::Disk(plan)) => plan.run()?,
-            // Retention was faster.
-            Err(ReadError::BelowLocalStart { .. }) => return Err(CompactionError::Interrupted),
+            // Retention or a deletion was faster.
+            Err(ReadError::BelowLocalStart { .. } | ReadError::Deleted) => {
+                return Err(CompactionError::Interrupted);
+            }
             Err(error) => return Err(error.into()),
         };
         Ok(records.batches().collect::<Result<_, _>>()?)

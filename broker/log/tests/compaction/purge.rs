@@ -39,6 +39,7 @@ fn compact(journal: &Journal, log: &Arc<PartitionLog>) {
         delete_retention_ms: 0,
         deletes_below: i64::MAX,
         key_bytes_max: 1 << 20,
+        message_bytes_max: usize::MAX,
     };
     let mut pass = Compaction::begin(log, &options).unwrap();
     while !matches!(pass.step().unwrap(), Progress::Done(_)) {}

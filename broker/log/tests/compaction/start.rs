@@ -23,6 +23,7 @@ const OPTIONS: CompactionOptions = CompactionOptions {
     delete_retention_ms: 0,
     deletes_below: i64::MAX,
     key_bytes_max: 1 << 20,
+    message_bytes_max: usize::MAX,
 };
 
 fn batch(records: usize) -> Bytes {

@@ -396,6 +396,7 @@ impl World<'_> {
             delete_retention_ms: self.settings.delete_retention_ms,
             deletes_below: if self.rng.one_in(4) { 0 } else { i64::MAX },
             key_bytes_max: if has_small_map { 24 * 8 } else { 1 << 20 },
+            message_bytes_max: usize::MAX,
         };
         self.trace(|| format!("compact {dirt:?}"));
         if !self.has_transactions && self.rng.one_in(4) {

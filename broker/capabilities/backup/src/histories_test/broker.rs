@@ -200,6 +200,7 @@ impl Broker {
             lag_ms: 0,
             deletes_below: i64::MAX,
             key_bytes_max: 1 << 10,
+            message_bytes_max: usize::MAX,
             spill: None,
             segment_bytes,
         };

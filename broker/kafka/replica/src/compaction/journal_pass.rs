@@ -77,6 +77,7 @@ impl Compactor {
                 .journal_deletes_below(partition)
                 .min(crate::table_hold::tombstone_limit(&self.metadata, partition)),
             key_bytes_max: self.key_bytes(),
+            message_bytes_max: partition.topic().config().max_message_bytes,
         }
     }
 

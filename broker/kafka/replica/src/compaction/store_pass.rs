@@ -83,6 +83,7 @@ impl Compactor {
             lag_ms: ms(config.compaction_lag_min),
             deletes_below: if self.can_delete() { clean_end } else { 0 },
             key_bytes_max: self.key_bytes(),
+            message_bytes_max: config.max_message_bytes,
             spill: Some((self.settings.data_dir(), self.spill_bytes(partition))),
             segment_bytes: config.segment_bytes.into(),
         };

@@ -250,6 +250,7 @@ impl World {
             delete_retention_ms: DELETE_RETENTION_MS,
             deletes_below: self.tier.dirtiness(tp(index)).unwrap().clean_end_offset,
             key_bytes_max: 1 << 10,
+            message_bytes_max: usize::MAX,
         };
         if log.dirtiness(tiered_end, 0).clean_end_offset >= options.end_offset {
             return;
@@ -269,6 +270,7 @@ impl World {
             lag_ms: 0,
             deletes_below: log.dirtiness(tiered_end, 0).clean_end_offset,
             key_bytes_max: 1 << 10,
+            message_bytes_max: usize::MAX,
             spill: None,
             segment_bytes: *[1, 4_000, 1 << 20].choose(&mut self.random).unwrap(),
         };
