@@ -89,7 +89,7 @@ impl RemainingReplicas {
         }
         let live = client.metadata(Some(&[])).await?.brokers.into_iter().map(|it| it.node_id);
         left.live = live.filter(|id| *id != node).collect();
-        left.targets = targets(client, left.live.clone()).await?;
+        left.targets = targets(client, left.live.clone()).await;
         Ok(left)
     }
 
@@ -225,8 +225,9 @@ impl std::fmt::Display for Orphan {
     }
 }
 
-/// Returns the brokers in `brokers` that are not drained.
-async fn targets(client: &Client, brokers: Vec<i32>) -> Result<Vec<i32>> {
+/// Returns the brokers in `brokers` that respond and are not drained. A broker that starts counts as live
+/// before its port is open, and one that has died does so until it is fenced.
+async fn targets(client: &Client, brokers: Vec<i32>) -> Vec<i32> {
     let resource = |id: &i32| DescribeConfigsResource {
         resource_type: BROKER,
         resource_name: id.to_string().into(),
@@ -237,11 +238,12 @@ async fn targets(client: &Client, brokers: Vec<i32>) -> Result<Vec<i32>> {
         let request =
             DescribeConfigsRequest { resources: vec![resource(&id)], ..Default::default() };
         // Each broker knows its own settings.
-        let answer = client.broker(id).await?.request(&request).await?;
+        let asking = async { client.broker(id).await?.request(&request).await };
+        let Ok(answer) = asking.await else { continue };
         let configs = answer.results.iter().flat_map(|result| &result.configs);
         if !configs.into_iter().any(|config| config.value.as_deref() == Some("true")) {
             targets.push(id);
         }
     }
-    Ok(targets)
+    targets
 }
