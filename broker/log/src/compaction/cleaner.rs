@@ -635,7 +635,7 @@ mod tests {
             batch_bytes: 1 << 10,
             message_bytes_max,
         };
-        let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 100), Vec::new(), &[]);
+        let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 1_000), Vec::new(), &[]);
         assert!(log.iter().all(|batch| cleaner.note_keys(batch, Outcome::Committed, 0).is_none()));
         let mut out = Vec::new();
         log.iter().for_each(|batch| cleaner.clean(batch, Outcome::Committed, &mut out).unwrap());
