@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use strandline_protocol::record_batch::{BatchError, RecordBatch, RecordBatchBuilder};
+use strandline_settings::SchemaValidation;
 
 use super::{Destination, Record};
 use crate::caller::{Caller, Effort};
@@ -18,12 +19,18 @@ pub(super) async fn validate(
     destination: &mut Destination,
     records: &Arc<Vec<Record>>,
 ) -> Result<()> {
-    match check(caller, destination, records).await {
+    let revision = || caller.broker().registry.revision(caller.login.tenant.name());
+    let (rules, known) = (destination.config(caller).schemas, revision());
+    match check(caller, destination.name(), rules.clone(), records).await {
         Err(error) if error.kind == Kind::Invalid => {
             // The schema or the rule may have been changed through another broker a moment ago.
             caller.catch_up().await?;
             destination.refresh(caller).await?;
-            check(caller, destination, records).await
+            let current = destination.config(caller).schemas;
+            if current == rules && revision() == known {
+                return Err(error);
+            }
+            check(caller, destination.name(), current, records).await
         }
         checked => checked,
     }
@@ -31,15 +38,15 @@ pub(super) async fn validate(
 
 async fn check(
     caller: &Caller,
-    destination: &Destination,
+    topic: &str,
+    rules: SchemaValidation,
     records: &Arc<Vec<Record>>,
 ) -> Result<()> {
-    let rules = destination.config(caller).schemas;
     if !rules.is_on() {
         return Ok(());
     }
     let (registry, records) = (caller.broker().registry.clone(), Arc::clone(records));
-    let (tenant, topic) = (caller.login.tenant.name().to_owned(), destination.name().to_owned());
+    let (tenant, topic) = (caller.login.tenant.name().to_owned(), topic.to_owned());
     let first_invalid = move || -> Result<_, BatchError> {
         let (mut batch, mut first) = (RecordBatchBuilder::default(), 1);
         for (number, record) in (1..).zip(records.iter()) {
