@@ -225,8 +225,8 @@ impl std::fmt::Display for Orphan {
     }
 }
 
-/// Returns the brokers in `brokers` that respond and are not drained. A broker that starts counts as live
-/// before its port is open, and one that has died does so until it is fenced.
+/// Returns the brokers in `brokers` that respond and are not drained. A live broker may not respond,
+/// because it registers before it opens its port, and is fenced only some time after a crash.
 async fn targets(client: &Client, brokers: Vec<i32>) -> Vec<i32> {
     let resource = |id: &i32| DescribeConfigsResource {
         resource_type: BROKER,

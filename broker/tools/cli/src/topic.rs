@@ -74,8 +74,8 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
     }
 }
 
-/// Whether a broker with current metadata has refused. One without a majority gives a retriable error,
-/// and may still describe a topic that was deleted.
+/// Whether the error is a final refusal. A broker without a majority gives a retriable error instead, and
+/// its metadata may still list a topic that was deleted.
 fn is_definite(error: &Error) -> bool {
     error_code(error).is_some_and(|code| !code.is_retriable())
 }
