@@ -8,7 +8,7 @@ use object_store::PutPayload;
 use object_store::path::Path;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::compression::Codec;
-use strandline_protocol::record_batch::BatchHeader;
+use strandline_protocol::record_batch::batch_headers;
 
 use crate::checksum::{Crc32c, crc32c};
 use crate::error::TierError;
@@ -106,15 +106,17 @@ fn length(slices: &[Bytes]) -> usize {
     slices.iter().map(Bytes::len).sum()
 }
 
-/// `None` if it does not save enough, or if the producer has compressed the first batch already.
+/// `None` if it does not save enough, or cannot because most batches are compressed or packed already.
 fn compress(zstd: &mut zstd::bulk::Compressor<'_>, batches: &[Bytes]) -> Option<Bytes> {
-    let first = BatchHeader::parse_whole(batches.first()?)?;
-    if !matches!(first.attributes.codec(), Ok(Codec::None)) || length(batches) > ORIGINAL_BYTES_MAX
-    {
+    let headers = batches.iter().flat_map(|slice| batch_headers(slice).map(|(_, header)| header));
+    let compressed = headers.filter(|header| !matches!(header.attributes.codec(), Ok(Codec::None)));
+    let compressed_bytes = compressed.map(|header| header.total_len()).sum();
+    let len = length(batches);
+    if len > ORIGINAL_BYTES_MAX || !is_worth_compressing(len, compressed_bytes) {
         return None;
     }
     let frame = zstd.compress(&batches.concat()).ok()?;
-    is_worth_compressing(length(batches), frame.len()).then(|| Bytes::copy_from_slice(&frame))
+    is_worth_compressing(len, frame.len()).then(|| Bytes::copy_from_slice(&frame))
 }
 
 impl TailRange {
@@ -157,10 +159,21 @@ mod tests {
 
     use object_store::memory::InMemory;
     use strandline_protocol::Uuid;
-    use strandline_protocol::record_batch::RecordBatchBuilder;
+    use strandline_protocol::record_batch::{RecordBatch, RecordBatchBuilder};
 
     use super::*;
     use crate::BackupStore;
+
+    #[test]
+    fn a_range_is_compressed_whatever_its_first_batch_is() {
+        let mut builder = RecordBatchBuilder::default();
+        builder.append(0, None, Some(&[b'a'; 10_000]), &[]).unwrap();
+        let plain = builder.build().unwrap();
+        let packed = RecordBatch::parse(&plain).unwrap().pack(usize::MAX).unwrap().into_bytes();
+        let mut zstd = zstd::bulk::Compressor::new(ZSTD_LEVEL).unwrap();
+        assert!(compress(&mut zstd, &[packed.clone(), plain]).unwrap().len() < 500);
+        assert_eq!(compress(&mut zstd, &[packed.clone(), packed]), None);
+    }
 
     #[tokio::test]
     async fn compressed_ranges_are_read_as_they_were_written_also_after_an_erasure() {
