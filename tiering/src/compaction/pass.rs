@@ -393,6 +393,7 @@ impl Pass<'_> {
                 let is_end = read.is_empty();
                 let is_over = is_end && index + 1 == entries.len();
                 let bytes = total_len(&read);
+                let stored_bytes: usize = read.iter().map(|batch| batch.bytes().len()).sum();
                 let from = state.end_offset;
                 state.end_offset = read.last().map_or(from, |last| last.header().end_offset());
                 let cleaned = self.on_thread(&state.cleaner, move |cleaner| {
@@ -413,7 +414,7 @@ impl Pass<'_> {
                 let cleaned = cleaned.await?.map_err(|error: BatchError| {
                     TierError::Invalid(format!("a batch cannot be compacted: {error}"))
                 })?;
-                state.done.bytes_before += bytes;
+                state.done.bytes_before += stored_bytes as u64;
                 for batch in cleaned {
                     if to.send(Piece::Batch(batch)).await.is_err() {
                         // The upload has failed and reports its own error.
@@ -434,6 +435,7 @@ impl Pass<'_> {
     }
 }
 
+/// The work of a pass follows the original size of packed batches.
 fn total_len(batches: &[RecordBatch]) -> u64 {
-    batches.iter().map(|batch| batch.bytes().len() as u64).sum()
+    batches.iter().map(|batch| batch.original_len() as u64).sum()
 }

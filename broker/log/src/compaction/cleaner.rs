@@ -156,6 +156,7 @@ impl Cleaner {
         }
         let hasher = self.keys.hasher();
         // One that is malformed stays as it is, and supersedes nothing.
+        let batch = &batch.unpack().ok()?;
         let _all = visit_records(batch, hasher, |_| ControlFlow::<()>::Continue(())).ok()?;
         let noted = visit_records(batch, hasher, |record| match record.key {
             Some(key) if record.offset >= from && !self.keys.insert(key, record.offset) => {
@@ -605,6 +606,8 @@ fn append_all(
 
 #[cfg(test)]
 mod tests {
+    use strandline_protocol::record_batch::PACKED_ORIGINAL_MAX;
+
     use super::*;
 
     const HORIZON_MS: i64 = 1_000;
@@ -635,7 +638,7 @@ mod tests {
             batch_bytes: 1 << 10,
             message_bytes_max,
         };
-        let mut cleaner = Cleaner::new(options, KeyMap::new(1 << 20, 1_000), Vec::new(), &[]);
+        let mut cleaner = Cleaner::new(options, KeyMap::new(4 << 20, 100_000), Vec::new(), &[]);
         assert!(log.iter().all(|batch| cleaner.note_keys(batch, Outcome::Committed, 0).is_none()));
         let mut out = Vec::new();
         log.iter().for_each(|batch| cleaner.clean(batch, Outcome::Committed, &mut out).unwrap());
@@ -668,6 +671,26 @@ mod tests {
             let (left, end) = compacted(&log);
             assert_eq!((left, end), (vec![(1, b"stays".to_vec(), Some(7 << 20))], 4), "{codec}");
         }
+    }
+
+    #[test]
+    fn a_packed_batch_that_grows_too_large_for_packing_stays_small() {
+        // The delete horizon becomes the base timestamp, so every record gets a longer delta.
+        let mut builder = RecordBatchBuilder::default();
+        for key in 0.. {
+            if builder.len() > PACKED_ORIGINAL_MAX - 1_000 {
+                break;
+            }
+            let value = (key > 0).then_some(&[0; 100][..]);
+            builder.append(1 << 40, Some(format!("{key}").as_bytes()), value, &[]).unwrap();
+        }
+        let packed =
+            RecordBatch::parse(&builder.build().unwrap()).unwrap().pack(usize::MAX).unwrap();
+        let [out] = &cleaned(std::slice::from_ref(&packed), usize::MAX)[..] else { panic!() };
+        let rewritten = RecordBatch::parse(out).unwrap();
+        assert!(rewritten.records(usize::MAX).unwrap().bytes().len() > PACKED_ORIGINAL_MAX);
+        assert_eq!(rewritten.header().records_count, packed.header().records_count);
+        assert!(out.len() < 3 * packed.bytes().len(), "{} of {}", out.len(), packed.bytes().len());
     }
 
     #[test]

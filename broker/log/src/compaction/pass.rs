@@ -13,7 +13,7 @@ use crate::options::sabotaged;
 use crate::partition::{LocalRead, PartitionLog};
 use crate::{Outcome, TransactionOutcomes};
 
-/// Bytes that one step reads.
+/// Bytes that one step reads. Its work follows the original size of packed batches, so that counts.
 const STEP_BYTES: usize = 1 << 20;
 
 /// What a pass may do.
@@ -194,7 +194,7 @@ impl Compaction {
     }
 
     fn read(&self, end: i64) -> Result<Vec<RecordBatch>, CompactionError> {
-        let records = match self.log.read(self.next, STEP_BYTES, end, true) {
+        let records = match self.log.view().read_for_consumer(self.next, STEP_BYTES, end, true) {
             Ok(LocalRead::Ready(records)) => records,
             Ok(LocalRead::Disk(plan)) => plan.run()?,
             // Retention or a deletion was faster.
@@ -240,7 +240,7 @@ impl Compaction {
         let mut bytes = 0;
         let mut is_over = batches.is_empty();
         for batch in &batches {
-            bytes += batch.bytes().len() as u64;
+            bytes += batch.original_len() as u64;
             let outcome = self.outcome(batch);
             if outcome == Outcome::Open {
                 // It supersedes nothing yet, so the next pass begins here.
@@ -282,9 +282,8 @@ impl Compaction {
         for batch in &batches {
             let mut out = Vec::new();
             self.cleaner.clean(batch, self.outcome(batch), &mut out)?;
-            let bytes = batch.bytes().len() as u64;
-            self.done.bytes_before += bytes;
-            worked += bytes;
+            self.done.bytes_before += batch.bytes().len() as u64;
+            worked += batch.original_len() as u64;
             self.next = batch.header().end_offset();
             worked += self.write(out)?;
         }

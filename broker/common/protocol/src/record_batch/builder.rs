@@ -6,7 +6,7 @@ use super::header::MAGIC;
 use super::patch::patch_crc;
 use super::{
     Attributes, BatchError, HEADER_LEN, LENGTH_PREFIX_LEN, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,
-    NO_SEQUENCE, NO_TIMESTAMP, RecordBatch, RecordReader, TimestampType,
+    NO_SEQUENCE, NO_TIMESTAMP, PACKED_ORIGINAL_MAX, RecordBatch, RecordReader, TimestampType,
 };
 use crate::codec::{
     signed_varint_len, signed_varlong_len, write_signed_varint, write_signed_varlong,
@@ -150,6 +150,7 @@ impl RecordBatchBuilder {
     }
 
     /// Makes the finished batch [packed](RecordBatch::pack), if it can be and then is smaller.
+    /// One that is too large for that gets gzip, which every client reads, so that it stays small too.
     pub fn pack(&mut self) {
         self.packs = true;
     }
@@ -295,6 +296,10 @@ impl RecordBatchBuilder {
         if self.count == 0 {
             self.codec = Codec::None;
             self.attributes = self.attributes.with_codec(Codec::None);
+        }
+        if self.packs && self.codec == Codec::None && self.len() > PACKED_ORIGINAL_MAX {
+            self.codec = Codec::Gzip;
+            self.attributes = self.attributes.with_codec(Codec::Gzip);
         }
         let compressed;
         let records = match (self.codec, self.compressor) {
