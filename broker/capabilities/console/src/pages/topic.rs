@@ -160,7 +160,7 @@ pub(super) async fn partitions(cx: &Context<'_>) -> Result<Page> {
             ("In the bucket", html! { (or_unknown(summary.tiered_bytes, size)) }),
         ]))
         (table("Partitions", &columns, rows)) (placement::legend()) (pager)
-        p.muted { "These sizes count batches as they were produced. The bucket stores them compressed, so its objects can be smaller." }
+        p.muted { "These sizes count batches as they are stored, after packing, so consumers can get several times as many bytes. The bucket compresses them further, so its objects can be smaller." }
     });
     let command = |of: &str| cx.command(of).argument(cx.text("topic"));
     Ok(tabbed(cx, &body).command(command("topic describe")).command(command("tier ls")))
