@@ -10,7 +10,7 @@ use crate::resource_type::LINK;
 pub const MIN: i32 = 1;
 
 /// The highest level that this build reads, and writes once it is finalized.
-pub const MAX: i32 = 8;
+pub const MAX: i32 = 9;
 
 // Each constant is the level from which a feature is available. A released value must not change.
 
@@ -98,6 +98,11 @@ pub const FULL_PROTECTION: i32 = 7;
 pub const PACKED_BATCHES: i32 = 8;
 /// A new cluster remembers its first level.
 pub const INITIAL_LEVEL: i32 = 8;
+
+/// Leaders also pack compacted and linked topics, those with `retention.bytes`, and those of tenants.
+pub const PACKING_OF_ALL_TOPICS: i32 = 9;
+/// With a bucket, the new stored forms of a level wait for its first restore point.
+pub const STORED_LEVEL: i32 = 9;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -32,6 +32,9 @@ impl Image {
         if command.level < self.topology.level || command.level > supported {
             return Err(Refusal::InvalidUpdateVersion);
         }
+        if command.level >= level::STORED_LEVEL {
+            self.topology.hold_stored_level();
+        }
         self.topology.level = command.level;
         self.topology_changed = true;
         Ok(Reply::Done)

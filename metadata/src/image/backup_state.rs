@@ -14,6 +14,7 @@ use crate::resource_type;
 const STATE: &str = "";
 const STORE_AHEAD: &str = "store.ahead";
 const MAJORITY_LOST_AT: &str = "majority.lost.at";
+const STORED_LEVEL: &str = "stored.level";
 const DRILL_TIME: &str = "drill.time";
 const DRILL_PASSED: &str = "drill.passed";
 const VERIFY_TIME: &str = "verify.time";
@@ -59,6 +60,22 @@ impl Topology {
     pub(crate) fn set_majority_lost_at(&mut self, index: u64) {
         let state = self.configs_mut(resource_type::BACKUP, STATE);
         state.insert(MAJORITY_LOST_AT.to_owned(), index.to_string());
+    }
+
+    /// The level whose forms of records and objects may be written. With a bucket, it follows
+    /// [`Self::level`] only once a restore point has that level. Older releases refuse such a point,
+    /// but would take the records after an earlier one for forms that they know.
+    pub fn stored_level(&self) -> i32 {
+        let held = self.backup_value(STATE, STORED_LEVEL).and_then(|level| level.parse().ok());
+        held.filter(|_| self.tier_store_id != Uuid::ZERO).unwrap_or(self.level)
+    }
+
+    /// Keeps [`Self::stored_level`] as it is while the level is raised, if the cluster has a bucket.
+    pub(crate) fn hold_stored_level(&mut self) {
+        if self.tier_store_id != Uuid::ZERO {
+            let level = self.stored_level().to_string();
+            self.configs_mut(resource_type::BACKUP, STATE).insert(STORED_LEVEL.to_owned(), level);
+        }
     }
 
     /// The retention settings of the broker that made the last restore point.
@@ -168,6 +185,12 @@ impl SetConfigs {
     #[must_use]
     pub fn store_ahead(is_ahead: bool) -> Self {
         Self::of_backup(STATE, [(STORE_AHEAD.to_owned(), is_ahead.then(|| "true".to_owned()))])
+    }
+
+    /// The change of [`Topology::stored_level`].
+    #[must_use]
+    pub fn stored_level(level: i32) -> Self {
+        Self::of_backup(STATE, [(STORED_LEVEL.to_owned(), Some(level.to_string()))])
     }
 
     /// The change of [`Topology::recorded_retention`].

@@ -305,7 +305,7 @@ impl Topology {
 
     /// Whether objects in the store may be compressed and merged.
     pub fn supports_packed_objects(&self) -> bool {
-        level::allows(self.level, level::PACKED_OBJECTS)
+        level::allows(self.stored_level(), level::PACKED_OBJECTS)
     }
 
     /// Whether compacted topics may be in the object store: brokers of an older version do not read them there.

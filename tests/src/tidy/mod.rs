@@ -1,6 +1,7 @@
 //! Rules about the tree itself, after TigerBeetle's `tidy`: what a reviewer would otherwise have to
 //! look for in every change. Each rule returns its violations.
 
+mod caches;
 mod dependencies;
 mod documents;
 mod features;
@@ -38,6 +39,7 @@ pub(crate) const RULES: &[Rule] = &[
     Rule { name: "licences", check: licences::check },
     Rule { name: "file sizes", check: sizes::check },
     Rule { name: "dead modules", check: modules::check },
+    Rule { name: "the list of caches", check: caches::check },
     Rule { name: "places of suites", check: suites::check },
     Rule { name: "unfinished work", check: text::unfinished },
     Rule { name: "machine paths", check: text::machine_paths },

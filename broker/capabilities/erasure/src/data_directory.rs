@@ -11,8 +11,9 @@ use strandline_metadata::Topology;
 use strandline_protocol::Uuid;
 use strandline_replica::Partitions;
 use strandline_tables::Tables;
-use strandline_tiering::Tier;
 use strandline_tiering::cache::remove_directory;
+
+use crate::caches::Caches;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -26,8 +27,8 @@ pub struct DataDirectory {
     pub journal: Arc<Journal>,
     /// Tells which deletions were applied to the journal.
     pub partitions: Arc<Partitions>,
-    /// Has the chunk cache.
-    pub tier: Option<Arc<Tier>>,
+    /// In memory and in the directory.
+    pub caches: Caches,
     /// Has a scratch directory.
     pub drills: Option<Arc<Drills>>,
     /// Has a writer, which holds records and uploads them.
@@ -64,18 +65,6 @@ impl DataDirectory {
         let deleted = tokio::task::spawn_blocking(move || journal.delete_logs(&left, index)).await;
         let deleted = deleted.unwrap_or(Err(LogError::Stopped));
         deleted.map_err(|error| format!("cannot delete the logs: {error}"))
-    }
-
-    /// Empties the chunk cache, also one that only an earlier configuration has used.
-    pub(crate) async fn clear_cache(&self) -> Result<(), String> {
-        let mut cleared = Ok(());
-        if let Some(tier) = &self.tier {
-            cleared = tier.clear_cache().await;
-        }
-        if self.tier.as_ref().is_none_or(|tier| tier.options().chunk_cache.dir.is_none()) {
-            cleared = cleared.and(remove_directory(self.path.join("chunk-cache")).await);
-        }
-        cleared.map_err(|error| format!("cannot empty the directory chunk-cache: {error}"))
     }
 
     /// Removes what interrupted drills, clones and undeletes have left.

@@ -17,6 +17,7 @@
 //!    broker that lags behind may still upload records.
 //! 3. The audit line is durable before the erasure is completed. A new leader may repeat it.
 
+mod caches;
 mod completion;
 mod data_directory;
 mod erased_topics;
@@ -27,6 +28,7 @@ pub mod state_file;
 mod status;
 mod store_eraser;
 
+pub use caches::Caches;
 pub use completion::Completion;
 pub use data_directory::DataDirectory;
 pub use local::LocalEraser;

@@ -242,7 +242,7 @@ impl LocalEraser {
         let purged = self.directory.purge_journal(pass.topics.clone(), &mut pass.purge).await;
         let mut cleared = Ok(());
         if !pass.has_cleared_cache {
-            cleared = self.directory.clear_cache().await;
+            cleared = self.directory.caches.clear(&self.directory.path).await;
             pass.has_cleared_cache = cleared.is_ok();
         }
         // An older copy of a data directory has missed erasures that are completed by now.

@@ -42,6 +42,8 @@ pub(crate) struct SourceConfigs {
     pub(crate) overrides: Configs,
     /// Whether a link of the source writes to it.
     pub(crate) is_copy: bool,
+    /// Whether the source can store fewer bytes than it sends.
+    pub(crate) can_pack: bool,
 }
 
 /// The settings of this cluster, and the configs of a topic that overrides none.
@@ -68,6 +70,7 @@ impl<'a> Defaults<'a> {
             let (name, Some(text)) = (&*config.name, config.value.as_deref()) else {
                 continue;
             };
+            source.can_pack |= name == topic::PACKING_ENABLE.name;
             source.is_copy |= name == LINK_NAME.name && !text.is_empty();
             // The throttles name brokers of the source.
             if name == LINK_NAME.name || name.ends_with(".throttled.replicas") {

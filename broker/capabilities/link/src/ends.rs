@@ -70,20 +70,30 @@ impl<'a> Leaders<'a> {
         start.into_iter().zip(stable).zip(end).map(bounds).collect()
     }
 
-    /// Sends one request to each broker.
-    pub(crate) async fn offsets(&self, timestamp: i64, isolation: Isolation) -> Vec<Ends> {
+    /// The partitions that each broker leads, by topic.
+    pub(crate) fn by_leader(&self) -> BTreeMap<i32, BTreeMap<&str, Vec<i32>>> {
         let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<_>>> = BTreeMap::new();
         for (name, partitions) in &self.leaders {
-            for (&partition_index, &leader) in partitions {
-                let wanted =
-                    ListOffsetsPartition { partition_index, timestamp, ..Default::default() };
-                by_leader.entry(leader).or_default().entry(name).or_default().push(wanted);
+            for (&partition, &leader) in partitions {
+                by_leader.entry(leader).or_default().entry(name).or_default().push(partition);
             }
         }
+        by_leader.split_off(&0)
+    }
+
+    /// Sends one request to each broker.
+    pub(crate) async fn offsets(&self, timestamp: i64, isolation: Isolation) -> Vec<Ends> {
         let mut asked = Vec::new();
-        for (leader, topics) in by_leader.split_off(&0) {
-            let topic =
-                |(name, partitions): (&str, _)| ListOffsetsTopic { name: name.into(), partitions };
+        for (leader, topics) in self.by_leader() {
+            let wanted = |partition_index| ListOffsetsPartition {
+                partition_index,
+                timestamp,
+                ..Default::default()
+            };
+            let topic = |(name, partitions): (&str, Vec<i32>)| ListOffsetsTopic {
+                name: name.into(),
+                partitions: partitions.into_iter().map(wanted).collect(),
+            };
             let request = ListOffsetsRequest {
                 replica_id: -1,
                 isolation_level: i8::from(isolation == Isolation::ReadCommitted),

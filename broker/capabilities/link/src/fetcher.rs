@@ -1,4 +1,4 @@
-//! Fetches batches from one broker of the source, and appends them as they are.
+//! Fetches batches from one broker of the source, and appends them so that consumers get them unchanged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use strandline_client::{Client, ClientError, whole_batches};
 use strandline_log::AppendError;
 use strandline_log::compaction::{batch_from, empty_batches};
-use strandline_metadata::LinkNoteKind;
+use strandline_metadata::{LinkNoteKind, level};
 use strandline_protocol::codec::{Records, StrBytes};
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -590,6 +590,7 @@ impl Fetcher {
         &self,
         partition: &Partition,
         bytes: usize,
+        stored_bytes: usize,
     ) -> Result<Option<Admitted<'_>>, FetchError> {
         let Some(account) = &self.account else { return Ok(None) };
         if account.suspension().is_cancelled() {
@@ -602,27 +603,46 @@ impl Fetcher {
             return Err(FetchError::Limit(text));
         }
         let is_uploaded = config.tiered && !config.tier_copy_disabled && !config.tier_local_copy;
-        let admitted = account.store(bytes as u64, is_uploaded, Instant::now()).await;
+        let admitted = account.store(stored_bytes as u64, is_uploaded, Instant::now()).await;
         admitted.map(Some).map_err(|refused| FetchError::Limit(refused.to_string()))
     }
 
-    async fn append(&self, linked: &LinkedPartition, batch: Bytes) -> Result<(), FetchError> {
-        let _admitted = self.admit(&linked.partition, batch.len()).await?;
+    async fn pack(&self, partition: &Arc<Partition>, batch: &Bytes) -> Option<Bytes> {
+        let options = &self.inner.options;
+        // Links of level 8 pack nothing.
+        if options.metadata.topology().stored_level() < level::PACKING_OF_ALL_TOPICS
+            || !partition.may_pack(batch, &options.metadata)
+        {
+            return None;
+        }
+        let threads = &options.tenancy.shares(self.account.as_deref()).blocking;
+        Box::pin(partition.pack(batch, threads)).await
+    }
+
+    async fn append(&self, linked: &LinkedPartition, original: Bytes) -> Result<(), FetchError> {
+        let packed = self.pack(&linked.partition, &original).await;
+        let batch = packed.as_ref().unwrap_or(&original);
+        let _admitted = self.admit(&linked.partition, original.len(), batch.len()).await?;
         loop {
             match linked.partition.append_linked(&self.link, batch.clone()) {
-                Ok(_) => return Ok(()),
+                Ok(_) => {
+                    if let Some(packed) = &packed {
+                        self.inner.options.packing.appended(&original, packed);
+                    }
+                    return Ok(());
+                }
                 Err(AppendError::Backlogged) => tokio::time::sleep(BUSY_BACKOFF).await,
                 Err(AppendError::NotLeader | AppendError::Fenced { .. } | AppendError::Closed) => {
                     return Err(FetchError::Moved);
                 }
                 // The previous fetcher was still running and has already appended the batch.
                 Err(AppendError::OffsetGap { log_end_offset, .. })
-                    if log_end_offset >= BatchHeader::parse(&batch)?.end_offset() =>
+                    if log_end_offset >= BatchHeader::parse(batch)?.end_offset() =>
                 {
                     return Ok(());
                 }
                 Err(AppendError::TooLarge(_)) => {
-                    return Err(FetchError::TooLarge(BatchHeader::parse(&batch)?.base_offset));
+                    return Err(FetchError::TooLarge(BatchHeader::parse(batch)?.base_offset));
                 }
                 Err(error) => return Err(error.into()),
             }

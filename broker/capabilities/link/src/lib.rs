@@ -46,6 +46,7 @@ mod reader;
 mod requests;
 mod schemas;
 mod session;
+mod sizes;
 mod states;
 mod status;
 mod supervisor;

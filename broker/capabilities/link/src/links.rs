@@ -47,6 +47,8 @@ pub struct LinksOptions {
     pub tenancy: Arc<Tenancy>,
     /// High watermarks of all partitions.
     pub high_watermarks: HighWatermarks,
+    /// Counts the batches that are packed.
+    pub packing: strandline_metrics::Packing,
     /// The settings of this broker.
     pub settings: Arc<Settings>,
     /// Its clock.

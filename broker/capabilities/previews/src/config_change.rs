@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use strandline_metadata::protection::{Effect, RETENTION, RISKS, Risk, is_protected, limit, risks};
+use strandline_metadata::{Topology, level};
+use strandline_replica::packer;
 use strandline_settings::topic_settings::{REMOTE_LOG_COPY_DISABLE, RETENTION_BYTES, RETENTION_MS};
-use strandline_settings::{Settings, describe, humane_bytes, humane_milliseconds};
+use strandline_settings::{Settings, TopicConfig, describe, humane_bytes, humane_milliseconds};
 
 use crate::deletion::{Deletion, Retention};
 
@@ -61,6 +63,27 @@ impl Consequences {
             }
         }
         found
+    }
+
+    /// Adds a warning if a topic with a limit on its size is packed before a change, but not after it.
+    pub fn warn_if_packing_ends(
+        &mut self,
+        [before, after]: &[TopicConfig; 2],
+        tenant: &str,
+        topology: &Topology,
+    ) {
+        let packs = |config| packer::is_enabled(config, tenant, topology);
+        if after.retention_bytes.is_none() || !packs(before) || packs(after) {
+            return;
+        }
+        let remedy = match after.packs && topology.stored_level() < level::PACKING_OF_ALL_TOPICS {
+            true => "Finalize the upgrade first",
+            false => "Raise retention.bytes first",
+        };
+        self.warnings.push(format!(
+            "will no longer be packed, so new records can take several times as much of its \
+             retention.bytes, and older ones are deleted sooner. {remedy}."
+        ));
     }
 
     fn between(before: &Configs, after: &Configs) -> Self {
@@ -180,6 +203,25 @@ mod tests {
             ("retention.ms=1", 0),
         ] {
             assert_eq!(change("", after).warnings.len(), count, "{after}");
+        }
+    }
+
+    #[test]
+    fn the_end_of_packing_is_a_warning_under_a_limit_on_size() {
+        for (level, before, after, count) in [
+            (9, "retention.bytes=100", "retention.bytes=100 packing.enable=false", 1),
+            (9, "", "retention.bytes=100 packing.enable=false", 1),
+            (9, "", "packing.enable=false", 0),
+            (9, "", "retention.bytes=100", 0),
+            (8, "", "retention.bytes=100", 1),
+            (8, "retention.bytes=100", "retention.bytes=100 packing.enable=false", 0),
+        ] {
+            let (mut found, mut topology) = (change("", ""), Topology::default());
+            topology.level = level;
+            let settings = Settings::defaults(Profile::Dev);
+            let both = [before, after].map(|text| settings.topic(&configs(text)));
+            found.warn_if_packing_ends(&both, "", &topology);
+            assert_eq!(found.warnings.len(), count, "level {level}: {before} -> {after}");
         }
     }
 

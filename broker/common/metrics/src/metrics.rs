@@ -96,7 +96,7 @@ pub struct TopicMetrics {
 }
 
 /// The work on packed batches.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct Packing {
     pub packed_batches: Counter,
     pub saved_bytes: Counter,
@@ -104,6 +104,12 @@ pub struct Packing {
 }
 
 impl Packing {
+    /// Counts a packed batch that was appended.
+    pub fn appended(&self, original: &[u8], packed: &[u8]) {
+        self.packed_batches.inc();
+        self.saved_bytes.inc_by((original.len() - packed.len()) as u64);
+    }
+
     fn registered(registry: &mut Registry) -> Self {
         let packing = Self::default();
         for (name, counter) in packing.counters() {

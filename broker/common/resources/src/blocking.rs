@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+/// Compressing more bytes would hold up the other connections of a thread for over a millisecond.
+pub const INLINE_BYTES_MAX: usize = 256 << 10;
+
 /// Runs blocking work on a bounded number of threads.
 #[derive(Debug, Clone)]
 pub struct Blocking {
@@ -43,6 +46,17 @@ impl Blocking {
         F: FnOnce() -> T + Send + 'static,
     {
         self.run_in(self.turn().await, work).await
+    }
+
+    /// As [`Self::run`], for work on `bytes` that only computes. Short work stays on the caller's
+    /// thread, because handing it over takes about as long, but it still counts in a tenant's share.
+    pub async fn compute<T, F>(&self, bytes: usize, work: F) -> Option<T>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        let turn = self.turn().await;
+        if bytes <= INLINE_BYTES_MAX { Some(work()) } else { self.run_in(turn, work).await }
     }
 
     pub(super) async fn run_in<T, F>(

@@ -29,7 +29,7 @@ mod tail_cache;
 mod time_slice;
 mod wake_relay;
 
-pub use blocking::Blocking;
+pub use blocking::{Blocking, INLINE_BYTES_MAX};
 pub use computing_time::computing_time;
 pub use decompression::Decompression;
 pub use gate::Gate;

@@ -64,7 +64,7 @@ const METRICS_INTRO: &str =
     "Set with IncrementalAlterConfigs on a resource of type CLIENT_METRICS.";
 
 /// The subjects and settings that `contents.txt` lists for one section.
-fn contents(title: &str) -> impl Iterator<Item = &'static str> {
+pub(super) fn contents(title: &str) -> impl Iterator<Item = &'static str> {
     let header = format!("[{title}]");
     let lines = include_str!("contents.txt").lines().skip_while(move |line| *line != header);
     lines.skip(1).take_while(|line| !line.is_empty())

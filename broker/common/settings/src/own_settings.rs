@@ -519,6 +519,10 @@ settings! {
          passwords, preferably one with its own advertised.bootstrap, and then one with TLS." {
             validator: Validator::NonEmpty,
         };
+    TENANT_PACKING_ENABLE: Option<bool> = BrokerDynamic(Same) "tenant.packing.enable",
+        "Whether packing.enable applies to the topics of tenants. Their limits on storage and their \
+         bills then count the smaller, stored bytes. If not set: true in a cluster that was created \
+         at level 9 or later, and false in an older one.";
     TENANT_USAGE_INTERVAL: Duration = BrokerStatic(Own) "tenant.usage.interval",
         "How often a broker measures what tenants store, and reports their traffic to the cluster." {
             default: Fallback::Text("10000"),

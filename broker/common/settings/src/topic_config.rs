@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::own_settings::{TENANT_PACKING_ENABLE, TIER_COMPRESSION};
 use super::registry::broker_setting;
 use super::schema_validation::SchemaValidation;
 use super::setting::{Key, Setting, Typed, Unit};
@@ -73,8 +74,12 @@ pub struct TopicConfig {
     pub timestamp_after_max: Option<Duration>,
     /// The codec that batches are stored with.
     pub compression_type: CompressionType,
-    /// `packing.enable` is on, and neither compaction nor a limit by size needs the original batches.
+    /// `packing.enable`.
     pub packs: bool,
+    /// `tenant.packing.enable`, if it is set.
+    pub packs_for_tenants: Option<bool>,
+    /// The topic is tiered, and this broker compresses the blocks of its objects.
+    pub has_compressed_objects: bool,
     /// Replicas without which `acks=all` is refused.
     pub min_insync_replicas: usize,
     /// `replication.path` is `store`.
@@ -148,9 +153,11 @@ impl TopicConfig {
             timestamp_before_max: bound(values.get(&topic::MESSAGE_TIMESTAMP_BEFORE_MAX_MS)),
             timestamp_after_max: bound(values.get(&topic::MESSAGE_TIMESTAMP_AFTER_MAX_MS)),
             compression_type: compression_type(&values.get(&topic::COMPRESSION_TYPE)),
-            packs: values.get(&topic::PACKING_ENABLE)
-                && !cleanup_compact
-                && retention_bytes.is_none(),
+            packs: values.get(&topic::PACKING_ENABLE),
+            packs_for_tenants: settings.get(&TENANT_PACKING_ENABLE),
+            has_compressed_objects: wanted
+                && has_store
+                && settings.get(&TIER_COMPRESSION) == "zstd",
             replicates_through_store: values.get(&topic::REPLICATION_PATH) == "store",
             min_insync_replicas: usize::try_from(values.get(&topic::MIN_INSYNC_REPLICAS))
                 .unwrap_or(1),

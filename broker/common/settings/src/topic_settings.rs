@@ -421,8 +421,9 @@ settings! {
         };
     PACKING_ENABLE: bool = Topic "packing.enable",
         "Whether leaders compress the batches that producers have not compressed, for disks, \
-         replication and the object store. Consumers get the original batches. It applies from level 8 \
-         on, and not to compacted topics, topics with retention.bytes, or the topics of tenants." {
+         replication and the object store. Consumers get the original batches, and \
+         retention.bytes counts the stored ones. The topics of tenants also need \
+         tenant.packing.enable." {
             default: Fallback::Text("true"),
             synonyms: &["default.packing.enable"],
             stored_data: UNCHANGED,
@@ -601,4 +602,11 @@ settings! {
             validator: Validator::AtLeast(1_000),
             stored_data: "older snapshots expire, and the files that only they need are deleted.",
         };
+}
+
+/// The metadata level of the first release that supports a topic config.
+pub fn level_of(name: &str) -> i32 {
+    let mut listed = super::docs::contents("Topics").flat_map(|line| line.split(' '));
+    let level = listed.find_map(|word| word.strip_prefix(name)?.strip_prefix(':')?.parse().ok());
+    level.unwrap_or(1)
 }

@@ -47,6 +47,8 @@ pub mod leader;
 mod leadership_transfer;
 mod messages;
 pub mod packer;
+#[cfg(test)]
+mod packer_test;
 mod partition;
 mod partitions;
 pub mod purgatory;

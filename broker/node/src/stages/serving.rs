@@ -10,7 +10,7 @@ use strandline_broker::server::Acceptor;
 use strandline_client::{Client, ClientError, Forwarder};
 use strandline_console::{Console, ConsoleOptions, Login, Usages, User};
 use strandline_erasure::{
-    Completion, DataDirectory, DiskPasses, ErasureStatus, LocalEraser, StoreEraser,
+    Caches, Completion, DataDirectory, DiskPasses, ErasureStatus, LocalEraser, StoreEraser,
 };
 use strandline_forget::{Forgetter, ForgetterOptions, Store};
 use strandline_gateway::{Gateway, GatewayOptions};
@@ -298,6 +298,7 @@ impl Wiring<'_> {
             forwarders: Box::new(self.clients()),
             tenancy: Arc::clone(&broker.tenancy),
             high_watermarks: broker.high_watermarks.clone(),
+            packing: process.metrics.packing.clone(),
             settings: Arc::clone(&process.settings),
             clock: Arc::clone(&process.clock),
         });
@@ -334,7 +335,10 @@ impl Wiring<'_> {
             path: settings.data_dir(),
             journal: Arc::clone(&self.joined.journal),
             partitions: Arc::clone(&self.replicas.partitions),
-            tier: self.replicas.tier.clone(),
+            caches: Caches {
+                tier: self.replicas.tier.clone(),
+                originals: self.forwarding.broker.originals.clone(),
+            },
             drills: self.store.map(|store| Arc::clone(&store.drills)),
             tables,
             stored_topics: self.store.map(|store| Arc::clone(&store.topics)),

@@ -98,7 +98,7 @@ pub struct Broker {
     pub(crate) producer_ids: ProducerIds,
     pub(crate) refusals: Refusals,
     pub(crate) markers_ahead: MarkersAhead,
-    pub(crate) originals: Originals,
+    pub originals: Originals,
     pub registry: Registry,
     pub(crate) namespace: Namespace,
     pub(crate) users: Users,

@@ -238,6 +238,7 @@ impl Target<'_> {
             admit_protected(self.settings, name, &before, &mut after)?;
             rules::check_topic(self.settings, Some(&before), &after)
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
+            super::config_levels::check(self.topology, &before, &after)?;
         }
         super::leader_zones::check(self.topology, &before, &after)?;
         Ok((before, after))
@@ -253,23 +254,31 @@ impl Target<'_> {
         if kind == ResourceType::Topic {
             let defaults = Defaults::new(self.settings);
             let topic = configured_topic(self.topology, self.tenant, name).into_iter();
-            return topic
-                .map(|it| (Arc::clone(it), Consequences::of_configs(&defaults, &it.configs, after)))
-                .collect();
+            let of_topic = |topic: &Arc<Topic>| {
+                let mut found = Consequences::of_configs(&defaults, &topic.configs, after);
+                let configs = [&*topic.configs, after].map(|configs| self.settings.topic(configs));
+                found.warn_if_packing_ends(&configs, &topic.tenant, self.topology);
+                (Arc::clone(topic), found)
+            };
+            return topic.map(of_topic).collect();
         }
         if kind != ResourceType::Broker {
             return Vec::new();
         }
         let stored = |name| self.stored(kind, name).unwrap_or_default();
         // Any broker can come to lead any of its partitions.
-        let [old, new] = [&stored(name), after].map(|configs| match name {
-            "" => Defaults::new(&self.settings.assuming(configs, &Stored::new())),
-            _ => Defaults::new(&self.settings.assuming(&stored(""), configs)),
+        let settings = [&stored(name), after].map(|configs| match name {
+            "" => self.settings.assuming(configs, &Stored::new()),
+            _ => self.settings.assuming(&stored(""), configs),
         });
-        self.topology
-            .topics()
-            .map(|it| (Arc::clone(it), Consequences::of_defaults(&old, &new, &it.configs)))
-            .collect()
+        let [old, new] = settings.each_ref().map(Defaults::new);
+        let of_topic = |topic: &Arc<Topic>| {
+            let mut found = Consequences::of_defaults(&old, &new, &topic.configs);
+            let configs = settings.each_ref().map(|settings| settings.topic(&topic.configs));
+            found.warn_if_packing_ends(&configs, &topic.tenant, self.topology);
+            (Arc::clone(topic), found)
+        };
+        self.topology.topics().map(of_topic).collect()
     }
 
     /// The configs of a broker that is to be held. Holding one that has work would drain it.

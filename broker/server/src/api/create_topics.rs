@@ -168,6 +168,7 @@ fn plan(
             .check_replication_factor(partitions.first().map_or(0, |first| first.replicas.len()))?;
         partitions
     };
+    super::config_levels::check(topology, &BTreeMap::new(), &configs)?;
     super::leader_zones::check(topology, &BTreeMap::new(), &configs)?;
     *budget = budget.checked_sub(partitions.len()).ok_or_else(too_many)?;
     Ok(CreateTopic {

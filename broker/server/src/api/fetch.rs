@@ -21,7 +21,7 @@ use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_resources::{Reservation, TimeSlice};
 use strandline_security::{Operation, Resource};
 use strandline_settings::broker_settings::REPLICA_SELECTOR_CLASS;
-use strandline_tenancy::{Rate, Shares};
+use strandline_tenancy::Rate;
 
 use self::session::{Kind, Wanted};
 use super::leader_hints::{LeaderHints, LeaderNode};
@@ -92,9 +92,8 @@ pub async fn handle(
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = Instant::now() + max_wait.min(WAIT_MAX);
     let limits = limits(broker, context, &request, bytes_max);
-    let shares = broker.shares_of(context);
     let waits_at_gaps = !max_wait.is_zero() && limits.min_bytes > 0 && !limits.keeps_empty_batches;
-    let (data, memory) = read(broker, shares, &entries, limits, deadline, waits_at_gaps).await;
+    let (data, memory) = read(broker, context, &entries, limits, deadline, waits_at_gaps).await;
     if let Some(account) = context.rated_account() {
         let bytes = data.iter().filter_map(|data| data.records.as_ref()).map(Records::len).sum();
         account.pass(Rate::BytesOut, bytes).await;
@@ -149,7 +148,7 @@ fn limits(
 /// With `waits_at_gaps`, the empty batches of gaps are not enough.
 async fn read(
     broker: &Broker,
-    shares: &Shares,
+    context: &RequestContext,
     entries: &[Entry],
     limits: Limits,
     deadline: Instant,
@@ -159,7 +158,7 @@ async fn read(
     let mut waiting: Option<Arc<DelayedFetch>> = None;
     let mut until = deadline;
     loop {
-        let round = start_round(broker, shares, entries, limits);
+        let round = start_round(broker, context, entries, limits);
         let over = entries.is_empty() || Instant::now() >= until;
         if over || round.is_satisfied() || broker.stopping.is_cancelled() {
             let (mut data, memory) = round.complete(deadline).await;

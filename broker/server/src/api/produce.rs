@@ -4,7 +4,6 @@
 //! Steps that most requests skip are boxed, because every request moves a future of the largest size.
 
 mod metered;
-mod packing;
 mod refusals;
 mod schemas;
 mod transaction;
@@ -224,9 +223,9 @@ impl<'a> Append<'a> {
         for (index, data) in batches.iter().enumerate() {
             let batch = data.records.as_ref().and_then(|records| records.slices().first());
             let tp = TopicPartition { topic_id, partition: data.index };
-            if batch.is_some_and(|batch| Packer::accepts(batch))
+            if let Some(batch) = batch.filter(|batch| Packer::accepts(batch))
                 && let Ok(partition) = self.broker.leading(&tp)
-                && packing::is_enabled(self.broker, &partition)
+                && partition.may_pack(batch, &self.broker.metadata)
             {
                 prepared.resize_with(index, || None);
                 // An invalid batch is refused when its turn comes.
@@ -260,8 +259,9 @@ impl<'a> Append<'a> {
             validate()?
         };
         let mut packed = None;
-        if partition.packer.tries(&valid.batch) && packing::is_enabled(self.broker, partition) {
-            packed = Box::pin(packing::pack(self.broker, partition, &valid.batch)).await;
+        if partition.may_pack(&valid.batch, &self.broker.metadata) {
+            let threads = &self.broker.shares_of(self.context).blocking;
+            packed = Box::pin(partition.pack(&valid.batch, threads)).await;
         }
         Ok(Prepared { valid, packed })
     }
@@ -339,15 +339,15 @@ impl<'a> Append<'a> {
             Box::pin(schemas::check(self.broker, self.context, &partition, &valid.batch)).await?;
         }
         let bytes = valid.batch.len() as u64;
-        let _admitted = self.admit(&partition, &valid).await?;
         let original = packed.map(|packed| std::mem::replace(&mut valid.batch, packed));
+        let _admitted = self.admit(&partition, &valid).await?;
         let appended = self.append_in_order(&partition, &valid, attempt).await?;
         self.metered.add((&partition, &appended), (self.wait, self.slot), bytes);
         self.count_for_zones(tp, &valid.batch, bytes);
         if !appended.duplicate {
             partition.topic().metrics.appended(bytes, valid.records.into());
             if let Some(original) = &original {
-                packing::record_append(self.broker, &partition, &appended, original, &valid.batch);
+                self.count_packed(&partition, &appended, original, &valid.batch);
             }
             partition.traffic.appended(bytes);
         }
@@ -361,6 +361,24 @@ impl<'a> Append<'a> {
             log_start_offset: partition.log().log_start_offset(),
             ..PartitionProduceResponse::default()
         })
+    }
+
+    /// Counts a packed batch that was appended, and keeps its original for the consumers.
+    fn count_packed(
+        &self,
+        partition: &Partition,
+        appended: &Appended,
+        original: &Bytes,
+        packed: &Bytes,
+    ) {
+        self.broker.metrics.packing.appended(original, packed);
+        // A batch that got the log's time differs from what its producer sent.
+        if appended.log_append_time_ms < 0
+            && let Some(leader_epoch) = partition.leader_epoch()
+        {
+            let place = (&*partition.topic().tenant, partition.topic_partition());
+            self.broker.originals.keep(place, appended.base_offset, leader_epoch, original, packed);
+        }
     }
 
     /// `bytes` is the size in which the producer has sent the batch.

@@ -276,8 +276,7 @@ impl Fetch<'_> {
                 entries.push(entry(*tp, shared, offset, self.request.max_bytes));
             }
         }
-        let resources = self.broker.shares_of(self.context);
-        let round = start_round(self.broker, resources, &entries, limits);
+        let round = start_round(self.broker, self.context, &entries, limits);
         if !is_last && !round.is_satisfied() {
             return Read::Nothing;
         }

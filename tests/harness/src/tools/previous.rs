@@ -9,10 +9,10 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-const COMMIT: &str = "e5543933335ed653430b59b91927f05b6f45c591";
+const COMMIT: &str = "5d173fc044631e1b3f43264233e630f26f71db5d";
 
 /// The highest level that it supports.
-pub const PREVIOUS_LEVEL: i32 = 7;
+pub const PREVIOUS_LEVEL: i32 = 8;
 
 /// A program that supports only the former level.
 ///

@@ -32,6 +32,7 @@ pub(super) async fn consume(
         tier: Some(tier),
         markers: &MarkersAhead::default(),
         originals: &Originals::new(&memory, Counter::default()),
+        tenant: "",
         memory: &memory,
         blocking: &Blocking::new(1),
         read_ahead: None,

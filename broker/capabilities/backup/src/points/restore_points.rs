@@ -332,6 +332,11 @@ impl RestorePoints {
         let (index, created_ms) =
             (i64::try_from(snapshot.index()).unwrap_or(i64::MAX), self.now_ms());
         backup.put_point(&point, index, created_ms).await?;
+        let metadata = &self.service.metadata;
+        if metadata.topology().stored_level() < topology.level {
+            let raised = metadata.propose(SetConfigs::stored_level(topology.level)).await;
+            raised.map_err(io::Error::other)?;
+        }
         if incomplete.is_empty() {
             self.health.note_restore_point(created_ms);
             self.job.succeeded();

@@ -294,7 +294,8 @@ impl TailUploads {
     /// Returns whether all records could be read.
     async fn put_all(&self, all: Vec<Unstored>, compression: Duration) -> Result<bool, TierError> {
         let topology = self.metadata.topology();
-        let (store_id, is_sixth) = (topology.tier_store_id, topology.level >= level::PACKED_TAILS);
+        let (store_id, is_sixth) =
+            (topology.tier_store_id, topology.stored_level() >= level::PACKED_TAILS);
         let concurrency = if is_sixth { self.concurrency } else { 1 };
         let compresses = is_sixth && self.tier.options().compresses;
         let deadline = Instant::now() + if compresses { compression } else { Duration::ZERO };

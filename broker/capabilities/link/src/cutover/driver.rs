@@ -175,6 +175,7 @@ impl Session {
         report.differences.extend(group_differences(&groups, &refused));
         self.check_rewinds(&groups, &topics, &mut report).await?;
         let pairs: Vec<Pair> = sampled.into_iter().chain(full).collect();
+        report.differences.extend(Box::pin(self.unread_differences(&groups, &pairs)).await);
         if self.definition.groups.is_empty()
             || !unmatched(&self.definition.groups, &groups).is_empty()
         {

@@ -54,7 +54,12 @@ impl Session {
         found.into_values().collect()
     }
 
-    async fn may_have_records(&self, topic: &str, partition: i32, offsets: Range<i64>) -> bool {
+    pub(crate) async fn may_have_records(
+        &self,
+        topic: &str,
+        partition: i32,
+        offsets: Range<i64>,
+    ) -> bool {
         offsets.end.abs_diff(offsets.start) > MARKERS_MAX
             || !matches!(self.sample_source(topic, partition, offsets).peek().await, Ok(None))
     }
@@ -65,7 +70,7 @@ impl Session {
     }
 
     /// `topic` is a name in the source.
-    pub(super) fn offset_here(
+    pub(crate) fn offset_here(
         &self,
         group: &SourceGroup,
         topic: &str,

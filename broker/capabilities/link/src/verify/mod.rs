@@ -3,6 +3,7 @@
 
 mod comparison;
 mod records;
+mod starts;
 mod topics;
 
 pub(crate) use strandline_admin_api::types::{Comparison as Report, Difference, DifferenceKind};

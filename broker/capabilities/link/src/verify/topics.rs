@@ -8,7 +8,6 @@ use strandline_admin_api::types::LinkedState as State;
 use strandline_metadata::LinkNoteKind;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::record_batch::BatchError;
-use strandline_settings::TopicConfig;
 use tokio::time::Instant;
 
 use super::records::{Compared, SharedLog};
@@ -19,7 +18,7 @@ use crate::entries::BatchLimit;
 use crate::groups::{Behind, SourceGroup};
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::states::Linked;
-use crate::topics::{Catalog, follows_start};
+use crate::topics::Catalog;
 
 /// How long a verification waits for the records that the source had when it began.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -127,6 +126,7 @@ impl Session {
         let pairs = self.pairs(&topics, report).await?;
         report.differences.extend(pairs.iter().flat_map(Pair::end_differences));
         report.warnings.extend(pairs.iter().filter_map(Pair::open_transaction));
+        report.differences.extend(Box::pin(self.unread_differences(&groups, &pairs)).await);
         self.compare(&pairs, &catalog, is_full, report).await;
         Ok(topics)
     }
@@ -191,7 +191,7 @@ impl Session {
     ) {
         let settings = &self.inner.options.settings;
         let defaults = Defaults::new(settings);
-        let (mut logs, mut starts) = (Vec::new(), Vec::new());
+        let mut logs = Vec::new();
         for pair in pairs {
             let (linked, config) = (&pair.linked, settings.topic(&pair.linked.topic.configs));
             let source = catalog.get(linked.name()).and_then(|source| source.configs.as_ref().ok());
@@ -202,12 +202,12 @@ impl Session {
             logs.extend(self.shared_logs(pair, is_compacted, is_full));
             if !linked.is_open() {
                 report.differences.extend(config_differences(linked, catalog, &defaults));
-                let follows = follows_start(linked, &defaults);
-                starts.push(self.start_differences(pair, config, follows));
             }
         }
         report.topics += pairs.len();
-        report.differences.extend(concurrently(REQUESTS_MAX, starts).await.into_iter().flatten());
+        report
+            .differences
+            .extend(Box::pin(self.start_differences(pairs, catalog, &defaults)).await);
         let (full, sampled): (Vec<_>, Vec<_>) = logs.into_iter().partition(|log| log.is_full);
         // A tenant's reads must fit the memory for the responses of its sources.
         let limits = match self.inner.tenant.is_none() {
@@ -245,45 +245,6 @@ impl Session {
         }
         logs.retain(|log| !log.offsets.is_empty());
         logs
-    }
-
-    async fn start_differences(
-        &self,
-        pair: &Pair,
-        config: TopicConfig,
-        follows: bool,
-    ) -> Vec<Difference> {
-        let (name, mut found) = (pair.linked.name(), Vec::new());
-        for (partition, at) in (0..).zip(0..pair.source.start.len().min(pair.copy.start.len())) {
-            let (there, here) = (pair.source.start[at], pair.copy.start[at]);
-            let differs = match here > there {
-                true => !Box::pin(self.has_expired(name, partition, here, &config)).await,
-                false => here < there && follows,
-            };
-            if differs {
-                let detail = format!("starts at offset {here}, and at {there} in the source");
-                found.push(Difference::new(Kind::Starts, name, detail).at(partition));
-            }
-        }
-        found
-    }
-
-    /// Whether the source's records below `start` are beyond the retention. Each cluster deletes
-    /// whole segments of its own, so one of them may still have such records.
-    async fn has_expired(
-        &self,
-        name: &str,
-        partition: i32,
-        start: i64,
-        config: &TopicConfig,
-    ) -> bool {
-        if config.retention_bytes.is_some() {
-            return true;
-        }
-        let retention = config.retention.and_then(|time| i64::try_from(time.as_millis()).ok());
-        let oldest = retention.map_or(0, |ms| self.inner.options.clock.unix_millis() - ms).max(0);
-        let kept = self.source.offset_at(self.definition.source_name(name), partition, oldest);
-        kept.await.is_ok_and(|first| first.is_none_or(|first| first >= start))
     }
 }
 

@@ -168,6 +168,8 @@ objects! {
         supported: i32,
         /// The brokers that do not support that level.
         outdated_brokers: Vec<i32>,
+        /// Whether records keep their former formats until the bucket has a restore point of this level.
+        awaits_restore_point: bool = default,
     }
 
     /// A partition whose replicas are moving.
@@ -224,6 +226,12 @@ impl fmt::Display for Level {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let next = self.supported;
         write!(f, "the metadata is at level {}", self.current)?;
+        if self.is_final() && self.awaits_restore_point {
+            return f.write_str(
+                ". Its new formats wait for the next restore point, and writes continue in the \
+                 former ones. To create one now, run: strandline restore-point create",
+            );
+        }
         if self.is_final() {
             return f.write_str(": nothing is left to do");
         }

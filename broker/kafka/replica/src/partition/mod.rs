@@ -3,6 +3,7 @@
 mod disk_space;
 mod following;
 mod leading;
+mod packing;
 mod recovering;
 
 use std::collections::VecDeque;
@@ -18,6 +19,7 @@ use strandline_log::{
     AppendError, AppendOrigin, Appended, LogObserver, PartitionLog, TransactionEnd,
 };
 use strandline_metrics::Measure;
+use strandline_protocol::record_batch::original_bytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 
 use self::disk_space::DiskSpace;
@@ -367,7 +369,7 @@ impl Partition {
         if self.topic.config().active_link() != Some(link) {
             return Err(AppendError::Closed);
         }
-        let bytes = batch.len() as u64;
+        let bytes = original_bytes(&batch) as u64;
         let appended = self.log.append(batch, epoch, AppendOrigin::Linked, None)?;
         self.traffic.appended(bytes);
         if self.topic.metrics.meter().is_some() {

@@ -20,6 +20,7 @@ mod batches;
 mod gap;
 mod markers;
 mod originals;
+mod originals_cache;
 mod range;
 mod round;
 mod search;
@@ -67,6 +68,8 @@ pub struct Reader<'a> {
     pub tier: Option<&'a Arc<Tier>>,
     pub markers: &'a MarkersAhead,
     pub originals: &'a Originals,
+    /// The client's tenant, whose share of that cache it uses. Empty for the operator.
+    pub tenant: &'a str,
     pub memory: &'a MemoryBudget,
     pub blocking: &'a Blocking,
     /// The client's share of the memory for reading ahead in the object store.

@@ -4,59 +4,26 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use foyer::{Cache, CacheBuilder, FifoConfig};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use strandline_metrics::Counter;
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::{BatchError, RecordBatch, batch_headers};
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_resources::{Blocking, Charge, MemoryBudget};
+use strandline_resources::{Blocking, Charge, INLINE_BYTES_MAX, MemoryBudget};
+
+use super::originals_cache::{Key, OriginalsCache, Slot};
 
 /// The cache has the size of the pool for responses, divided by this.
 const POOL_SHARE: u64 = 8;
 
-/// Up to this many bytes of a response are unpacked by the thread of its request, which takes about
-/// as long as handing them to another.
-const INLINE_BYTES_MAX: usize = 256 << 10;
-
 /// The most threads that unpack one response. A consumer asks for more only when it has received that.
 const THREADS_MAX: usize = 4;
-
-/// The memory that an entry takes in addition to its batch.
-const ENTRY_BYTES: usize = 256;
-
-/// An offset can get another batch by truncation, compaction or repair. That has another key, so no
-/// entry ever has to be removed.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Key {
-    tp: TopicPartition,
-    base_offset: i64,
-    leader_epoch: i32,
-    crc: u32,
-    original_len: usize,
-}
-
-impl Key {
-    fn new(tp: TopicPartition, packed: &RecordBatch) -> Self {
-        let header = packed.header();
-        Self {
-            tp,
-            base_offset: header.base_offset,
-            leader_epoch: header.partition_leader_epoch,
-            crc: header.crc,
-            original_len: packed.original_len(),
-        }
-    }
-}
-
-/// Empty until the first reader has unpacked the batch. Others wait for its lock meanwhile.
-type Slot = Arc<Mutex<Option<Bytes>>>;
 
 /// The originals of the packed batches that were appended or read last. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Originals {
-    cache: Cache<Key, Slot>,
+    cache: Arc<Mutex<OriginalsCache>>,
     memory: Arc<Charge>,
     unpacked: Counter,
 }
@@ -72,18 +39,15 @@ impl Originals {
     /// `unpacked` counts the batches that were not in the cache.
     pub fn new(memory: &MemoryBudget, unpacked: Counter) -> Self {
         let capacity = memory.responses().limit() / POOL_SHARE;
-        let cache = CacheBuilder::new(usize::try_from(capacity).unwrap_or(usize::MAX))
-            .with_shards(1)
-            .with_eviction_config(FifoConfig::default())
-            .with_weighter(|key: &Key, _: &Slot| key.original_len + ENTRY_BYTES)
-            .build();
-        Self { cache, memory: Arc::new(memory.responses().charge()), unpacked }
+        let cache = OriginalsCache::new(usize::try_from(capacity).unwrap_or(usize::MAX));
+        let memory = Arc::new(memory.responses().charge());
+        Self { cache: Arc::new(Mutex::new(cache)), memory, unpacked }
     }
 
     /// Keeps `original`, whose `packed` form was appended unchanged at this offset and leader epoch.
     pub fn keep(
         &self,
-        tp: TopicPartition,
+        (tenant, tp): (&str, TopicPartition),
         base_offset: i64,
         leader_epoch: i32,
         original: &Bytes,
@@ -93,41 +57,48 @@ impl Originals {
         else {
             return;
         };
-        let key = Key { base_offset, leader_epoch, ..Key::new(tp, &packed) };
         // This copies the batch, so the entry does not hold on to the whole request.
         let placed = original.placed_at(base_offset, leader_epoch).into_bytes();
-        self.cache.insert(key, Arc::new(Mutex::new(Some(placed))));
-        self.memory.set(self.cache.usage());
+        let slot = self.slot(tenant, Key::new(tp, &packed).placed_at(base_offset, leader_epoch));
+        *slot.lock() = Some(placed);
+    }
+
+    /// Drops all originals.
+    pub fn clear(&self) {
+        let mut cache = self.cache.lock();
+        cache.clear();
+        self.memory.set(cache.bytes());
     }
 
     /// The records of each partition without packed batches. They end before a damaged one, and are an
-    /// error if that is the first.
+    /// error if that is the first. `threads` is the share of `tenant`.
     pub(super) async fn of(
         &self,
         reads: Vec<(TopicPartition, Records)>,
-        blocking: &Blocking,
+        tenant: &str,
+        threads: &Blocking,
     ) -> Vec<Result<Records, ErrorCode>> {
         let reads: Vec<_> =
-            reads.into_iter().map(|(tp, read)| (tp, self.pieces(tp, &read))).collect();
-        self.memory.set(self.cache.usage());
+            reads.into_iter().map(|(tp, read)| (tp, self.pieces(tenant, tp, &read))).collect();
         let pieces = reads.iter().flat_map(|(_, pieces)| pieces);
         let missing: Vec<_> = pieces.filter(|piece| piece.missing_bytes() > 0).cloned().collect();
-        self.fill_slots(missing, blocking).await;
+        self.fill_slots(missing, threads).await;
         reads.into_iter().map(|(tp, pieces)| join(tp, pieces, &self.unpacked)).collect()
     }
 
-    /// Unpacks the batches of a large response on other threads. The slot of a damaged one stays empty.
-    async fn fill_slots(&self, missing: Vec<Piece>, blocking: &Blocking) {
+    /// Unpacks batches, those of a large response on several threads. The slot of a damaged one stays
+    /// empty.
+    async fn fill_slots(&self, missing: Vec<Piece>, threads: &Blocking) {
         let bytes: usize = missing.iter().map(Piece::missing_bytes).sum();
-        if bytes <= INLINE_BYTES_MAX {
+        if bytes == 0 {
             return;
         }
-        let threads = bytes.div_ceil(INLINE_BYTES_MAX).min(THREADS_MAX);
+        let parts = bytes.div_ceil(INLINE_BYTES_MAX).min(THREADS_MAX);
         let mut running = Vec::new();
-        for part in missing.chunks(missing.len().div_ceil(threads)) {
+        for part in missing.chunks(missing.len().div_ceil(parts)) {
             let part = part.to_vec();
             let unpacked = self.unpacked.clone();
-            running.push(blocking.run(move || {
+            running.push(threads.compute(bytes, move || {
                 for piece in part {
                     drop(piece.into_original(&unpacked));
                 }
@@ -136,7 +107,7 @@ impl Originals {
         join_all(running).await;
     }
 
-    fn pieces(&self, tp: TopicPartition, read: &Records) -> Vec<Piece> {
+    fn pieces(&self, tenant: &str, tp: TopicPartition, read: &Records) -> Vec<Piece> {
         let mut pieces = Vec::new();
         for slice in read.slices() {
             let mut start = 0;
@@ -144,7 +115,7 @@ impl Originals {
                 let batch = RecordBatch::parse(&slice.slice(at..)).expect("the batch is whole");
                 pieces.extend((start < at).then(|| Piece::Ready(slice.slice(start..at))));
                 start = at + batch.bytes().len();
-                let slot = self.slot(tp, &batch);
+                let slot = self.slot(tenant, Key::new(tp, &batch));
                 let known = slot.try_lock().and_then(|original| original.clone());
                 pieces.push(known.map_or_else(|| Piece::Packed(batch, slot), Piece::Ready));
             }
@@ -153,10 +124,11 @@ impl Originals {
         pieces
     }
 
-    fn slot(&self, tp: TopicPartition, batch: &RecordBatch) -> Slot {
-        let key = Key::new(tp, batch);
-        let entry = self.cache.get(&key).unwrap_or_else(|| self.cache.insert(key, Slot::default()));
-        Arc::clone(entry.value())
+    fn slot(&self, tenant: &str, key: Key) -> Slot {
+        let mut cache = self.cache.lock();
+        let slot = cache.slot(tenant, key);
+        self.memory.set(cache.bytes());
+        slot
     }
 }
 
@@ -218,7 +190,7 @@ mod tests {
 
     async fn read(originals: &Originals, batches: &[&[u8]]) -> Result<Bytes, ErrorCode> {
         let read = Records::from(Bytes::from(batches.concat()));
-        let result = originals.of(vec![(TP, read)], &Blocking::new(1)).await.remove(0);
+        let result = originals.of(vec![(TP, read)], "", &Blocking::new(1)).await.remove(0);
         result.map(|records| records.to_bytes())
     }
 
@@ -245,7 +217,7 @@ mod tests {
             RecordBatch::parse(batch).unwrap().placed_at(offset, epoch).into_bytes()
         };
         let (original, packed) = batch(0, &[b'a'; 900]);
-        originals.keep(TP, 40, 3, &original, &packed);
+        originals.keep(("", TP), 40, 3, &original, &packed);
         for (offset, epoch, unpackings) in [(40, 3, 0), (40, 4, 1), (41, 3, 2)] {
             let served = read(&originals, &[&placed(&packed, offset, epoch)]).await;
             assert_eq!(served, Ok(placed(&original, offset, epoch)));
@@ -267,7 +239,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_cache_stays_within_its_share() {
+    async fn the_cache_stays_within_its_share_and_can_be_emptied() {
         let memory = MemoryBudget::new(16 << 20);
         let originals = Originals::new(&memory, Counter::default());
         for offset in 0..100 {
@@ -275,5 +247,7 @@ mod tests {
         }
         let (used, share) = (memory.responses().used(), memory.responses().limit() / POOL_SHARE);
         assert!((share / 2..=share).contains(&used), "{used} of {share}");
+        originals.clear();
+        assert_eq!(memory.responses().used(), 0);
     }
 }

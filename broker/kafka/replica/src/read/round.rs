@@ -32,6 +32,9 @@ const REMOTE_BYTES_PER_MS: u64 = 8 << 10;
 /// room for small ones.
 const FREE_SHARE: usize = 4;
 
+/// The store does not tell the size of a batch that is too large, so the reservation grows by this factor.
+const GROWTH: usize = 4;
+
 /// The read of a partition that has records.
 struct Read<'a> {
     /// Its place in the response.
@@ -47,9 +50,20 @@ struct Read<'a> {
 enum Source {
     /// Nothing is left to read.
     Local,
+    /// It is read again once there is memory for its first batch.
+    Unplanned,
     Disk(ReadPlan),
     /// The task continues after a timeout, so that its data is in the cache when the client retries.
     Store(Option<JoinHandle<Result<Records, ErrorCode>>>),
+}
+
+/// The first batch of a response needs more memory than was reserved. Batches can be older than the
+/// topic's `max.message.bytes`, and a link does not apply it.
+struct Oversize {
+    /// Its place in the response.
+    index: usize,
+    /// What to reserve for it.
+    bytes: usize,
 }
 
 /// One pass over all partitions of a request.
@@ -169,27 +183,25 @@ impl<'a> Round<'a> {
         mut self,
         deadline: Instant,
     ) -> (Vec<PartitionData>, Option<Reservation>) {
-        let needed = self.bytes + self.elsewhere;
-        if needed == 0 {
+        if self.bytes + self.elsewhere == 0 {
             return (self.data, None);
         }
-        let pool = self.reader.memory.response_pool(needed);
-        // One batch may be larger than the limits, or than the whole pool.
-        let needed = needed.min(usize::try_from(pool.limit()).unwrap_or(usize::MAX));
-        let Ok(mut memory) = pool.reserve(needed, MEMORY_TIMEOUT).await else {
-            self.data.iter_mut().for_each(|data| data.records = Some(Records::default()));
-            return (self.data, None);
-        };
-        if self.elsewhere > 0 {
-            Box::pin(self.read_elsewhere(deadline)).await;
-            if !self.limits.keeps_empty_batches && self.may_have_gaps() {
-                Box::pin(self.skip_gaps(needed.min(self.limits.max_bytes), deadline)).await;
+        let memory = loop {
+            let needed = self.reservable(self.bytes + self.elsewhere);
+            let pool = self.reader.memory.response_pool(self.bytes + self.elsewhere);
+            let Ok(mut memory) = pool.reserve(needed, MEMORY_TIMEOUT).await else {
+                self.drop_records();
+                return (self.data, None);
+            };
+            if self.elsewhere == 0 {
+                break memory;
             }
-            let bytes = self.keep_within_limit();
-            // The first batch may be larger than expected, and is sent even without memory for it.
-            let _ = memory.try_grow(bytes.saturating_sub(memory.bytes()));
-            memory.shrink_to(bytes);
-        }
+            match Box::pin(self.read_within(&mut memory, deadline)).await {
+                Ok(()) => break memory,
+                // Waiting for more while holding some could block all responses.
+                Err(oversize) => self.start_again(&oversize),
+            }
+        };
         if self.limits.isolation == Isolation::ReadCommitted {
             for read in &self.reads {
                 let (data, is_stored) = (&mut self.data[read.index], read.is_stored());
@@ -207,6 +219,74 @@ impl<'a> Round<'a> {
         (self.data, Some(memory))
     }
 
+    /// The part of `bytes` that a pool can grant. A batch that is larger than the pool takes all of it.
+    fn reservable(&self, bytes: usize) -> usize {
+        let limit = self.reader.memory.response_pool(bytes).limit();
+        bytes.min(usize::try_from(limit).unwrap_or(usize::MAX))
+    }
+
+    fn drop_records(&mut self) {
+        self.data.iter_mut().for_each(|data| data.records = Some(Records::default()));
+    }
+
+    /// Reads from files and the object store, and leaves `memory` with the size of the records.
+    async fn read_within(
+        &mut self,
+        memory: &mut Reservation,
+        deadline: Instant,
+    ) -> Result<(), Oversize> {
+        self.plan_again();
+        let reserved = memory.bytes();
+        let has_room_for_any = self.elsewhere >= self.reservable(BATCH_BYTES_MAX);
+        let first_bytes_max = if has_room_for_any { usize::MAX } else { reserved };
+        if let Some(index) = self.read_elsewhere(first_bytes_max, deadline).await {
+            return Err(Oversize { index, bytes: self.elsewhere.saturating_mul(GROWTH) });
+        }
+        if !self.limits.keeps_empty_batches && self.may_have_gaps() {
+            Box::pin(self.skip_gaps(reserved.min(self.limits.max_bytes), deadline)).await;
+        }
+        let bytes = self.keep_within_limit();
+        let more = self.reservable(bytes).saturating_sub(reserved);
+        let is_right_pool = memory.pool().name() == self.reader.memory.response_pool(bytes).name();
+        if bytes > self.bytes + self.elsewhere && !(is_right_pool && memory.try_grow(more)) {
+            let index = self.data.iter().position(has_records).unwrap_or_default();
+            return Err(Oversize { index, bytes });
+        }
+        memory.shrink_to(bytes);
+        Ok(())
+    }
+
+    /// Drops all records, and plans to read the oversize batch again.
+    fn start_again(&mut self, oversize: &Oversize) {
+        self.drop_records();
+        (self.bytes, self.elsewhere) = (0, oversize.bytes);
+        self.reads.retain(|read| read.index == oversize.index);
+        let Some(read) = self.reads.first_mut() else { return };
+        let Wanted { offset, max_bytes, limit_offset, .. } = read.wanted;
+        (read.wanted, read.gap) = (wanted(offset..limit_offset, max_bytes, true), Gap::at(offset));
+        read.source = Source::Unplanned;
+    }
+
+    /// Plans the read of an oversize batch, which holds no records or files while it waits for memory.
+    fn plan_again(&mut self) {
+        let Some(read) = self.reads.first_mut().filter(|it| matches!(it.source, Source::Unplanned))
+        else {
+            return;
+        };
+        let Wanted { offset, max_bytes, limit_offset, .. } = read.wanted;
+        read.source = Source::Local;
+        let local = read.partition.log().view();
+        let result = match local.read_for_consumer(offset, max_bytes, limit_offset, true) {
+            Ok(LocalRead::Ready(records)) => Ok(records),
+            Ok(LocalRead::Disk(plan)) => return read.source = Source::Disk(plan),
+            Err(error) => match self.reader.fallback(read.partition, offset, &error) {
+                Ok(_) => return read.source = Source::Store(None),
+                Err(code) => Err(code),
+            },
+        };
+        read.set_result(&mut self.data[read.index], result, self.limits);
+    }
+
     /// The last step, because all others work on stored batches and may drop some.
     async fn unpack(&mut self) {
         let (mut places, mut packed) = (Vec::new(), Vec::new());
@@ -219,7 +299,8 @@ impl<'a> Round<'a> {
         if packed.is_empty() {
             return;
         }
-        let originals = self.reader.originals.of(packed, self.reader.blocking).await;
+        let originals =
+            self.reader.originals.of(packed, self.reader.tenant, self.reader.blocking).await;
         for (index, result) in places.into_iter().zip(originals) {
             let data = &mut self.data[index];
             match result {
@@ -229,20 +310,30 @@ impl<'a> Round<'a> {
         }
     }
 
-    async fn read_elsewhere(&mut self, deadline: Instant) {
-        self.begin_stored();
+    /// Returns the place of the first partition if the store has not supplied its first batch, which
+    /// is then larger than `first_bytes_max`.
+    async fn read_elsewhere(&mut self, first_bytes_max: usize, deadline: Instant) -> Option<usize> {
+        self.begin_stored(first_bytes_max);
         self.read_files().await;
         // Ranges that turned out to be unreadable on disk.
-        self.begin_stored();
+        self.begin_stored(first_bytes_max);
         let deadline = store_deadline(self.reads.iter().filter(|read| read.is_stored()), deadline);
         for read in &mut self.reads {
             // If it is not ready, the client retries.
             if let Source::Store(Some(task)) = &mut read.source
                 && let Ok(Ok(result)) = tokio::time::timeout_at(deadline, task).await
             {
+                let is_first = read.wanted.first_bytes_max == usize::MAX;
+                if is_first
+                    && first_bytes_max < usize::MAX
+                    && result.as_ref().is_ok_and(Records::is_empty)
+                {
+                    return Some(read.index);
+                }
                 read.set_result(&mut self.data[read.index], result, self.limits);
             }
         }
+        None
     }
 
     fn may_have_gaps(&self) -> bool {
@@ -293,14 +384,15 @@ impl<'a> Round<'a> {
         }
     }
 
-    fn begin_stored(&mut self) {
+    fn begin_stored(&mut self, first_bytes_max: usize) {
         let Some(tier) = self.reader.tier else {
             return;
         };
         for read in &mut self.reads {
             if let Source::Store(task @ None) = &mut read.source {
-                *task =
-                    Some(spawn_owned(self.reader.read_stored(tier, read.partition, read.wanted)));
+                let first_bytes_max = first_bytes_max.min(read.wanted.first_bytes_max);
+                let wanted = Wanted { first_bytes_max, ..read.wanted };
+                *task = Some(spawn_owned(self.reader.read_stored(tier, read.partition, wanted)));
             }
         }
     }

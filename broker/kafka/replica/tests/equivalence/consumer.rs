@@ -117,6 +117,7 @@ impl World {
             tier: Some(&self.tier),
             markers: &self.nodes[node].markers,
             originals: &self.originals,
+            tenant: "",
             memory: &self.memory,
             blocking: &self.blocking,
             read_ahead: None,

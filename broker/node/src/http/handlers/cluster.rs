@@ -1,6 +1,7 @@
 //! The brokers, their part in the metadata, and its level.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use strandline_admin_api::types::{
     Broker, BrokerState, Cluster, Fault, FaultKind, FinalizeLevel, GetCluster, GetLevel, Level,
@@ -8,11 +9,15 @@ use strandline_admin_api::types::{
 };
 use strandline_admin_api::types::{HealthFinding, HealthKind};
 use strandline_admin_api::{Code, Result};
+use strandline_backup::Effort;
 use strandline_health::{Freshness, clock_problems};
 use strandline_metadata::{MemberStatus, NO_BROKER, ProposeError, Topology, level};
 
 use super::health;
 use crate::http::session::Session;
+
+/// How long finalizing an upgrade waits for the first restore point of the new level.
+const FIRST_POINT_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) async fn get(cx: &Session, _: GetCluster) -> Result<Cluster> {
     let metadata = cx.metadata().map_err(|problem| {
@@ -104,6 +109,13 @@ pub(super) async fn level(cx: &Session, _: GetLevel) -> Result<Level> {
 pub(super) async fn finalize(cx: &Session, _: FinalizeLevel) -> Result<Level> {
     let metadata = cx.metadata()?;
     let finalized = metadata.finalize_level().await;
+    if let (Ok(()), Ok(store)) = (&finalized, cx.store())
+        && level_of(&metadata.topology()).awaits_restore_point
+    {
+        // If this fails, the response says that the formats wait, and the controller tries again.
+        let point = Box::pin(store.restore_points.take(Effort::Routine));
+        drop(tokio::time::timeout(FIRST_POINT_TIMEOUT, point).await);
+    }
     let level = level_of(&metadata.topology());
     match finalized {
         Ok(()) => Ok(level),
@@ -115,5 +127,6 @@ pub(super) async fn finalize(cx: &Session, _: FinalizeLevel) -> Result<Level> {
 fn level_of(topology: &Topology) -> Level {
     let outdated = topology.brokers.values().filter(|broker| broker.levels.1 < level::MAX);
     let outdated_brokers = outdated.map(|broker| broker.broker_id).collect();
-    Level { current: topology.level, supported: level::MAX, outdated_brokers }
+    let awaits_restore_point = topology.stored_level() < topology.level;
+    Level { current: topology.level, supported: level::MAX, outdated_brokers, awaits_restore_point }
 }

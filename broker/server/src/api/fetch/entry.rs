@@ -5,10 +5,9 @@ use std::sync::Arc;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::Partition;
 use strandline_replica::read::{Limits, Position, Readable, Reader, Round};
-use strandline_tenancy::Shares;
 
 use super::session::Wanted;
-use crate::api::Broker;
+use crate::api::{Broker, RequestContext};
 
 /// One partition of a fetch.
 #[derive(Debug)]
@@ -25,14 +24,16 @@ pub(in crate::api) struct Entry {
 /// Reads what is in memory of every partition, in order. Does not block.
 pub(in crate::api) fn start_round<'a>(
     broker: &'a Broker,
-    shares: &'a Shares,
+    context: &'a RequestContext,
     entries: &'a [Entry],
     limits: Limits,
 ) -> Round<'a> {
+    let shares = broker.shares_of(context);
     let reader = Reader {
         tier: broker.tier.as_ref(),
         markers: &broker.markers_ahead,
         originals: &broker.originals,
+        tenant: context.tenant.name(),
         memory: &shares.memory,
         blocking: &shares.blocking,
         read_ahead: shares.read_ahead.as_ref(),

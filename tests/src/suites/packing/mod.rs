@@ -1,6 +1,11 @@
 //! `packing`: leaders pack uncompressed batches, and consumers get exactly what was produced.
 
+mod levels;
+mod sizes;
+mod tenants;
+
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -9,20 +14,22 @@ use serde_json::{Value, json};
 use strandline_harness::batch::{TIMESTAMP, batch, content_hash, json_batch};
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::http::metric_sum;
+use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::{Body, Wire, api, batches};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::record_batch::{BatchIter, RecordBatch, RecordBatchBuilder};
 
+use crate::shared::parts::run_parts;
 use crate::suite::{Class, Run, Suite, When};
 use crate::suites::admin::Api;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "packing",
-    about: "packed batches: the level, the configs, limits of fetches, the store and later compaction",
+    about: "packed batches: levels, configs, limits on size, links, tenants, the store and compaction",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 60,
+    budget_seconds: 150,
     needs: &[],
     inputs: &[],
     run,
@@ -36,17 +43,38 @@ const UNPACKED: &str = "strandline_unpacked_batches_total";
 /// Events in a batch of about 18 kB.
 const EVENTS: usize = 200;
 
+const FOREVER: (&str, &str) = ("retention.ms", "-1");
+
 struct Site {
     cluster: Cluster,
     api: Api,
 }
 
 fn run(run: &mut Run) -> Result<()> {
-    let settings = [("metadata.initial.level", "7"), ("log.cleaner.backoff.ms", "200")];
+    run_parts(
+        run,
+        &[
+            ("cluster", cluster),
+            ("levels", levels::check),
+            ("retention", sizes::retention),
+            ("objects", sizes::objects),
+            ("memory", sizes::memory),
+            ("tenants", tenants::new_cluster),
+            ("upgraded-tenants", tenants::upgraded_cluster),
+        ],
+    )
+}
+
+fn cluster(run: &mut Run) -> Result<()> {
+    let settings = [("metadata.initial.level", "8"), ("log.cleaner.backoff.ms", "200")];
     let cluster = Cluster::start(&run.dir().join("cluster"), &settings)?;
     let api = Api::new(cluster.admin_address(NODES[0])?);
     let mut site = Site { cluster, api };
-    run.check("packing begins with level 8", level(&site));
+    run.check("level 8 packs only plain topics", former_level(&site));
+    if tools::mixed_program()?.is_some() {
+        return site.cluster.stop();
+    }
+    run.check("level 9 packs all topics", level(&site));
     run.check("configs turn it off and on", configs(&site));
     run.check("a producer cannot send a packed batch", forgery(&site));
     run.check("each batch of a request gets its own result", mixed_request(&site));
@@ -62,7 +90,7 @@ impl Site {
     }
 
     fn create(&self, topic: &str, configs: &[(&str, &str)]) -> Result<()> {
-        let configs = [&[("retention.ms", "-1")], configs].concat();
+        let configs = [&[FOREVER], configs].concat();
         self.wire()?.create_topic_on(topic, &NODES, &configs)
     }
 
@@ -86,8 +114,9 @@ impl Site {
 
     /// Waits until the leader has applied a change.
     fn wait_until_packs(&self, topic: &str, expected: bool) -> Result<()> {
+        let mut rounds = 0..;
         wait_until(&format!("packing in {topic} is {expected}"), TIMEOUT, || {
-            Ok(self.packs(topic, &keyed_batch(0)?)? == expected)
+            Ok(self.packs(topic, &keyed_batch(rounds.next().unwrap_or(0))?)? == expected)
         })
     }
 
@@ -113,36 +142,43 @@ impl Site {
     }
 }
 
-/// Records whose value names `round`. Half of their keys are the same in every round.
+/// Records with values of their own. Half of their keys are the same in every round.
 fn keyed_batch(round: usize) -> Result<Bytes> {
     let mut builder = RecordBatchBuilder::default();
     for number in 0..EVENTS {
         let key = if number % 2 == 0 { format!("{number}") } else { format!("{round}-{number}") };
-        let value = format!(r#"{{"type":"a change of an account","round":{round}}}"#);
+        let account = RandomState::new().hash_one(number);
+        let value = format!(r#"{{"type":"a change of an account","account":"{account:x}"}}"#);
         builder.append(TIMESTAMP, Some(key.as_bytes()), Some(value.as_bytes()), &[])?;
     }
     Ok(builder.build()?)
 }
 
-fn level(site: &Site) -> Result<()> {
+/// The topics that only level 9 packs.
+const FURTHER: [(&str, (&str, &str)); 2] =
+    [("limited", ("retention.bytes", "1000000000")), ("compacted", ("cleanup.policy", "compact"))];
+
+fn former_level(site: &Site) -> Result<()> {
     site.create("level", &[])?;
-    ensure!(!site.packs("level", &json_batch(EVENTS, 0))?, "a batch is packed at level 7");
+    site.wait_until_packs("level", true)?;
+    for (topic, config) in FURTHER {
+        site.create(topic, &[config])?;
+        ensure!(!site.packs(topic, &keyed_batch(0)?)?, "{topic} is packed at level 8");
+    }
+    Ok(())
+}
+
+fn level(site: &Site) -> Result<()> {
     site.api.expect(200, "POST /v1/cluster/level", &Value::Null)?;
-    site.wait_until_packs("level", true)
+    FURTHER.iter().try_for_each(|(topic, _)| site.wait_until_packs(topic, true))
 }
 
 fn configs(site: &Site) -> Result<()> {
     site.create("configs", &[])?;
     site.wait_until_packs("configs", true)?;
-    for (name, off, on) in [
-        ("packing.enable", "false", "true"),
-        ("retention.bytes", "1000000000", "-1"),
-        ("cleanup.policy", "compact", "delete"),
-    ] {
-        site.configure("configs", &json!({ name: off }))?;
-        site.wait_until_packs("configs", false)?;
-        site.configure("configs", &json!({ name: on }))?;
-        site.wait_until_packs("configs", true)?;
+    for packs in [false, true] {
+        site.configure("configs", &json!({ "packing.enable": packs.to_string() }))?;
+        site.wait_until_packs("configs", packs)?;
     }
     ensure!(!site.packs("configs", &json_batch(10, 0))?, "a small batch is packed");
     ensure!(!site.packs("configs", &batch(20, 1_000, 0))?, "random bytes are packed");

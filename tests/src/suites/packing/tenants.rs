@@ -1,0 +1,78 @@
+//! The topics of tenants: storage counts stored bytes, traffic original ones, and no upgrade changes that.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use strandline_harness::batch::json_batch;
+use strandline_harness::http::metric_sum;
+
+use super::{EVENTS, PACKED};
+use crate::suite::Run;
+use crate::suites::tenants::{OPERATOR, Site, Store, eventually};
+
+const ADMIN: &str = "acme/admin";
+
+/// They have 1.8 MB.
+const BATCHES: u64 = 100;
+
+fn start(run: &Run, name: &str, level: &str) -> Result<Site> {
+    let settings = [("metadata.initial.level", level), ("tenant.usage.interval", "200")];
+    let site = Site::start(&run.dir().join(name), 1, Store::Directory, &settings)?;
+    site.create_tenant("acme", Some("medium"))?;
+    let topic = json!({ "name": "events", "partitions": 1, "configs": { "retention.ms": "-1" } });
+    site.api(ADMIN).expect(201, "POST /v1/topics", &topic)?;
+    Ok(site)
+}
+
+fn packed(site: &Site) -> Result<f64> {
+    Ok(metric_sum(&site.api(OPERATOR).send("GET /metrics", "")?.body, PACKED, &[]))
+}
+
+/// Writes a batch, and returns whether it was packed.
+fn packs(site: &Site, seed: u64) -> Result<bool> {
+    let before = packed(site)?;
+    eventually(|| site.kafka(ADMIN)?.produce("events", 0, json_batch(EVENTS, seed)))?;
+    Ok(packed(site)? > before)
+}
+
+pub(super) fn new_cluster(run: &mut Run) -> Result<()> {
+    let site = start(run, "new", "9")?;
+    site.admin(OPERATOR, "tenant alter acme --limit stored.bytes=1MiB")?.output()?;
+    let (session, mut sent) = (site.kafka(ADMIN)?, 0);
+    for seed in 0..BATCHES {
+        let batch = json_batch(EVENTS, seed);
+        sent += batch.len() as u64;
+        session.produce("events", 0, batch).context("the limit counts original bytes")?;
+    }
+    ensure!(session.values("events", 0)?.len() == BATCHES as usize * EVENTS, "records are missing");
+    eventually(|| {
+        let usage = site.api(OPERATOR).get("/v1/tenants")?["items"][0].clone();
+        let bytes = |name: &str| usage[name].as_u64().unwrap_or(0);
+        ensure!(bytes("in_bytes") == sent && bytes("out_bytes") >= sent, "{sent} sent: {usage}");
+        ensure!((1..sent / 3).contains(&bytes("local_bytes")), "{sent} sent: {usage}");
+        Ok(())
+    })?;
+    let cached = || {
+        let metrics = site.api(OPERATOR).send("GET /metrics", "")?.body;
+        anyhow::Ok(metric_sum(&metrics, "strandline_memory_used_bytes", &[r#"pool="responses""#]))
+    };
+    ensure!(cached()? > 0.0, "no originals are cached");
+    site.client(ADMIN, "topic delete events --erase --yes --wait")?.output()?;
+    ensure!(cached()? == 0.0, "originals are cached after their erasure");
+    Ok(())
+}
+
+pub(super) fn upgraded_cluster(run: &mut Run) -> Result<()> {
+    let mut site = start(run, "upgraded", "8")?;
+    ensure!(!packs(&site, 0)?, "a tenant's batch is packed at level 8");
+    let level = site.api(OPERATOR).expect(200, "POST /v1/cluster/level", &Value::Null)?;
+    ensure!(level["current"] == 9 && level["awaits_restore_point"] == false, "{level}");
+    ensure!(!packs(&site, 1)?, "the upgrade has changed a bill");
+    site.found(1, &["cluster", "restore", "--yes"])?;
+    ensure!(!packs(&site, 2)?, "a restore has changed a bill");
+    site.client(OPERATOR, "cluster config --set tenant.packing.enable=true")?.output()?;
+    let mut seeds = 3..;
+    eventually(|| {
+        ensure!(packs(&site, seeds.next().unwrap_or(0))?, "the operator cannot opt in");
+        Ok(())
+    })
+}
