@@ -12,7 +12,7 @@ use super::clone::clone_topic;
 use super::delete_records::delete_each;
 use super::produce::write_some;
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::{Mismatch, Outcome, Record, SHORT_RETENTION, Topic, split};
+use crate::suites::model::reference::{Mismatch, Outcome, Record, Topic, split};
 use crate::suites::model::world::{Producer, World, configs, now, persist};
 use crate::suites::tenants::search;
 
@@ -32,7 +32,7 @@ const PERSON: i32 = 1027;
 const OTHER: i32 = i32::from_be_bytes(*b"1027");
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    let is_lasting = |topic: &Topic| topic.config("retention.ms") != SHORT_RETENTION;
+    let is_lasting = |topic: &Topic| !topic.is_expiring();
     let Some((name, _)) = world.pick_topic(random, is_lasting) else {
         return Ok(Done::NotApplicable);
     };

@@ -69,6 +69,7 @@ mod restore_tenant;
 mod rolling_restart;
 mod rot;
 mod schema;
+mod sized_link;
 mod slow_store;
 mod small_disks;
 mod snapshot;
@@ -141,6 +142,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     offsets_topic::PAUSE,
     pause::UPLOADS,
     packing::OPERATION,
+    sized_link::OPERATION,
     balance_traffic::OPERATION,
     // Faults.
     kill::OPERATION,

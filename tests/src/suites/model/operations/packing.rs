@@ -9,7 +9,6 @@ use strandline_harness::wait::wait_until;
 use super::produce::write_some;
 use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
-use crate::suites::model::reference::split;
 use crate::suites::model::world::{TIMEOUT, World, configs, pick};
 
 pub(super) const OPERATION: Operation =
@@ -18,15 +17,11 @@ pub(super) const OPERATION: Operation =
 const ENABLE: &str = "packing.enable";
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    let topics = world.reference().topics.iter().filter(|(name, topic)| {
-        split(name).0.is_empty()
-            && !topic.is_linked
-            && !topic.config("cleanup.policy").contains("compact")
-            && ["", "producer"].contains(&topic.config("compression.type"))
-            && ["", "-1"].contains(&topic.config("retention.bytes"))
+    let topics = world.reference().topics.iter().filter(|(_, topic)| {
+        !topic.is_linked && ["", "producer"].contains(&topic.config("compression.type"))
     });
     let name = pick(random, topics).map(|(name, _)| name.clone());
-    let Some(name) = name.filter(|_| has_level(world, 8)) else {
+    let Some(name) = name.filter(|_| has_level(world, 9)) else {
         return Ok(Done::NotApplicable);
     };
     if random.random_bool(0.5) {

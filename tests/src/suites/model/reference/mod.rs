@@ -171,7 +171,7 @@ impl Topic {
     pub(crate) fn configure(&mut self, changes: &Configs) {
         self.configs.extend(changes.clone());
         let is_compacted = self.config("cleanup.policy").contains("compact");
-        let is_expiring = self.config("retention.ms") == SHORT_RETENTION;
+        let is_expiring = self.is_expiring();
         for log in &mut self.logs {
             log.may_be_compacted |= is_compacted;
             log.start_max = if is_expiring { i64::MAX } else { log.start_max.min(log.end()) };
@@ -199,6 +199,12 @@ impl Topic {
     /// Empty if it was not set.
     pub(crate) fn config(&self, name: &str) -> &str {
         self.configs.get(name).map_or("", String::as_str)
+    }
+
+    /// Whether retention may delete its records within a history.
+    pub(crate) fn is_expiring(&self) -> bool {
+        self.config("retention.ms") == SHORT_RETENTION
+            || !["", "-1"].contains(&self.config("retention.bytes"))
     }
 
     pub(crate) fn is_tiered(&self) -> bool {

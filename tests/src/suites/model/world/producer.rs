@@ -93,13 +93,22 @@ impl Producer {
     /// Encodes the next batch for a partition, with any codec.
     pub(crate) fn batch(
         &mut self,
-        (topic, partition): (&str, i32),
+        place: (&str, i32),
         records: Vec<Record>,
         random: &mut SmallRng,
     ) -> Result<Batch> {
         let is_packable = records.iter().flat_map(|it| &it.value).any(|it| it.len() > 300);
         let codec = CODECS[random.random_range(0..CODECS.len())];
         let codec = if is_packable && random.random_bool(0.7) { Codec::None } else { codec };
+        self.batch_with(codec, place, records)
+    }
+
+    pub(crate) fn batch_with(
+        &mut self,
+        codec: Codec,
+        (topic, partition): (&str, i32),
+        records: Vec<Record>,
+    ) -> Result<Batch> {
         let mut builder = RecordBatchBuilder::new(codec);
         if let Some((id, epoch)) = self.identity {
             let sequence = self.sequences.entry((topic.to_owned(), partition)).or_default();
