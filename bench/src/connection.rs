@@ -10,7 +10,9 @@ use anyhow::{Context, Result, ensure};
 use bytes::{Bytes, BytesMut};
 use strandline_harness::stream::Stream;
 use strandline_protocol::codec::{Message, Reader, Request, Writer};
-use strandline_protocol::messages::{RequestHeader, ResponseHeader};
+use strandline_protocol::messages::{
+    RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest,
+};
 
 use crate::address::Address;
 
@@ -72,7 +74,7 @@ impl AsRawFd for Connection {
 impl Connection {
     /// Connects to a listener.
     pub(crate) fn open<'a>(address: impl Into<Address<'a>>) -> Result<Self> {
-        let Address { address, tls } = address.into();
+        let Address { address, tls, login } = address.into();
         let socket = TcpStream::connect(address).with_context(|| format!("connect {address}"))?;
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(ANSWER_TIMEOUT))?;
@@ -83,7 +85,14 @@ impl Connection {
             stream = stream.encrypted(address, config)?;
         }
         let stream = BufReader::with_capacity(64 << 10, stream);
-        Ok(Self { stream, descriptor, next_correlation_id: 0 })
+        let mut connection = Self { stream, descriptor, next_correlation_id: 0 };
+        if let Some((user, password)) = login {
+            connection.call(&SaslHandshakeRequest { mechanism: "PLAIN".into() }, 1)?;
+            let auth_bytes = format!("\0{user}\0{password}").into();
+            let answer = connection.call(&SaslAuthenticateRequest { auth_bytes }, 1)?;
+            ensure!(answer.error_code == 0, "login of {user}: {:?}", answer.error_message);
+        }
+        Ok(connection)
     }
 
     /// Sends a frame and returns its correlation id.

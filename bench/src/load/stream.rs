@@ -12,6 +12,7 @@ use strandline_protocol::compression::Codec;
 use super::consumer::consume_between;
 use super::events::json_events;
 use super::producer::{check, frame_of_all, random_batch};
+use crate::address::Address;
 use crate::connection::Connection;
 
 /// As in the Java producer.
@@ -69,7 +70,7 @@ impl Events {
 
 /// The partitions of a topic that one broker leads.
 pub(crate) struct Stream<'a> {
-    pub(crate) leader: &'a str,
+    pub(crate) leader: Address<'a>,
     pub(crate) topic: &'a str,
     pub(crate) partitions: Vec<i32>,
     /// The batches that each partition has got so far.
@@ -84,7 +85,7 @@ impl Stream<'_> {
         let wanted =
             self.partitions.iter().map(|partition| (*partition, offsets.clone())).collect();
         let (produced, consumed) = std::thread::scope(|scope| {
-            let consumer = scope.spawn(|| consume_between(self.leader.into(), self.topic, wanted));
+            let consumer = scope.spawn(|| consume_between(self.leader, self.topic, wanted));
             (self.produce(events, count), consumer.join().expect("the consumer does not panic"))
         });
         let (produced, consumed) = (produced?, consumed?.bytes);

@@ -225,7 +225,7 @@ pub(crate) fn bulk_rows(run: &Run) -> Result<Vec<Row>> {
     let events = LARGE.events()?;
     Wire::connect(aged.bootstrap())?.create_topic(EVENTS, 1, &CONFIGS)?;
     wait_until_served(aged.bootstrap(), EVENTS, vec![0])?;
-    Stream { leader: aged.bootstrap(), topic: EVENTS, partitions: vec![0], written: 0 }
+    Stream { leader: aged.bootstrap().into(), topic: EVENTS, partitions: vec![0], written: 0 }
         .run(&events, events.batches_in(bytes))?;
     aged.tiered.wait_until_evicted(EVENTS, 1)?;
     prepare_producer(&aged)?;

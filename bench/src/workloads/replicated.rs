@@ -131,7 +131,8 @@ impl<'a> Load<'a> {
         std::thread::scope(|scope| {
             let streams = (0..).zip(brokers).map(|(first, broker)| {
                 let partitions = (first..self.shape.partitions).step_by(brokers.len()).collect();
-                let mut stream = Stream { leader: &broker.bootstrap, topic, partitions, written };
+                let mut stream =
+                    Stream { leader: (&broker.bootstrap).into(), topic, partitions, written };
                 scope.spawn(move || stream.run(events, batches))
             });
             let streams: Vec<_> = streams.collect();

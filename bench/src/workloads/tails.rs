@@ -48,7 +48,8 @@ fn measure(run: &Run, dir: &Path, events: &Events, memory: &str) -> Result<(f64,
     upload()?;
 
     let partitions = (0..LARGE.partitions).collect();
-    let mut stream = Stream { leader: &broker.bootstrap, topic: TOPIC, partitions, written: 0 };
+    let mut stream =
+        Stream { leader: (&broker.bootstrap).into(), topic: TOPIC, partitions, written: 0 };
     let started = Instant::now();
     let bytes = stream.run(events, events.batches_in(PARTITION_BYTES))?;
     let journal = bytes as f64 / 1e6 / started.elapsed().as_secs_f64();

@@ -44,7 +44,7 @@ fn measure(system: &dyn System, dir: &Path, certificates: &Path, total: u64) -> 
         certificate: certificates.join("broker.pem").canonicalize()?,
     };
     let config = trusting(&certificates.join("ca.pem"))?;
-    let address = Address { address: &listener.address, tls: Some(&config) };
+    let address = Address { address: &listener.address, tls: Some(&config), login: None };
     let mut broker = system.spawn(dir, Some(&listener))?;
     broker.wait_until_listening()?;
     create_topic(&broker.bootstrap, TOPIC, PARTITIONS)?;

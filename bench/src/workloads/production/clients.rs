@@ -58,7 +58,8 @@ impl Traffic<'_> {
         }
         self.in_parallel(self.leaders.len(), |at| {
             let (leader, partitions) = (self.leaders[at], self.led_by(at));
-            let mut stream = Stream { leader, topic: self.topic, partitions, written: 0 };
+            let mut stream =
+                Stream { leader: leader.into(), topic: self.topic, partitions, written: 0 };
             stream.run(self.events, self.backlog_batches).map(drop)
         })
     }

@@ -6,6 +6,7 @@
 mod abuse;
 pub(crate) mod http;
 pub(crate) mod passwords;
+mod rate;
 mod site;
 
 use std::path::Path;
@@ -43,6 +44,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let time = Duration::from_secs(time);
     let mut rows =
         run.on_empty_directory(&run.strandline, &mut |_, dir| neighbors(run, dir, time))?;
+    rows.extend(run.on_empty_directory(&run.strandline, &mut |_, dir| rate::rows(run, dir))?);
     let mut measure_idle = |_: &dyn System, dir: &Path| idle_tenants(run, dir, idle, time);
     rows.extend(run.on_empty_directory(&run.strandline, &mut measure_idle)?);
     Ok(rows)

@@ -8,11 +8,10 @@ use anyhow::{Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use strandline_harness::http;
+use strandline_protocol::messages::CreateTopicsRequest;
 use strandline_protocol::messages::create_topics_request::CreatableTopic;
-use strandline_protocol::messages::{
-    CreateTopicsRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
-};
 
+use crate::address::Address;
 use crate::connection::Connection;
 use crate::system::{Broker, Strandline, free_port};
 use crate::workloads::TOPIC;
@@ -109,12 +108,12 @@ impl Site {
 
     /// A connection of the tenant's administrator.
     pub(super) fn connect(&self, tenant: &str) -> Result<Connection> {
-        let mut connection = Connection::open(&self.broker.bootstrap)?;
-        connection.call(&SaslHandshakeRequest { mechanism: "PLAIN".into() }, 1)?;
-        let auth_bytes = format!("\0{tenant}/admin\0{PASSWORD}").into();
-        let answer = connection.call(&SaslAuthenticateRequest { auth_bytes }, 1)?;
-        ensure!(answer.error_code == 0, "login to {tenant}: {:?}", answer.error_message);
-        Ok(connection)
+        Connection::open(self.address(&format!("{tenant}/admin")))
+    }
+
+    /// Where and how a user logs in.
+    pub(super) fn address<'a>(&'a self, user: &'a str) -> Address<'a> {
+        Address { login: Some((user, PASSWORD)), ..Address::from(&self.broker.bootstrap) }
     }
 }
 
