@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use strandline_client::{Client, ClientError};
+use strandline_client::{Client, ClientError, ClientOptions};
 use strandline_protocol::messages::DescribeLogDirsRequest;
 use strandline_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use strandline_replica::Isolation;
+use strandline_security::Tenant;
 
 use crate::ends::{Bounds, Ends, Leaders};
+use crate::session::Session;
 
 /// ListOffsets: the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
@@ -24,27 +26,50 @@ pub(crate) struct Sizes {
 }
 
 impl Sizes {
-    /// Sends three requests to each leader. The sizes need Describe on the cluster.
-    pub(crate) async fn of(client: &Client, names: &[&str]) -> Result<Self, ClientError> {
+    /// The sizes in the source, which need Describe on that cluster.
+    pub(crate) async fn in_source(session: &Session, names: &[&str]) -> Result<Self, ClientError> {
+        Self::of(&session.source, names, (&session.source, "")).await
+    }
+
+    /// The sizes in this cluster. Only the operator sees them, also for the topics of a tenant.
+    pub(crate) async fn here(session: &Session, names: &[&str]) -> Result<Self, ClientError> {
+        let Some(tenant) =
+            Some(&session.inner.tenant).filter(|it| !it.is_none() && !names.is_empty())
+        else {
+            return Self::of(&session.own, names, (&session.own, "")).await;
+        };
+        let forwarder = session.inner.options.forwarders.of(&Tenant::default());
+        let operator = Box::pin(Client::forwarded(forwarder, ClientOptions::default())).await?;
+        Self::of(&session.own, names, (&operator, &format!("{}/", tenant.name()))).await
+    }
+
+    /// Sends three requests to each leader. `operator` asks for the bytes, and puts `prefix` before
+    /// the names.
+    async fn of(
+        client: &Client,
+        names: &[&str],
+        (operator, prefix): (&Client, &str),
+    ) -> Result<Self, ClientError> {
         let mut sizes = Self { bytes: BTreeMap::new(), offsets: BTreeMap::new() };
         if names.is_empty() {
             return Ok(sizes);
         }
         let leaders = Leaders::find(client, names).await?;
         let ask = |(leader, topics): (i32, BTreeMap<&str, Vec<i32>>)| {
-            let topic = |(name, partitions): (&str, _)| DescribableLogDirTopic {
-                topic: name.into(),
+            let topic = |(name, partitions)| DescribableLogDirTopic {
+                topic: format!("{prefix}{name}").into(),
                 partitions,
             };
             let topics = Some(topics.into_iter().map(topic).collect());
             let request = DescribeLogDirsRequest { topics, include_tiered: true };
-            async move { client.broker(leader).await?.request(&request).await }
+            async move { operator.broker(leader).await?.request(&request).await }
         };
         let asked: Vec<_> = leaders.by_leader().into_iter().map(ask).collect();
         for answer in join_all(asked).await {
             for topic in answer?.results.into_iter().flat_map(|directory| directory.topics) {
+                let name = topic.name.strip_prefix(prefix).unwrap_or_default();
                 for found in topic.partitions {
-                    let key = (topic.name.to_string(), found.partition_index);
+                    let key = (name.to_owned(), found.partition_index);
                     sizes.bytes.insert(key, (found.partition_size, found.tiered_size));
                 }
             }

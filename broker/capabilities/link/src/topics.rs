@@ -234,7 +234,7 @@ impl Session {
     }
 
     /// Whether the release of the cluster's level knows a topic config, as a rollback requires.
-    fn can_store(&self, name: &str) -> bool {
+    pub(crate) fn can_store(&self, name: &str) -> bool {
         let needed = strandline_settings::topic_settings::level_of(name);
         level::allows(self.inner.options.metadata.topology().level, needed)
     }

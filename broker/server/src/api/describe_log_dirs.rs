@@ -10,7 +10,7 @@ use strandline_protocol::messages::describe_log_dirs_request::DescribeLogDirsReq
 use strandline_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
-use strandline_security::{Namespace, Operation, Resource};
+use strandline_security::{Operation, Resource};
 
 use super::{Broker, RequestContext, authorization};
 
@@ -69,9 +69,13 @@ fn topics(
     let mut topics: BTreeMap<StrBytes, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
     for log in broker.journal.logs() {
         let TopicPartition { topic_id, partition } = log.topic_partition();
-        let found = Namespace.topic_by_id(&topology, &context.tenant, &topic_id);
-        let Some(name) = found.map(|topic| topic.name.clone()) else {
-            continue;
+        let name = match topology.topic(&topic_id) {
+            Some(topic) if *topic.tenant == *context.tenant.name() => topic.name.clone(),
+            // As for reassignments, the operator can name the topic of a tenant.
+            Some(topic) if context.tenant.is_none() && wanted.is_some() => {
+                format!("{}/{}", topic.tenant, topic.name).into()
+            }
+            _ => continue,
         };
         if wanted.is_some_and(|wanted| !wanted.contains(&(name.clone(), partition))) {
             continue;

@@ -108,7 +108,12 @@ fn unpacked_copy(run: &Run, source: &Broker) -> Result<()> {
     let names: Vec<_> = starts.iter().map(|it| it["name"].as_str()).collect();
     ensure!(!verified.is_success() && names == [Some("billing"), None], "{report}");
     admin.fails("link cutover packed", "[starts]")?;
-    admin.run("link cutover packed --accept starts")?;
+    admin.fails("link verify", "set default.packing.enable=true")?;
+    command(&copy, "cluster config --set default.packing.enable=true")?;
+    command(&copy, "topic delete packed --yes")?;
+    link(source, &copy, &["packed"])?;
+    admin.run("link cutover packed --full")?;
+    ensure!(start_of(&copy, "packed")? == 0, "the advice has not brought the records back");
     copy.stop()
 }
 
@@ -117,7 +122,9 @@ fn before_retention(run: &Run, source: &Broker) -> Result<()> {
     let options = options(run, "late-copy").set("log.retention.check.interval.ms", "1h");
     let mut copy = options.set("default.packing.enable", false).start()?;
     let words = format!("import --from {} --topics packed --groups billing", source.bootstrap());
-    Admin(copy.admin().to_owned()).fails(&words, "retention.bytes keeps only")?;
+    let admin = Admin(copy.admin().to_owned());
+    admin.fails(&words, "retention.bytes keeps only")?;
+    admin.run(&format!("{words} --accept starts"))?;
     copy.stop()
 }
 

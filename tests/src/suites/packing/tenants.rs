@@ -3,9 +3,11 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::batch::json_batch;
+use strandline_harness::broker::BrokerOptions;
 use strandline_harness::http::metric_sum;
+use strandline_harness::wire::Wire;
 
-use super::{EVENTS, PACKED};
+use super::{EVENTS, FOREVER, PACKED};
 use crate::suite::Run;
 use crate::suites::tenants::{OPERATOR, Site, Store, eventually};
 
@@ -15,7 +17,11 @@ const ADMIN: &str = "acme/admin";
 const BATCHES: u64 = 100;
 
 fn start(run: &Run, name: &str, level: &str) -> Result<Site> {
-    let settings = [("metadata.initial.level", level), ("tenant.usage.interval", "200")];
+    let settings = [
+        ("metadata.initial.level", level),
+        ("tenant.usage.interval", "200"),
+        ("tenant.link.allowed.addresses", "127.0.0.1"),
+    ];
     let site = Site::start(&run.dir().join(name), 1, Store::Directory, &settings)?;
     site.create_tenant("acme", Some("medium"))?;
     let topic = json!({ "name": "events", "partitions": 1, "configs": { "retention.ms": "-1" } });
@@ -58,7 +64,20 @@ pub(super) fn new_cluster(run: &mut Run) -> Result<()> {
     ensure!(cached()? > 0.0, "no originals are cached");
     site.client(ADMIN, "topic delete events --erase --yes --wait")?.output()?;
     ensure!(cached()? == 0.0, "originals are cached after their erasure");
-    Ok(())
+    import(run, &site)
+}
+
+/// A tenant cannot see the sizes that the verification of its copy needs.
+fn import(run: &Run, site: &Site) -> Result<()> {
+    let mut source = BrokerOptions::new(run.dir().join("tenants-source")).start()?;
+    let mut wire = Wire::connect(source.bootstrap())?;
+    wire.create_topic("limited", 1, &[FOREVER, ("retention.bytes", "1000000")])?;
+    wire.produce_anywhere("limited", 0, &json_batch(EVENTS, 0))?;
+    let before = packed(site)?;
+    site.admin(ADMIN, &format!("import --from {} --topics limited", source.bootstrap()))?
+        .output()?;
+    ensure!(packed(site)? > before, "the link of a tenant does not pack");
+    source.stop()
 }
 
 pub(super) fn upgraded_cluster(run: &mut Run) -> Result<()> {

@@ -8,9 +8,11 @@ use strandline_client::EARLIEST;
 use strandline_metadata::level;
 use strandline_replica::packer;
 use strandline_settings::TopicConfig;
+use strandline_settings::topic_settings::PACKING_ENABLE;
 
 use super::{Difference, DifferenceKind as Kind, Pair};
 use crate::configs::Defaults;
+use crate::ends::Bounds;
 use crate::groups::SourceGroup;
 use crate::session::{REQUESTS_MAX, Session, concurrently};
 use crate::sizes::Sizes;
@@ -81,8 +83,8 @@ impl Session {
             there.extend(topic.source_can_pack.then(|| self.definition.source_name(name)));
             here.push(name);
         }
-        let source_sizes = Box::pin(Sizes::of(&self.source, &there)).await;
-        let sizes = match (source_sizes, Box::pin(Sizes::of(&self.own, &here)).await) {
+        let source_sizes = Box::pin(Sizes::in_source(self, &there)).await;
+        let sizes = match (source_sizes, Box::pin(Sizes::here(self, &here)).await) {
             (Ok(source), Ok(copy)) => [source, copy],
             (Err(error), _) | (_, Err(error)) => {
                 let detail = format!("cannot read its size: {error}");
@@ -121,7 +123,10 @@ impl Session {
             return difference(Kind::Starts, starts).filter(|_| !is_explained);
         }
         let Some(mut limited) = self.limited(topic, (partition, at), sizes) else {
-            return difference(Kind::Unchecked, "its leader does not tell its size".to_owned());
+            return difference(
+                Kind::Unchecked,
+                "its leader does not tell its size, and may need an upgrade".to_owned(),
+            );
         };
         if is_explained {
             limited.source.start = there.max(here);
@@ -130,12 +135,32 @@ impl Session {
         let detail = match limited.copy_density * (1.0 - TOLERANCE) > limited.source_density {
             true => format!(
                 "{starts}; retention.bytes keeps only about {share:.0}% of the source's records \
-                 here, where they are not packed. Turn on packing or raise retention.bytes here, \
-                 and delete the topic here so that it is copied again"
+                 here, where they are not packed. {}, and then delete the topic here so that it is \
+                 copied again",
+                self.remedy(topic)
             ),
             false => format!("{starts}, which keeps these records within its retention.bytes"),
         };
         difference(Kind::Starts, detail).filter(|_| limited.loses_records())
+    }
+
+    /// How a new copy can keep as much as its source. It gets the configs of the source again, so a
+    /// change of the present copy would not last.
+    fn remedy(&self, topic: &Context<'_>) -> String {
+        let is_overridden = topic.pair.linked.topic.configs.contains_key(PACKING_ENABLE.name);
+        let topology = self.inner.options.metadata.topology();
+        let packing = if topology.stored_level() < level::PACKING_OF_ALL_TOPICS {
+            ", or finalize the upgrade of this cluster"
+        } else if !topic.config.packs && is_overridden {
+            ", or set packing.enable=true in the source"
+        } else if !topic.config.packs {
+            ", or set default.packing.enable=true in this cluster"
+        } else if !packer::is_enabled(&topic.config, self.inner.tenant.name(), &topology) {
+            ", or have the operator set tenant.packing.enable=true in this cluster"
+        } else {
+            ""
+        };
+        format!("Raise retention.bytes in the source{packing}")
     }
 
     fn limited(
@@ -145,7 +170,7 @@ impl Session {
         [source_sizes, copy_sizes]: &[Sizes; 2],
     ) -> Option<Limited> {
         let Pair { linked, source, copy } = topic.pair;
-        let density = |sizes: &Sizes, name, bounds: &crate::ends::Bounds| {
+        let density = |sizes: &Sizes, name, bounds: &Bounds| {
             let offsets = (bounds.end[at] - bounds.start[at]).max(1);
             Some(sizes.bytes(name, partition, bounds)? / offsets as f64)
         };
